@@ -50,10 +50,15 @@ pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 pkg_check_modules(POPT REQUIRED IMPORTED_TARGET popt)
+pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
+pkg_check_modules(ZIP REQUIRED IMPORTED_TARGET libzip)
+pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
 
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
-  file(GLOB sources CONFIGURE_DEPENDS ${name}/*.c)
+  file(GLOB sources CONFIGURE_DEPENDS ${name}/*.c ${name}/*/*.c)
+  list(FILTER sources EXCLUDE REGEX /main\\.c$)
   if(NOT sources)
     return()
   endif()
@@ -68,6 +73,11 @@ layer(backends knarr_base PkgConfig::CURL PkgConfig::EXPAT PkgConfig::JANSSON)
 layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)
 layer(client knarr_transport knarr_base)
+layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON
+      PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2
+      PkgConfig::CRYPTO)
+file(GLOB page CONFIGURE_DEPENDS gateway/page/*.html gateway/page/*.css gateway/page/*.js gateway/page/*.svg)
+set_source_files_properties(gateway/page/page.c PROPERTIES OBJECT_DEPENDS "${page}") # .incbin
 
 include(cmake/programs.cmake)
 include(cmake/install.cmake)

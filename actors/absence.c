@@ -14,17 +14,21 @@ struct absence {
     uint64_t seq;
     char *path;
     char *above; /* looked for, here and there */
+    bool removes, is_alone;
+    bool is_tidying; /* the path has gone, and what is above it may be empty */
 };
 
 struct absence *
 absence_new(const struct backend_kind *kind, struct backend *backend, const char *path,
-    uint64_t seq, const struct prune_caller *caller)
+    uint64_t seq, bool removes, bool is_alone, const struct prune_caller *caller)
 {
     struct absence *absence = memory_new(sizeof *absence);
 
     absence->kind = kind;
     absence->backend = backend;
     absence->seq = seq;
+    absence->removes = removes;
+    absence->is_alone = is_alone;
     absence->caller = *caller;
     absence->path = memory_copy(path, strlen(path));
     absence->above = view_dup(path_parent(view_of(path)));
@@ -50,14 +54,36 @@ ended(struct absence *absence, enum outcome outcome, const struct report *report
     absence->caller.ended(absence->caller.context, outcome, report ? report : &none);
 }
 
+static void ask_above(struct absence *);
+
+static void
+go_up(struct absence *absence)
+{
+    char *above = view_dup(path_parent(view_of(absence->above)));
+
+    free(absence->above);
+    absence->above = above;
+    ask_above(absence);
+}
+
 static void
 on_changed(struct change *change, enum outcome outcome, const struct report *report)
 {
+    struct absence *absence = (struct absence *) change;
     /* What is not empty here has come to be since, and has a change of its own. */
     bool is_newer = outcome != DONE &&
         (report->cause == CAUSE_DIRECTORY_NOT_EMPTY || report->cause == CAUSE_IS_A_DIRECTORY);
 
-    ended((struct absence *) change, is_newer ? DONE : outcome, report);
+    if (outcome == DONE && change->kind == REMOVE && absence->is_alone) {
+        if (absence->is_tidying) {
+            go_up(absence);
+            return;
+        }
+        absence->is_tidying = true;
+        ask_above(absence);
+        return;
+    }
+    ended(absence, is_newer ? DONE : outcome, report);
 }
 
 static void
@@ -83,13 +109,42 @@ ask_above(struct absence *absence)
 }
 
 static void
+on_path_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+{
+    struct absence *absence =
+        (struct absence *) (void *) ((char *) lookup - offsetof(struct absence, lookup));
+    const bool is_nothing = outcome != DONE &&
+        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
+
+    if (outcome == DONE && !lookup->entry.is_directory)
+        absence->caller.extra(absence->caller.context, absence->path, &lookup->entry);
+    ended(absence, is_nothing ? DONE : outcome, report);
+}
+
+static void
+leave_path(struct absence *absence)
+{
+    absence->lookup = (struct lookup){ .path = absence->path, .ended = on_path_looked };
+    absence->kind->lookup(absence->backend, &absence->lookup);
+}
+
+static void
+go(struct absence *absence)
+{
+    if (absence->removes)
+        change(absence, REMOVE, absence->path, 0);
+    else
+        leave_path(absence);
+}
+
+static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
     struct absence *absence =
         (struct absence *) (void *) ((char *) lookup - offsetof(struct absence, lookup));
 
     if (outcome == DONE && lookup->entry.is_directory)
-        change(absence, REMOVE, absence->path, 0);
+        go(absence);
     else if (outcome == DONE || report->cause == CAUSE_NOT_FOUND ||
         report->cause == CAUSE_NOT_A_DIRECTORY)
         ask_above(absence);
@@ -102,7 +157,7 @@ absence_begin(struct absence *absence)
 {
     absence->lookup = (struct lookup){ .path = absence->above, .ended = on_looked };
     if (strcmp(absence->above, "/") == 0)
-        change(absence, REMOVE, absence->path, 0);
+        go(absence);
     else
         absence->kind->lookup(absence->backend, &absence->lookup);
 }
@@ -111,17 +166,21 @@ void
 absence_heard(struct absence *absence, enum outcome outcome, const struct report *report,
     uint32_t mode)
 {
-    char *above;
+    const bool is_gone = outcome != DONE &&
+        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
 
+    if (absence->is_tidying) {
+        if (is_gone)
+            change(absence, REMOVE, absence->above, 0);
+        else
+            ended(absence, DONE, NULL);
+        return;
+    }
     /* A file by now has a change of its own, but not for us if it is excluded here. */
     if (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY) {
         change(absence, MKDIR, absence->above, mode);
-    } else if (outcome == DONE || report->cause == CAUSE_NOT_FOUND ||
-        report->cause == CAUSE_NOT_A_DIRECTORY) {
-        above = view_dup(path_parent(view_of(absence->above)));
-        free(absence->above);
-        absence->above = above;
-        ask_above(absence);
+    } else if (outcome == DONE || is_gone) {
+        go_up(absence);
     } else {
         ended(absence, outcome, report);
     }

@@ -174,7 +174,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     zsock_set_router_mandatory(socket, 1);
     zsock_set_linger(socket, 1000);
     host->door = door_open(zsock_resolve(socket), connections_max);
-    if (zsock_bind(socket, "%s", endpoint) < 0) {
+    if (zsock_bind(socket, "%s", endpoint) < 0 || !door_guard(endpoint)) {
         report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
         door_close(&host->door);

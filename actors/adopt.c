@@ -57,12 +57,18 @@ struct adoption {
     uint64_t last_seq;
     uint64_t now_ms; /* wall clock */
     struct maps *maps;
-    uint64_t directories, logs, owed, unread;
+    uint64_t directories, files, logs, owed, unread;
     enum outcome outcome; /* of the catalog */
     struct report report;
 };
 
 /* ---- what is owed ------------------------------------------------------------------------ */
+
+static bool
+takes_away(enum synclog_op op)
+{
+    return op == OP_REMOVE || op == OP_REMOVE_ALL || op == OP_RENAME;
+}
 
 static void
 owe(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t seq,
@@ -75,6 +81,7 @@ owe(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t
             .path = path,
             .seq = seq > 0 ? seq : 1,
             .kind = kind,
+            .removes = entry && takes_away(entry->op),
             .size = entry && entry->op == OP_SYNC_FILE ? entry->size : 0,
             .since_ms = self->now_ms,
             .reason = "",
@@ -91,6 +98,7 @@ owe(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t
     }
     if (catalog_lag_get(journal->catalog, lag.backup, path, &old)) {
         lag.kind = old.kind == kind ? kind : LAG_TREE;
+        lag.removes = lag.removes || old.removes;
         lag.seq = old.seq > lag.seq ? old.seq : lag.seq;
     }
     self->outcome = catalog_lag_put(journal->catalog, &lag, &self->report);
@@ -116,13 +124,13 @@ static void
 owe_entry(struct adoption *self, unsigned b, const char *path, const struct synclog_entry *entry)
 {
     const struct synclog_copy copy = synclog_copy(entry, self->journal->backups[b].name);
-    bool takes_away = entry->op == OP_REMOVE_ALL || entry->op == OP_RENAME;
+    const bool is_tree = entry->op == OP_REMOVE_ALL || entry->op == OP_RENAME;
 
     if (entry->is_committed && copy.acked_seq >= entry->latest_seq)
         return;
     if (entry->op == OP_SYNC_FILE && plan_rule(self->journal->conf, b, path, entry->size))
         return; /* it is not to have it */
-    owe(self, b, path, takes_away ? LAG_PRUNE : LAG_PATH, entry->latest_seq, entry, &copy);
+    owe(self, b, path, is_tree ? LAG_PRUNE : LAG_PATH, entry->latest_seq, entry, &copy);
     if (entry->op == OP_RENAME)
         owe(self, b, entry->to, LAG_TREE, entry->latest_seq, NULL, NULL);
 }
@@ -203,6 +211,15 @@ struct finds {
     bool has_log, has_map, has_stages;
 };
 
+static bool
+is_internal(const char *name)
+{
+    char path[PATH_BYTES_MAX + 1];
+
+    snprintf(path, sizeof path, "/%s", name);
+    return path_is_internal(view_of(path));
+}
+
 static void
 note(struct adoption *self, const char *path, const char *name, bool is_directory,
     struct finds *finds)
@@ -215,6 +232,8 @@ note(struct adoption *self, const char *path, const char *name, bool is_director
         finds->has_stages = true;
     else if (is_directory)
         push(self, path, name);
+    else
+        self->files += !is_internal(name);
 }
 
 /*
@@ -334,7 +353,7 @@ look_everywhere(struct adoption *self)
 
 /* ---- once in a start ------------------------------------------------------------------------- */
 
-/* A backup that serves reads is compared as a whole, because others may have written to it. */
+/* The backups are compared as a whole, because OpenViking or others may have written to them. */
 static enum outcome
 conclude(struct adoption *self, struct report *report)
 {
@@ -352,8 +371,9 @@ conclude(struct adoption *self, struct report *report)
     if (outcome == DONE)
         outcome = catalog_checkpoint(journal->catalog, journal->checkpoint_seq, report);
     LOG(INFO, "adopted",
-        "directories=%" PRIu64 " logs=%" PRIu64 " owed=%" PRIu64 " unread=%" PRIu64,
-        self->directories, self->logs, self->owed, self->unread);
+        "directories=%" PRIu64 " files=%" PRIu64 " logs=%" PRIu64 " owed=%" PRIu64
+        " unread=%" PRIu64,
+        self->directories, self->files, self->logs, self->owed, self->unread);
     return outcome;
 }
 

@@ -55,6 +55,12 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
     "CREATE TABLE litter (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"                   \
     " commits INTEGER NOT NULL);"
 
+/* The release before passes over this table, so it may go on with the file. */
+#define HELD                                                                                      \
+    "CREATE TABLE IF NOT EXISTS held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER " \
+    "NOT NULL,"                                                                                   \
+    " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
+
 static const char schema[] =
     "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
@@ -340,7 +346,7 @@ make_file(const struct catalog *self, struct report *report)
     int fd = disk->openat(AT_FDCWD, self->file, O_RDWR | O_CREAT | O_CLOEXEC, FILE_MODE);
 
     if (fd < 0)
-        return report_errno(report, errno, "cannot open %s", self->file);
+        return report_errno_at(report, errno, self->file, "cannot open %s", self->file);
     disk->close(fd);
     return DONE;
 }
@@ -359,11 +365,15 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE)
         outcome = identify(self, report);
     if (outcome == DONE)
+        outcome = execute(self, HELD, report);
+    if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     if (outcome == DONE)
         outcome = catalog_load_sums(self, report);
+    if (outcome == DONE)
+        outcome = catalog_load_held(self, report);
     if (outcome == DONE)
         outcome = catalog_run(self, catalog_begin(self, LITTER_REOPEN), report);
     if (outcome == DONE)

@@ -9,6 +9,7 @@
  *     backup   id, name, place id, retired      who is who, for ever
  *     version  path -> seq, kind, size, hash    the newest change of each path
  *     lag      (backup id, path) -> seq, ...    what a backup lacks
+ *     held     (backup id, path) -> size        files that a backup has and the primary does not
  *     away     path -> kept, keepers, ...       redirected files, and who keeps their content
  *     litter   kept -> keepers                  content that nobody wants any more
  *
@@ -56,20 +57,37 @@ struct catalog_lag {
     const char *path; /* good until `each` returns; the caller's own from a get */
     uint64_t seq;
     unsigned kind; /* LAG_TREE, LAG_PRUNE or LAG_PATH */
+    bool removes;  /* a recorded change removed what was there */
+    bool compares; /* LAG_PATH: no change is pending, a comparison found the path */
     uint32_t mode;
     uint64_t size;
     uint64_t since_ms;      /* wall clock, ms since the epoch: when it began to lack it */
     unsigned failures;      /* rounds */
     uint64_t rest_until_ms; /* quarantined until then (wall clock); 0: it is not */
     bool is_dead;
-    const char *reason; /* of the last failure, or ""; from a get good until the next get */
+    /*
+     * Of the last failure, or "".  Of a path that does not rest: where its file is to be before
+     * anything is done here.  From a get good until the next get.
+     */
+    const char *reason;
 };
 
-/* What a backup lacks, as rows say it: by state, so that it may be done twice. */
+/*
+ * What a backup lacks, as rows say it: by state, so that it may be done twice.  Files
+ * that the primary does not have are removed only if `removes` is set.
+ */
 enum {
     LAG_TREE = 100, /* make path and all below it as on the primary */
     LAG_PRUNE,      /* remove at and below path what the primary has not */
     LAG_PATH,       /* make path, and not what is below it, as on the primary */
+};
+
+/* A file that a backup has and the primary does not, though no recorded change removed it. */
+struct catalog_held {
+    uint32_t backup;
+    const char *path; /* good until `each` returns */
+    uint64_t size;
+    bool is_missing; /* a recorded change wrote it: somebody removed it behind the server's back */
 };
 
 /* A redirected file: backups keep its content, or shall. */
@@ -128,6 +146,16 @@ bool catalog_version_get(struct catalog *, const char *path, struct catalog_vers
 /* Rows at and below path, in path order, after `after` ("" for the start), at most limit. */
 size_t catalog_versions(struct catalog *, const char *path, const char *after, size_t limit,
     void (*each)(void *context, const struct catalog_version *), void *context);
+
+void catalog_held_put(struct catalog *, const struct catalog_held *);
+void catalog_held_delete(struct catalog *, uint32_t backup, const char *path);
+void catalog_held_delete_below(struct catalog *, uint32_t backup, const char *path);
+void catalog_held_count(struct catalog *, uint32_t backup, uint64_t *held, uint64_t *missing);
+bool catalog_is_held(struct catalog *, uint32_t backup, const char *path);     /* just this path */
+bool catalog_holds_below(struct catalog *, uint32_t backup, const char *path); /* not path itself */
+/* Below path, in path order, after `after` ("" for the start), at most limit. */
+size_t catalog_held_below(struct catalog *, uint32_t backup, const char *path, const char *after,
+    size_t limit, void (*each)(void *context, const struct catalog_held *), void *context);
 
 enum outcome catalog_lag_put(struct catalog *, const struct catalog_lag *, struct report *);
 bool catalog_lag_get(struct catalog *, uint32_t backup, const char *path, struct catalog_lag *);

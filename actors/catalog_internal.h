@@ -71,6 +71,17 @@
         "DELETE FROM lag"                                                                         \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
     STATEMENT(LAG_DELETE_ALL, "DELETE FROM lag WHERE backup = ?1")                                \
+    STATEMENT(HELD_SUMS,                                                                          \
+        "SELECT backup, is_missing, COUNT(*) FROM held GROUP BY backup, is_missing")              \
+    STATEMENT(HELD_PUT, "INSERT OR REPLACE INTO held VALUES (?1, ?2, ?3, ?4)")                    \
+    STATEMENT(HELD_GET, "SELECT 1 FROM held WHERE backup = ?1 AND path = ?2")                     \
+    STATEMENT(HELD_DELETE,                                                                        \
+        "DELETE FROM held WHERE backup = ?1 AND path = ?2 RETURNING is_missing")                  \
+    STATEMENT(HELD_DELETE_BELOW,                                                                  \
+        "DELETE FROM held WHERE backup = ?1 AND path > ?2 AND path < ?3 RETURNING is_missing")    \
+    STATEMENT(HELD_BELOW,                                                                         \
+        "SELECT path, size, is_missing FROM held"                                                 \
+        " WHERE backup = ?1 AND path > ?2 AND path < ?3 ORDER BY path LIMIT ?4")                  \
     STATEMENT(SHEET_PUT, "INSERT OR REPLACE INTO sheet VALUES (?1)")                              \
     STATEMENT(SHEET_ALL, "SELECT directory FROM sheet")                                           \
     STATEMENT(SHEET_DELETE, "DELETE FROM sheet WHERE directory = ?1")                             \
@@ -112,10 +123,11 @@ enum statement {
         STATEMENT_COUNT
 };
 
-/* What one backup lacks, in all. */
+/* What one backup lacks, in all; and how many files it holds. */
 struct lag_sum {
     uint32_t backup;
     uint64_t rows, bytes;
+    uint64_t held, missing;
     UT_hash_handle hh;
 };
 
@@ -126,8 +138,8 @@ struct catalog {
     uint64_t checkpoint_seq;
     uint64_t commits; /* since it was opened, from 1 */
     struct lag_sum *sums;
-    char reason[REPORT_TEXT_BYTES]; /* what catalog_lag_get handed out */
-    char *keepers;                  /* what the last look into `away` handed out */
+    char reason[PATH_BYTES_MAX + 1]; /* what catalog_lag_get handed out */
+    char *keepers;                   /* what the last look into `away` handed out */
 
     catalog_changed *changed; /* told of rows of lag; or NULL */
     void *watcher;
@@ -175,6 +187,10 @@ struct view catalog_column_bytes(sqlite3_stmt *, int index); /* good until the n
 
 /* Fill the sums from the table, at open. */
 enum outcome catalog_load_sums(struct catalog *, struct report *);
+struct lag_sum *catalog_sum_of(struct catalog *, uint32_t backup);
+
+/* catalog_held.c */
+enum outcome catalog_load_held(struct catalog *, struct report *);
 void catalog_free_sums(struct catalog *);
 
 #endif

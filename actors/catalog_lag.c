@@ -10,8 +10,8 @@
 
 /* ---- sums ----------------------------------------------------------------------- */
 
-static struct lag_sum *
-sum_of(struct catalog *self, uint32_t backup)
+struct lag_sum *
+catalog_sum_of(struct catalog *self, uint32_t backup)
 {
     struct lag_sum *sum;
 
@@ -30,7 +30,7 @@ catalog_load_sums(struct catalog *self, struct report *report)
     sqlite3_stmt *statement = catalog_begin(self, LAG_SUMS);
 
     while (catalog_row(statement)) {
-        struct lag_sum *sum = sum_of(self, (uint32_t) catalog_column_number(statement, 0));
+        struct lag_sum *sum = catalog_sum_of(self, (uint32_t) catalog_column_number(statement, 0));
 
         sum->rows = catalog_column_number(statement, 1);
         sum->bytes = catalog_column_number(statement, 2);
@@ -53,7 +53,7 @@ catalog_free_sums(struct catalog *self)
 void
 catalog_lag_sum(struct catalog *self, uint32_t backup, uint64_t *rows, uint64_t *bytes)
 {
-    const struct lag_sum *sum = sum_of(self, backup);
+    const struct lag_sum *sum = catalog_sum_of(self, backup);
 
     *rows = sum->rows;
     *bytes = sum->bytes;
@@ -80,6 +80,9 @@ tell_changed(struct catalog *self, const char *path, bool is_tree)
 /* The columns in the order of the table. */
 enum { BACKUP, PATH, SEQ, KIND, MODE, SIZE, SINCE, FAILURES, REST, DEAD, REASON };
 
+/* Added to the kind in the table.  Rows of older releases have neither, so they remove nothing. */
+enum { REMOVES = 256, COMPARES = 512, KIND_MASK = 255 };
+
 static void
 get_lag(sqlite3_stmt *statement, struct catalog_lag *lag, char *path)
 {
@@ -88,7 +91,9 @@ get_lag(sqlite3_stmt *statement, struct catalog_lag *lag, char *path)
     lag->backup = (uint32_t) catalog_column_number(statement, BACKUP);
     lag->path = catalog_column_path(statement, PATH, path);
     lag->seq = catalog_column_number(statement, SEQ);
-    lag->kind = (unsigned) catalog_column_number(statement, KIND);
+    lag->kind = (unsigned) catalog_column_number(statement, KIND) & KIND_MASK;
+    lag->removes = catalog_column_number(statement, KIND) & REMOVES;
+    lag->compares = catalog_column_number(statement, KIND) & COMPARES;
     lag->mode = (uint32_t) catalog_column_number(statement, MODE);
     lag->size = catalog_column_number(statement, SIZE);
     lag->since_ms = catalog_column_number(statement, SINCE);
@@ -104,7 +109,8 @@ bind_lag(sqlite3_stmt *statement, const struct catalog_lag *lag)
     catalog_bind_number(statement, 1 + BACKUP, lag->backup);
     catalog_bind_path(statement, 1 + PATH, lag->path);
     catalog_bind_number(statement, 1 + SEQ, lag->seq);
-    catalog_bind_number(statement, 1 + KIND, lag->kind);
+    catalog_bind_number(statement, 1 + KIND,
+        lag->kind | (lag->removes ? REMOVES : 0) | (lag->compares ? COMPARES : 0));
     catalog_bind_number(statement, 1 + MODE, lag->mode);
     catalog_bind_number(statement, 1 + SIZE, lag->size);
     catalog_bind_number(statement, 1 + SINCE, lag->since_ms);
@@ -119,7 +125,7 @@ enum outcome
 catalog_lag_put(struct catalog *self, const struct catalog_lag *lag, struct report *report)
 {
     sqlite3_stmt *statement = catalog_begin(self, LAG_SIZE);
-    struct lag_sum *sum = sum_of(self, lag->backup);
+    struct lag_sum *sum = catalog_sum_of(self, lag->backup);
     uint64_t old_size = 0;
     bool was_there;
     enum outcome outcome;
@@ -166,7 +172,7 @@ void
 catalog_lag_delete(struct catalog *self, uint32_t backup, const char *path)
 {
     sqlite3_stmt *statement = catalog_begin(self, LAG_DELETE);
-    struct lag_sum *sum = sum_of(self, backup);
+    struct lag_sum *sum = catalog_sum_of(self, backup);
     uint64_t size = 0, kind = 0;
     bool was_there;
 
@@ -175,7 +181,7 @@ catalog_lag_delete(struct catalog *self, uint32_t backup, const char *path)
     was_there = catalog_row(statement);
     if (was_there) {
         size = catalog_column_number(statement, 0);
-        kind = catalog_column_number(statement, 1);
+        kind = catalog_column_number(statement, 1) & KIND_MASK;
     }
     if (!catalog_run_untold(self, statement) || !was_there)
         return;
@@ -188,7 +194,7 @@ void
 catalog_lag_delete_below(struct catalog *self, uint32_t backup, const char *path)
 {
     sqlite3_stmt *statement = catalog_begin(self, LAG_SUM_BELOW);
-    struct lag_sum *sum = sum_of(self, backup);
+    struct lag_sum *sum = catalog_sum_of(self, backup);
     struct catalog_range range;
     uint64_t rows = 0, bytes = 0;
 
@@ -214,7 +220,7 @@ void
 catalog_lag_delete_all(struct catalog *self, uint32_t backup)
 {
     sqlite3_stmt *statement = catalog_begin(self, LAG_DELETE_ALL);
-    struct lag_sum *sum = sum_of(self, backup);
+    struct lag_sum *sum = catalog_sum_of(self, backup);
 
     catalog_bind_number(statement, 1, backup);
     if (!catalog_run_untold(self, statement) || sum->rows == 0)

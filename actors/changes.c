@@ -132,11 +132,11 @@ begin_patch(struct request *r)
     change_claim(r);
 }
 
-void
-on_write(void *arg, struct envelope *envelope)
+static void
+begin_write(struct router *self, struct envelope *envelope, const struct message_write *m,
+    uint64_t mtime_ns)
 {
-    const struct message_write *m = &envelope_message(envelope)->write;
-    struct request *r = request_new(arg, envelope, m->id);
+    struct request *r = request_new(self, envelope, m->id);
 
     if (!r || !write_makes_sense(r, m, body_view(envelope_body(envelope)).length) ||
         !request_paths(r, m->uri, view_of("")) || !is_permitted(r, URI_FILE, m->uri, r->path))
@@ -147,6 +147,8 @@ on_write(void *arg, struct envelope *envelope)
     r->offset = m->offset;
     r->size = m->size;
     r->mode = (uint32_t) m->mode;
+    r->mtime_ns = mtime_ns;
+    r->tag = WRITE;
     body_move(&r->body, envelope_body(envelope));
     if (body_view(&r->body).length != r->size && !has_upload_to_spare(r))
         return;
@@ -156,6 +158,26 @@ on_write(void *arg, struct envelope *envelope)
         change_claim(r);
     else
         begin_large(r);
+}
+
+void
+on_write(void *arg, struct envelope *envelope)
+{
+    begin_write(arg, envelope, &envelope_message(envelope)->write, 0);
+}
+
+void
+on_put_back(void *arg, struct envelope *envelope)
+{
+    const struct message_put_back *m = &envelope_message(envelope)->put_back;
+    const struct message_write write = { .id = m->id,
+        .uri = m->uri,
+        .how = m->how,
+        .size = m->size,
+        .mode = m->mode,
+        .acks = UINT64_MAX };
+
+    begin_write(arg, envelope, &write, m->mtime_ns);
 }
 
 void

@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-/* What --wait waits for is what policy names; what the configuration says is cut to that. */
+/* What --wait waits for is what policy names; what the configuration says is cut to that, even to none. */
 static uint64_t
 acks_of(const struct request *r, uint64_t targets)
 {
@@ -23,7 +23,7 @@ acks_of(const struct request *r, uint64_t targets)
         return (uint64_t) __builtin_popcountll(targets);
     if (r->acks != UINT64_MAX)
         return r->acks;
-    return conf->sync_type == SYNC_SYNC && r->router->targets != 0 ? conf->write_ack_count : 0;
+    return conf->sync_type == SYNC_SYNC && targets != 0 ? conf->write_ack_count : 0;
 }
 
 static uint64_t
@@ -85,7 +85,7 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
         return DONE;
     }
     if (!r->is_staged) {
-        *mtime_ns = clock_wall_ns();
+        *mtime_ns = r->mtime_ns ? r->mtime_ns : clock_wall_ns();
         return DONE;
     }
     outcome = look(r->router, r->stage, &stage, report);

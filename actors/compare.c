@@ -1,7 +1,7 @@
 /*
  * compare - what is found while a backup is compared with a tree of the primary.
  *
- * The reader tells what the primary has, the backup's store removes what it has not.
+ * The reader tells what the primary has, the backup's store finds what it has not.
  * Where neither may look, nothing is copied or removed; that part is owed apart.
  */
 
@@ -49,6 +49,10 @@ on_walked(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct message message;
 
+    if (m->ticket >= OLDER_TICKET) {
+        older_walked(self, m, body);
+        return;
+    }
     if (m->ticket & OWN_ATTEMPT) {
         arrange_walked(self, m, body);
         return;

@@ -29,6 +29,7 @@
 enum {
     REST_MIN_MS = 250,
     REST_MAX_MS = 30000,
+    NAMED_MS = 30000, /* for a backup that a client names: longer than the retries of any store */
 };
 
 static int
@@ -191,11 +192,106 @@ on_routed(void *arg, struct envelope *envelope)
     ask_next(r);
 }
 
+/* ---- one that the client names -------------------------------------------------------- */
+
+static void
+ask_named(struct request *r, struct view backup, const struct message *question)
+{
+    const struct conf *conf = r->router->conf;
+    char name[REPLICA_NAME_BYTES];
+    struct report report;
+    unsigned b = 0;
+
+    while (b < conf->backup_count && !view_is(backup, conf->backups[b].name))
+        b++;
+    if (b == conf->backup_count) {
+        report_set(&report, REFUSED, CAUSE_NOT_FOUND, "there is no backup '%.*s'", VIEW(backup));
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    r->named = conf->backups[b].name;
+    r->due_ms = clock_ms() + NAMED_MS;
+    DL_APPEND2(r->router->naming, r, consult_prev, consult_next);
+    host_wake_at(r->router->host, r->router->naming->due_ms);
+    replica_name(name, b);
+    host_post(r->router->host, name, question, NULL);
+}
+
+void
+copies_read(struct request *r, const struct message_read_copy *m)
+{
+    r->version = m->version;
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = CONSULT,
+            .consult = { .request = r->number,
+                .path = view_of(r->path),
+                .offset = m->offset,
+                .length = m->length,
+                .named = true },
+        });
+}
+
+void
+copies_list(struct request *r, const struct message_list_copy *m)
+{
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = BROWSE,
+            .browse = { .request = r->number,
+                .path = view_of(r->path),
+                .after = m->after,
+                .limit = m->limit },
+        });
+}
+
+void
+on_browsed(void *arg, struct envelope *envelope)
+{
+    const struct message_browsed *m = &envelope_message(envelope)->browsed;
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE)
+        request_failed(r, m->outcome, &report);
+    else
+        request_end(r,
+            &(struct message){
+                .tag = PAGE,
+                .page = { .id = r->id, .count = m->count, .more = m->more, .next = m->next },
+            },
+            envelope_body(envelope));
+}
+
+static void
+answer_named(struct request *r, const struct message_consulted *m, struct found *found,
+    struct body *take_body)
+{
+    struct report report = { .cause = m->cause };
+
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    found->source = r->router->conf->backups[m->backup].name;
+    if (m->outcome != DONE) {
+        request_failed(r, m->outcome, &report);
+    } else if (r->version != 0 && r->version != found->version) {
+        report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
+        request_failed(r, RETRY, &report);
+    } else {
+        read_answer(r, found, take_body);
+    }
+}
+
 /* ---- what they say ------------------------------------------------------------------ */
 
 void
 copies_forget(struct request *r)
 {
+    if (r->named)
+        DL_DELETE2(r->router->naming, r, consult_prev, consult_next);
+    r->named = NULL;
     if (!r->asked)
         return;
     DL_DELETE2(r->router->consulting, r, consult_prev, consult_next);
@@ -267,6 +363,10 @@ on_consulted(void *arg, struct envelope *envelope)
     note_answer(copy);
     if (!r)
         return; /* another one was asked meanwhile */
+    if (r->tag == READ_COPY) {
+        answer_named(r, m, &found, envelope_body(envelope));
+        return;
+    }
     copies_forget(r);
     if (m->outcome == DONE && (r->version == 0 || r->version == found.version)) {
         answer_from_copy(r, copy, &found, envelope_body(envelope));
@@ -288,9 +388,25 @@ on_consulted(void *arg, struct envelope *envelope)
     ask_next(r);
 }
 
+/* The place hangs, as with a dead file server. */
+static void
+give_up_named(struct router *self)
+{
+    struct report report;
+
+    while (self->naming && self->naming->due_ms <= clock_ms()) {
+        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
+            self->naming->named);
+        request_failed(self->naming, RETRY, &report);
+    }
+    if (self->naming)
+        host_wake_at(self->host, self->naming->due_ms);
+}
+
 void
 copies_woken(struct router *self)
 {
+    give_up_named(self);
     while (self->consulting && self->consulting->due_ms <= clock_ms()) {
         struct request *r = self->consulting;
         struct copy *copy = r->asked;
@@ -310,6 +426,7 @@ copies_renew(struct router *self)
 {
     const uint64_t first = self->next_number; /* of those that were asked again */
     struct request *r, *next;
+    struct report report;
 
     self->copy_count = 0;
     copies_open(self);
@@ -318,6 +435,11 @@ copies_renew(struct router *self)
         if (r->number >= first)
             break;
         r->doubted = NULL;
+        if ((r->tag == READ_COPY || r->tag == LIST_COPY) && r->is_working) {
+            report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
+            request_failed(r, RETRY, &report);
+            continue;
+        }
         if (!r->is_routed && !r->asked)
             continue;
         copies_forget(r);

@@ -4,6 +4,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "conf/roster.h"
 
 #include <fcntl.h>
 
@@ -14,17 +15,22 @@ static enum outcome
 look_at_secret(const char *directory, struct report *report)
 {
     char *path = memory_print("%s/server_secret", directory);
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
     enum outcome outcome = DONE;
     struct stat found;
 
-    if (disk->statat(AT_FDCWD, path, &found) != 0)
-        outcome = report_errno(report, errno,
+    if (fd < 0 && errno == ENOENT)
+        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no key for encrypted connections at %.200s; make one with 'knarr keygen "
             "%.200s/server'",
             path, directory);
+    else if (fd < 0 || disk->stat(fd, &found) != 0)
+        outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
     else if (found.st_mode & 077)
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
             "others may read the secret key %.200s; 'chmod 600' it, or make a new one", path);
+    if (fd >= 0)
+        disk->close(fd);
     free(path);
     return outcome;
 }
@@ -69,15 +75,39 @@ static struct {
     zactor_t *thread;
 } porter = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
-static zcertstore_t *
-keys_in(zhashx_t *stores, const char *directory)
+static void
+tell_twins(const struct roster *keys)
 {
-    zcertstore_t *keys = zhashx_lookup(stores, directory);
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct roster_key *key = &keys->keys[i], *twin = roster_twin(keys, i);
 
-    if (!keys) {
-        keys = zcertstore_new(directory);
-        zhashx_insert(stores, directory, keys);
+        if (twin && (key->is_new || twin->is_new))
+            LOG(WARN, "key_twice", "file=%s other=%s", log_quote(twin->file), log_quote(key->file));
     }
+}
+
+static void
+roster_free(void **keys)
+{
+    roster_clear(*keys);
+    free(*keys);
+    *keys = NULL;
+}
+
+/* What was there at the start was told by the guard. */
+static const struct roster *
+keys_in(zhashx_t *rosters, const char *directory)
+{
+    struct roster *keys = zhashx_lookup(rosters, directory);
+
+    if (keys) {
+        roster_refresh(keys, directory);
+        tell_twins(keys);
+        return keys;
+    }
+    keys = memory_new(sizeof *keys);
+    roster_refresh(keys, directory);
+    zhashx_insert(rosters, directory, keys);
     return keys;
 }
 
@@ -95,7 +125,7 @@ tell_refused(const char *directory, const char *address)
 
 /* ZeroMQ's RFC 27: version, number, domain, address, identity, mechanism, key. */
 static void
-answer(zsock_t *door, zhashx_t *stores)
+answer(zsock_t *door, zhashx_t *rosters)
 {
     char *version, *number, *domain, *address, *identity, *mechanism, known[41] = "";
     const char *directory, *status = "200";
@@ -108,7 +138,7 @@ answer(zsock_t *door, zhashx_t *stores)
     directory = domain + KIND_BYTES;
     if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
         zmq_z85_encode(known, zframe_data(key), 32);
-        may_enter = zcertstore_lookup(keys_in(stores, directory), known);
+        may_enter = roster_has(keys_in(rosters, directory), known);
     }
     if (!may_enter) {
         status = *domain == SILENT ? "300" : "400";
@@ -129,18 +159,18 @@ static void
 porter_main(zsock_t *pipe, void *arg)
 {
     zsock_t *door = zsock_new(ZMQ_REP);
-    zhashx_t *stores = zhashx_new();
+    zhashx_t *rosters = zhashx_new();
     zpoller_t *poller = zpoller_new(pipe, door, NULL);
     const int port = zsock_bind(door, "inproc://zeromq.zap.01");
 
     (void) arg;
     assert(port == 0);
-    zhashx_set_destructor(stores, (zhashx_destructor_fn *) zcertstore_destroy);
+    zhashx_set_destructor(rosters, roster_free);
     zsock_signal(pipe, 0);
     while (zpoller_wait(poller, -1) == door)
-        answer(door, stores);
+        answer(door, rosters);
     zpoller_destroy(&poller);
-    zhashx_destroy(&stores);
+    zhashx_destroy(&rosters);
     zsock_destroy(&door);
 }
 
@@ -173,6 +203,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
 {
     zcert_t *own = curve_load(directory, report);
     char domain[DOMAIN_BYTES_MAX + 1];
+    struct roster keys = { NULL, 0 };
 
     if (!own)
         return REFUSED;
@@ -182,6 +213,9 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
             "%s: the path of a directory of keys has at most %d bytes", directory,
             DOMAIN_BYTES_MAX - KIND_BYTES);
     }
+    roster_refresh(&keys, directory);
+    tell_twins(&keys);
+    roster_clear(&keys);
     zcert_apply(own, socket);
     zcert_destroy(&own);
     *guard = zactor_new(guard_main, NULL);

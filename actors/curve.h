@@ -10,6 +10,7 @@
  *     laptop, ...              a client's: whoever has its secret may connect
  *
  * It is looked at when somebody connects, so clients come and go without a restart.
+ * A key that is there twice, as in a copy "laptop~", is logged and does no harm.
  * Without a guard, libzmq would let anybody in who has any key.
  */
 

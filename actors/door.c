@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <uthash.h>
 
 enum {
@@ -214,6 +215,19 @@ is_empty(struct door *self)
     nobody = self->count == 0;
     pthread_mutex_unlock(&self->lock);
     return nobody;
+}
+
+bool
+door_guard(const char *endpoint)
+{
+    const char *path = endpoint + strlen("ipc://");
+    struct stat found;
+
+    if (strncmp(endpoint, "ipc://", strlen("ipc://")) != 0)
+        return true;
+    if (stat(path, &found) != 0)
+        return false;
+    return (found.st_mode & 077) == 070 || chmod(path, 0600) == 0;
 }
 
 /*

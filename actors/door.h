@@ -11,6 +11,7 @@
  * time.  The peer's library tries again, and gets in when others have gone.
  */
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct door;
@@ -22,6 +23,12 @@ struct door *door_open(void *socket, size_t connections_max);
 void door_welcome(struct door *, int descriptor);
 /* From now on; those that are there stay. */
 void door_allow(struct door *, size_t connections_max);
+
+/*
+ * Leave a bound ipc endpoint to its owner alone, unless the umask is 007: a service with that umask means its group.
+ * Other endpoints stay as they are.  False with errno if the mode cannot be set.
+ */
+bool door_guard(const char *endpoint);
 
 /* Before the socket is closed; those who are connected have a moment to read the last answers. */
 void door_close(struct door **);

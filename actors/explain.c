@@ -25,16 +25,16 @@ add(struct answer *answer, const struct message *message)
     answer->count++;
 }
 
-/* As actors/promises.c counts: cut to those that get it, unless there are none. */
+/* As actors/commits.c counts: cut to those that get it. */
 static uint64_t
 required_of(const struct router *self, uint64_t targets)
 {
     const struct conf *conf = self->conf;
     uint64_t eligible = (uint64_t) __builtin_popcountll(targets);
 
-    if (conf->sync_type != SYNC_SYNC || self->targets == 0)
+    if (conf->sync_type != SYNC_SYNC)
         return 0;
-    return conf->write_ack_count < eligible || eligible == 0 ? conf->write_ack_count : eligible;
+    return conf->write_ack_count < eligible ? conf->write_ack_count : eligible;
 }
 
 static void

@@ -109,8 +109,7 @@ hub_open(const struct hub_args *args, struct report *report)
     struct hub *self = memory_new(sizeof *self);
     int failed;
 
-    self->curve_dir =
-        args->curve_dir ? memory_copy(args->curve_dir, strlen(args->curve_dir)) : NULL;
+    keys_begin(self, args->curve_dir);
     self->all_vacant_until_ms = clock_ms() + VACANT_MS;
     self->unknown_until_ms = args->is_successor ? clock_ms() + FENCED_MS : 0;
     self->handles = zsock_new(ZMQ_ROUTER);
@@ -146,6 +145,6 @@ hub_close(struct hub **hub)
     zsock_destroy(&self->workers);
     zsock_destroy(&self->handles);
     zactor_destroy(&self->guard);
-    free(self->curve_dir);
+    keys_end(self);
     free(self);
 }

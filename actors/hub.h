@@ -17,6 +17,8 @@
 
 #include "base/outcome.h"
 
+#include <stddef.h>
+
 #define HUB_ENDPOINT "inproc://knarr-hub"
 
 struct hub;
@@ -31,6 +33,11 @@ struct hub_args {
 
 /* Listens when it returns. */
 struct hub *hub_open(const struct hub_args *, struct report *);
+/*
+ * The backups in the order of ov.conf: of two with one key the first has it.  May be said again while
+ * the hub runs.
+ */
+void hub_know(struct hub *, const char *const *backups, size_t count);
 /* After all handles are closed. */
 void hub_close(struct hub **);
 

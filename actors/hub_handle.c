@@ -43,6 +43,15 @@ tell_lost(struct hub *self, struct mount *mount, const char *reason)
 }
 
 static void
+tell_absent(struct hub *self, struct mount *mount)
+{
+    char reason[REASON_BYTES];
+
+    keys_explain(self, mount->backup, reason);
+    tell_lost(self, mount, reason);
+}
+
+static void
 forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
 {
     struct session *session = mount->session;
@@ -165,7 +174,7 @@ handle_hear(struct hub *self, struct envelope **envelope)
     if (mount->session) {
         forward(self, mount, *envelope);
     } else if (!mount->is_lost && !may_come(self, mount)) {
-        tell_lost(self, mount, "no worker has connected");
+        tell_absent(self, mount);
     } else if (!mount->is_lost) {
         held = memory_new(sizeof *held);
         held->envelope = *envelope;
@@ -309,7 +318,7 @@ handles_tick(struct hub *self)
     DL_FOREACH(self->mounts, mount)
     {
         if (!mount->session && !mount->is_lost && !may_come(self, mount))
-            tell_lost(self, mount, "no worker has connected");
+            tell_absent(self, mount);
     }
 }
 

@@ -8,11 +8,13 @@
  *     hub_handle.c    who uses places
  *     hub_session.c   workers, who have them
  *     hub_fence.c     and who may still be at work where they are gone
+ *     hub_keys.c      and who may have which backup
  */
 
 #include "actors/door.h"
 #include "actors/hub.h"
 #include "actors/mailbox.h"
+#include "conf/roster.h"
 #include "transport/link.h"
 
 #include <czmq.h>
@@ -73,6 +75,11 @@ struct hub {
     zactor_t *guard;
     struct door *door;
     char *curve_dir;
+    struct roster keys; /* that are there */
+    uint64_t keys_ms;   /* when they are looked at next */
+    char **order;       /* names of backups, as ov.conf has them */
+    size_t order_count;
+    pthread_mutex_t order_mutex;
     uint64_t next_channel;
     uint64_t all_vacant_until_ms; /* workers that were there before come back by then */
     uint64_t unknown_until_ms;    /* those of another hub may still be at work */
@@ -118,6 +125,16 @@ bool may_change(const struct hub *, const struct mount *, const struct session *
 /* Who waited for others to be through is served. */
 void place_serve(struct hub *, const char *backup);
 void fences_tick(struct hub *, uint64_t now_ms);
+
+enum { REASON_BYTES = 512 };
+
+/* hub_keys.c */
+void keys_begin(struct hub *, const char *directory);
+void keys_end(struct hub *);
+/* May who has this key, or NULL, have the backup?  If not, why. */
+bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
+/* Why the backup has no worker. */
+void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
 
 enum { VACANT_MS = 1500 };
 

@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "conf/roster.h"
 
 #include <openssl/rand.h>
 #include <utlist.h>
@@ -91,21 +90,6 @@ static void
 session_lose(struct hub *self, struct session *session, const char *reason)
 {
     session_end(self, session, reason, FENCED_MS);
-}
-
-/* Whoever has the key of another backup is not let in as this one. */
-static bool
-may_be(const struct hub *self, const char *key, const char *backup)
-{
-    struct roster roster;
-    bool is_known;
-
-    if (!self->curve_dir)
-        return true;
-    roster_read(&roster, self->curve_dir, backup);
-    is_known = key && roster_has(&roster, key);
-    roster_clear(&roster);
-    return is_known;
 }
 
 /* What libzmq knows of the connection; or NULL. */
@@ -270,10 +254,10 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     const bool is_old =
         !resumes && (has_session(self, parcel) || (session && came_late(self, parcel, session, m)));
     const char *reason = resumes ? NULL : refusal(self, backup, m);
+    char why[REASON_BYTES];
 
-    if (!may_be(self, key_of(parcel), backup)) {
-        LOG(WARN, "worker_refused", "backup=%s reason=%s", backup,
-            log_quote("its key is not that backup's"));
+    if (!keys_allow(self, key_of(parcel), backup, why)) {
+        LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
     } else if (reason) {
         answer_hail(self, parcel, NULL, reason);
     } else if (!is_old) {
@@ -426,6 +410,7 @@ sessions_tick(struct hub *self)
 {
     const uint64_t now = clock_ms();
     struct session *session, *next;
+    char why[REASON_BYTES];
 
     DL_FOREACH_SAFE(self->sessions, session, next)
     {
@@ -437,7 +422,7 @@ sessions_tick(struct hub *self)
             session_lose(self, session, "the worker does not answer");
         else if (is_deaf(session, now))
             session_lose(self, session, "the worker does not say what it has heard");
-        else if (!may_be(self, session->key, session->backup))
+        else if (!keys_allow(self, session->key, session->backup, why))
             session_lose(self, session, "its key was revoked");
         else /* one that has hung up may be dialling again */
             link_beat(&session->link, zsock_resolve(self->workers), &session->peer);

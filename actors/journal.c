@@ -17,7 +17,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { FAILURE_LOG_MS = 1000 }; /* between two lines about one backup */
+enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between two lines about one backup */
 
 void
 journal_break(struct journal *self, const struct report *report)
@@ -92,7 +92,10 @@ journal_flush(struct journal *self, enum ticket ticket)
         &(struct message){ .tag = FLUSH, .flush = { self->epoch << 8 | ticket } }, NULL);
 }
 
-/* A backup that has a bad time fails thousands of times; one line a second says so. */
+/*
+ * A backup that has a bad time fails thousands of times; one line a second says so.  Where a
+ * cause stays, its probes fail for days: the lines become fewer.
+ */
 void
 journal_log_failure(struct journal *self, unsigned backup, const struct message_applied *m)
 {
@@ -108,15 +111,27 @@ journal_log_failure(struct journal *self, unsigned backup, const struct message_
         self->backups[backup].name, outcome_name(m->outcome), log->untold, log_quote(reason));
     free(reason);
     log->untold = 0;
-    log->quiet_until_ms = now + FAILURE_LOG_MS;
+    if (now > log->quiet_until_ms + FAILURE_LOG_MAX_MS)
+        log->quiet_ms = FAILURE_LOG_MS;
+    else if (log->quiet_ms < FAILURE_LOG_MAX_MS)
+        log->quiet_ms = log->quiet_ms ? 2 * log->quiet_ms : FAILURE_LOG_MS;
+    log->quiet_until_ms = now + log->quiet_ms;
 }
 
 static void
 backup_applied(struct journal *self, const struct message_applied *m)
 {
     unsigned backup = (unsigned) m->store - 1;
-    uint64_t seq;
+    const char *path;
+    uint64_t seq, size;
 
+    silence_broken(self, backup);
+    if (m->outcome == RETRY && m->cause == CAUSE_CONFLICT &&
+        ledger_differs(self->ledger, backup, m->attempt, &path, &size)) {
+        if (path)
+            journal_note_owed(self, backup, PUT, path, size);
+        return;
+    }
     if (m->outcome == DONE && self->moves.due_ms != UINT64_MAX)
         moves_soon(self);
     if (m->outcome != DONE && ledger_is_fault(self->ledger, backup, m->attempt, m->cause))
@@ -188,6 +203,8 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
                 (order->body || order->kind != PUT || order->size == 0),
             .barrier = order->is_barrier,
             .awaited = order->is_awaited,
+            .removes = order->removes,
+            .compares = order->compares,
         },
     };
     struct body body;
@@ -195,6 +212,8 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
     body_init(&body);
     if (order->body)
         body_share(&body, order->body);
+    else if (order->kind == LAG_PRUNE)
+        message.apply.removes = order->removes && extras_tell(self, backup, order->path, &body);
     else if (!message.apply.inlined)
         version_tell_hash(self, order->path, order->size, &body);
     store_name(name, backup + 1);
@@ -216,7 +235,7 @@ send_to(struct journal *self, unsigned backup)
                 .walk = { .ticket = ledger_walk_number(self->ledger, backup) * BACKUPS_MAX + backup,
                     .path = view_of(path),
                     .after = view_of(after),
-                    .limit = UINT64_MAX },
+                    .limit = ledger_walk_limit(self->ledger, backup) },
             },
             NULL);
 }
@@ -229,7 +248,7 @@ answer_waits(struct journal *self)
 
     DL_FOREACH_SAFE(self->waits, wait, next)
     {
-        if (!wait_is_met(wait) && now < wait->deadline_ms) {
+        if (!wait_is_met(wait) && now < wait->deadline_ms && wait_can_end(wait)) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
         }
@@ -265,6 +284,9 @@ journal_settled(void *arg)
         send_to(self, b);
     ledger_primary_is_at(self->ledger, self->next_seq - 1, journal_done_seq(self));
     due = answer_waits(self);
+    due = earlier(due, older_work(self));
+    due = earlier(due, silence_work(self));
+    due = earlier(due, outages_work(self));
     due = earlier(due, moves_work(self));
     due = earlier(due, arrange_work(self));
     checkpoint_consider(self);
@@ -326,6 +348,7 @@ journal_close(void *arg)
     sheets_close(self);
     moves_free(self);
     arrange_close(self);
+    older_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report); /* notes; losing them costs a repetition */
@@ -363,6 +386,7 @@ static const struct handler handlers[] = {
     { FLUSHED, on_flushed },
     { WALKED, on_walked },
     { PASSED, on_passed },
+    { EXTRA, on_extra },
     { AWAIT, on_await },
     { GIVE_UP, on_give_up },
     { FINISH, on_finish },

@@ -54,11 +54,13 @@ struct journal_args {
         const char *place_id; /* of the marker at its place, or "" */
         bool receives;
         bool serves_reads;
+        bool has_history;         /* it gets files that are older than itself */
         bool is_fresh;            /* known to be empty: it keeps nothing over a restart */
         bool refills;             /* and is to be filled again from the primary */
         struct backend_args args; /* to look, when the catalog does not know what it keeps */
     } backups[BACKUPS_MAX];
     unsigned backup_count;
+    uint64_t since;  /* change numbers go on above this one */
     bool has_scribe; /* OpenViking is told what backups lack */
     /*
      * The router and the primary's store have gone on without a journal; and what
@@ -68,6 +70,13 @@ struct journal_args {
     struct envelope *const *told;
     size_t told_count;
 };
+
+/*
+ * The primary is a copy of a backup now, made while no server runs.  The next start compares all
+ * backups with it, and does without content that was staged on the lost primary.
+ */
+struct catalog;
+enum outcome journal_expect_restored(struct catalog *, struct report *);
 
 extern const struct actor_kind journal_actor;
 

@@ -19,7 +19,11 @@
  *     litter.c          and what backups keep of them for nobody
  *     maps.c            and what OpenViking is told of them
  *     compare.c         what is found where a backup is compared with the primary
+ *     extras.c          files that only a backup has
  *     arrange.c         files that go to where policies have them by now
+ *     older.c           files that a backup leaves out, as they are older
+ *     outages.c         what the log says of a backup that is down
+ *     silence.c         a backup whose place hangs
  *     heirs.c           who waits, when another journal follows
  */
 
@@ -39,6 +43,9 @@ enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
 
 /* Attempts that are not seqs: changes of the journal's own on the primary. */
 #define OWN_ATTEMPT (UINT64_C(1) << 63)
+
+/* A question of older.c to the reader. */
+#define OLDER_TICKET (UINT64_C(3) << 62)
 
 /* A change between its COMMIT and the primary's answer. */
 struct op {
@@ -75,7 +82,21 @@ struct note {
 
 /* What was not logged of a backup's failures, so as not to flood. */
 struct failure_log {
-    uint64_t untold, quiet_until_ms;
+    uint64_t untold, quiet_ms, quiet_until_ms;
+};
+
+/* A backup is down, or has not yet what was changed meanwhile; actors/outages.c. */
+struct outage {
+    uint64_t since_ms; /* 0: there is none */
+    uint64_t up_ms;    /* since when it is up again, or 0 */
+    uint64_t look_ms;  /* when to look how far it is */
+    uint64_t applied;  /* as it counted when that began */
+};
+
+/* A backup's store was asked and has said nothing since; actors/silence.c. */
+struct silence {
+    uint64_t since_ms; /* 0: it has answered */
+    uint64_t ask_ms;   /* when to ask it again */
 };
 
 struct errand; /* something asked of a backup, or of the router, for a redirected file */
@@ -116,6 +137,14 @@ struct arranging {
     char *closed_last; /* of those, or NULL */
 };
 
+/* Files that were there before a backup that leaves them out. */
+struct older {
+    bool is_counting, is_asked; /* for a page of the primary's tree */
+    char *after;                /* where the next page begins, or NULL */
+    uint64_t due_ms;
+    uint64_t files, than_seq; /* those are older than this change; 0: none is left out */
+};
+
 struct journal {
     struct host *host;
     const struct conf *conf;
@@ -128,6 +157,9 @@ struct journal {
 
     int directory_fd; /* of the segments */
     struct failure_log failures[BACKUPS_MAX];
+    struct outage outages[BACKUPS_MAX];
+    struct silence silences[BACKUPS_MAX];
+    struct older older[BACKUPS_MAX];
     uint64_t excluded[BACKUPS_MAX]; /* changes that policy kept from it */
     struct wal *wal;
     struct catalog *catalog;
@@ -200,6 +232,9 @@ void rename_flushed(struct journal *, const struct message_flushed *);
  * the journal.  `kind` as for ledger_compare: PUT, or REMOVE_TREE for all that is below, too.
  */
 void journal_owe(struct journal *, unsigned backup, enum change_kind, const char *path,
+    uint64_t size);
+/* The record of that alone: the ledger knows. */
+void journal_note_owed(struct journal *, unsigned backup, enum change_kind, const char *path,
     uint64_t size);
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Their stable ids, 4 bytes each, little-endian; returns how many bytes. */
@@ -321,10 +356,29 @@ void arrange_committed(struct journal *);
 void on_rearrange(void *, struct envelope *);
 void arrange_walked(struct journal *, const struct message_walked *, struct view places);
 uint64_t arrange_work(struct journal *); /* when it is due again */
+uint64_t outages_work(struct journal *); /* the same */
+
+/* older.c */
+void older_know(struct journal *, unsigned backup, bool is_counted);
+uint64_t older_work(struct journal *); /* the same */
+void older_walked(struct journal *, const struct message_walked *, struct view places);
+bool older_has(const struct journal *, unsigned backup, const struct catalog_version *);
+void older_close(struct journal *);
+
+/* silence.c */
+uint64_t silence_work(struct journal *);                /* the same */
+void silence_broken(struct journal *, unsigned backup); /* its store has said something */
 
 /* compare.c */
 void on_walked(void *, struct envelope *);
 void on_passed(void *, struct envelope *);
+
+/* extras.c */
+void on_extra(void *, struct envelope *);
+/* The files that a backup holds below the path, each with its NUL; false: too many to tell. */
+bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
+void extras_survey(struct journal *, const struct message_survey *);
+uint64_t extras_prune(struct journal *, struct view backup); /* how many files */
 
 /* heirs.c */
 void heirs_tell(struct journal *);

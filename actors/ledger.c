@@ -1,9 +1,11 @@
 #include "actors/ledger_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <string.h>
 
 struct ledger *
@@ -114,14 +116,29 @@ ledger_find(struct backup *b, const char *path)
     return mark;
 }
 
-struct mark *
-ledger_mark_new(struct backup *b, const char *path, unsigned kind, uint64_t seq)
+bool
+ledger_takes(unsigned kind)
 {
+    return kind == REMOVE || kind == REMOVE_TREE || kind == RENAME;
+}
+
+unsigned
+ledger_flags(const struct mark *mark)
+{
+    return (mark->removes ? REMOVES : 0) | (mark->compares ? COMPARES : 0);
+}
+
+struct mark *
+ledger_mark_new(struct backup *b, const char *path, unsigned flagged, uint64_t seq)
+{
+    const unsigned kind = flagged & KIND_MASK;
     size_t length = strlen(path);
     struct mark *mark = memory_new(sizeof *mark + length + 1);
 
     memcpy(mark->path, path, length);
     mark->kind = (uint8_t) kind;
+    mark->removes = (flagged & REMOVES) || ledger_takes(kind);
+    mark->compares = flagged & COMPARES;
     mark->seq = mark->first_seq = seq;
     mark->since_ms = clock_ms();
     mark->is_dirty = true;
@@ -190,6 +207,18 @@ ledger_unindex(struct backup *b, struct mark *mark)
     mark->is_newest = false;
 }
 
+static void
+end_filling(struct ledger *ledger, struct backup *b)
+{
+    uint64_t held, missing;
+
+    b->filling.is_on = false;
+    catalog_held_count(ledger->args.catalog, b->id, &held, &missing);
+    LOG(INFO, "backup_filled",
+        "backup=%s files=%" PRIu64 " copied=%" PRIu64 " held=%" PRIu64 " missing=%" PRIu64, b->name,
+        b->filling.total, b->filling.copied, held, missing);
+}
+
 void
 ledger_forget(struct ledger *ledger, struct backup *b, struct mark *mark)
 {
@@ -198,11 +227,15 @@ ledger_forget(struct ledger *ledger, struct backup *b, struct mark *mark)
     ledger_unindex(b, mark);
     ledger_drop_body(b, mark);
     b->count--;
+    if (b->count + b->spilled == 0 && b->filling.is_on)
+        end_filling(ledger, b);
     b->bytes -= mark->size;
     b->detached -= mark->is_detached;
     if (b->detached == 0)
         forget_renames(b);
     free(mark->to);
+    free(mark->after);
+    free(mark->moved_to);
     free(mark->reason);
     free(mark);
 }
@@ -240,6 +273,9 @@ set_content(struct ledger *ledger, struct backup *b, struct mark *mark, const st
 {
     bool has_content = mark->kind == PUT || mark->kind == LAG_PATH || mark->kind == LAG_TREE;
 
+    mark->is_held = false;
+    free(mark->moved_to);
+    mark->moved_to = p->left_for ? memory_copy(p->left_for, strlen(p->left_for)) : NULL;
     ledger_drop_body(b, mark);
     b->bytes -= mark->size;
     mark->size = has_content ? p->size : 0;
@@ -250,11 +286,25 @@ set_content(struct ledger *ledger, struct backup *b, struct mark *mark, const st
         keep_body(ledger, b, mark, p->body);
 }
 
+bool
+ledger_brings_content(unsigned kind)
+{
+    return kind == PUT || kind == MKDIR;
+}
+
+static bool
+covers_below(unsigned kind)
+{
+    return kind == LAG_TREE || kind == LAG_PRUNE;
+}
+
 /* A newer change takes the mark over; what it stood for is superseded. */
 static void
 renew(struct ledger *ledger, struct backup *b, struct mark *mark, const struct promise *p,
-    unsigned kind)
+    unsigned flagged)
 {
+    const unsigned kind = flagged & KIND_MASK;
+    const bool removes = (flagged & REMOVES) || ledger_takes(kind);
     bool keeps_place = mark->state == QUEUED && mark->kind == PUT && kind == PUT;
     bool sets_mode = kind == CHMOD && (mark->kind == PUT || mark->kind == MKDIR);
 
@@ -269,8 +319,14 @@ renew(struct ledger *ledger, struct backup *b, struct mark *mark, const struct p
     if (!keeps_place)
         ledger_unlist(b, mark);
     mark->kind = (uint8_t) combine(mark->kind, kind);
+    /* New content at a path says nothing of what a removal left below it. */
+    mark->removes =
+        removes || (mark->removes && (covers_below(mark->kind) || !ledger_brings_content(kind)));
+    mark->compares = mark->compares && (flagged & COMPARES);
     mark->rounds = mark->tries = 0;
     mark->state = QUEUED;
+    free(mark->after); /* a tree begins again */
+    mark->after = NULL;
     set_content(ledger, b, mark, p);
     if (!keeps_place)
         ledger_enqueue(b, mark, false);
@@ -365,8 +421,10 @@ ledger_drop_below(struct ledger *ledger, struct backup *b, const char *path, boo
 /* ---- marks -------------------------------------------------------------------------- */
 
 struct mark *
-ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned kind)
+ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned flagged)
 {
+    unsigned kind = flagged & KIND_MASK;
+    const unsigned flags = (flagged & (REMOVES | COMPARES)) | (ledger_takes(kind) ? REMOVES : 0);
     struct mark *mark = ledger_known(ledger, b, p->path);
     struct wait_link *links = NULL;
     uint64_t dropped_seq = 0;
@@ -376,24 +434,31 @@ ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, un
         return mark;
     if (mark && mark->state == WALKING)
         ledger_cancel_walk(b);
-    if ((kind == REMOVE_TREE || kind == LAG_PRUNE || kind == LAG_TREE) &&
+    /* A comparison replaces no pending change. */
+    if ((flags & REMOVES) && (kind == REMOVE_TREE || kind == LAG_PRUNE || kind == LAG_TREE) &&
         ledger_drop_below(ledger, b, p->path, false, &links, &dropped_seq) > 0 &&
         kind == REMOVE_TREE)
         kind = LAG_PRUNE;
     if (mark && !is_under_way) {
-        renew(ledger, b, mark, p, kind);
+        renew(ledger, b, mark, p, kind | flags);
     } else if (!mark && ledger_is_full(ledger, b)) {
         wait_pass_on(&links, &b->idle_links);
-        ledger_spill(ledger, b, p, kind);
+        ledger_spill(ledger, b, p, kind | flags);
         return NULL;
     } else {
         bool covers_tree =
             is_under_way && (mark->covers_tree || ledger_by_state(mark->kind) != LAG_PATH);
         bool has_row = is_under_way && !covers_tree && mark->is_saved;
+        bool removes = (flags & REMOVES) ||
+            (is_under_way && mark->removes && (covers_tree || !ledger_brings_content(kind)));
+        /* Or a torn copy that a crash leaves, with the right size and time, would stay. */
+        bool compares = (flags & COMPARES) && (!is_under_way || mark->compares);
 
         if (is_under_way)
             ledger_unindex(b, mark); /* it ends, and whatever comes of it is superseded */
-        mark = ledger_mark_new(b, p->path, kind, p->seq);
+        mark = ledger_mark_new(b, p->path, kind | flags, p->seq);
+        mark->removes = removes;
+        mark->compares = compares;
         mark->is_saved = has_row; /* which the old one leaves if it is of this seq */
         mark->is_barrier = is_under_way;
         mark->covers_tree = covers_tree;
@@ -403,94 +468,4 @@ ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, un
     wait_pass_on(&links, &mark->links);
     mark->dropped_seq = later(mark->dropped_seq, dropped_seq);
     return mark;
-}
-
-struct mark *
-ledger_mark_state(struct ledger *ledger, struct backup *b, const char *path, uint64_t seq,
-    unsigned kind, uint64_t size)
-{
-    struct mark *mark = ledger_known(ledger, b, path);
-
-    /* Whatever the mark there stands for, what is said by state covers it, too. */
-    if (mark && mark->seq >= seq) {
-        seq = mark->seq;
-        mark->seq--;
-        mark->is_exact = false; /* that number may be of another path */
-    }
-    mark =
-        ledger_mark(ledger, b, &(struct promise){ .seq = seq, .path = path, .size = size }, kind);
-    if (mark)
-        mark->is_exact = false;
-    return mark;
-}
-
-/* ---- promises ----------------------------------------------------------------------- */
-
-static void
-promise_change(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned kind,
-    struct wait *wait)
-{
-    struct mark *old = ledger_known(ledger, b, p->path);
-    bool was_exact = !old || old->state == SENT || old->is_exact;
-    struct mark *mark = ledger_mark(ledger, b, p, kind);
-
-    if (mark)
-        mark->is_exact = was_exact;
-    ledger_hold(ledger, b, mark, wait);
-}
-
-void
-ledger_promise(struct ledger *ledger, unsigned backup, const struct promise *p, struct wait *wait)
-{
-    struct backup *b = &ledger->backups[backup];
-
-    if (p->kind == RENAME)
-        ledger_rename(ledger, b, p, wait);
-    else
-        promise_change(ledger, b, p, p->kind, wait);
-}
-
-void
-ledger_promise_again(struct ledger *ledger, unsigned backup, const struct promise *p)
-{
-    struct backup *b = &ledger->backups[backup];
-
-    if (p->kind == RENAME)
-        ledger_rename_by_state(ledger, b, p, NULL);
-    else
-        promise_change(ledger, b, p, ledger_by_state(p->kind), NULL);
-}
-
-void
-ledger_compare(struct ledger *ledger, unsigned backup, const struct promise *p, struct wait *wait)
-{
-    struct backup *b = &ledger->backups[backup];
-    /* A tree that was to go is still there, with all that is owed below it. */
-    unsigned kind = p->kind == REMOVE_TREE ? LAG_TREE : LAG_PATH;
-
-    if (p->kind == RENAME)
-        ledger_rename_by_state(ledger, b, p, wait);
-    else
-        ledger_hold(ledger, b, ledger_mark_state(ledger, b, p->path, p->seq, kind, p->size), wait);
-}
-
-void
-ledger_was_applied(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
-{
-    struct backup *b = &ledger->backups[backup];
-    struct mark *mark = ledger_find(b, path);
-
-    if (!mark || mark->seq > seq || !mark->is_exact ||
-        (mark->state != QUEUED && mark->state != RESTING) ||
-        (mark->first_seq < seq && ledger_by_state(mark->kind) != LAG_PATH))
-        return; /* of a tree that changed more than once, an earlier change may have failed */
-    ledger_unlist(b, mark);
-    ledger_forget(ledger, b, mark);
-    b->applied++;
-}
-
-void
-ledger_resync(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
-{
-    ledger_mark_state(ledger, &ledger->backups[backup], path, seq, LAG_TREE, 0);
 }

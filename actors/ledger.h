@@ -24,15 +24,16 @@
  *     LAG_TREE    both, for the path and all below it: prune, then walk
  *
  * Nothing that the primary has is ever removed on the way: a backup that
- * acknowledged a file keeps it.
+ * acknowledged a file keeps it.  Nor is anything removed that no recorded change removed: a
+ * comparison (ledger_resync) only copies, and what the primary does not have is held.
  *
  * At most `window_items` marks of a backup are in memory; the rest of its
  * backlog is in the catalog and is loaded as the queue empties.
  *
- * Failures: one path that fails again and again rests, longer each time, and
- * is quarantined after so many rounds.  A backup where everything fails has
- * its breaker opened: nothing is sent but one probe after each (growing,
- * jittered) wait, and no path is blamed for it.
+ * Failures: a path that fails rests, longer each time.  One path of each cause
+ * is tried again after each (growing, jittered) wait; when it succeeds, all that
+ * failed for the same cause are due.  A backup where everything fails has its
+ * breaker opened: nothing is sent but one probe, and no path is blamed for it.
  *
  * Counters: a mark is promised when it is made or renewed, and ends as exactly
  * one of applied and superseded (by a newer one of its path, by a tree that
@@ -70,10 +71,12 @@ struct promise {
     uint64_t seq;
     enum change_kind kind;
     const char *path, *to;
-    bool is_directory; /* RENAME: of a directory */
+    const char *left_for; /* what was at the path is there by now; or NULL */
+    bool is_directory;    /* RENAME: of a directory */
     uint32_t mode;
     uint64_t size, mtime_ns;
     const struct body *body; /* the whole file, or NULL: it is fetched when it is sent */
+    bool is_excluded;        /* ledger_compare: a policy may keep the new content from the backup */
 };
 
 /* What to send: good until the next call. */
@@ -84,12 +87,14 @@ struct order {
     uint32_t mode;
     uint64_t size, mtime_ns;
     bool is_barrier;
+    bool removes;            /* a recorded change removed what the primary does not have there */
+    bool compares;           /* no change is pending: an equal copy is left as it is */
     bool is_awaited;         /* by somebody who has no answer yet */
     const struct body *body; /* of a PUT, or NULL: it is fetched, or empty */
 };
 
 struct ledger_state {
-    const char *state; /* idle, syncing, behind, stalled, down */
+    const char *state; /* idle, filling, syncing, behind, stalled, down */
     uint64_t pending, pending_bytes;
     uint64_t lag_ms;
     const char *oldest_path; /* or NULL */
@@ -98,6 +103,8 @@ struct ledger_state {
     uint64_t promised, applied, superseded; /* see "Counters" above */
     uint64_t failures;
     uint64_t probe_ms;
+    uint64_t older;         /* filling: files that were there before, once counted */
+    uint64_t held, missing; /* files that the primary does not have */
 };
 
 struct ledger *ledger_new(const struct ledger_args *);
@@ -108,6 +115,9 @@ void ledger_free(struct ledger **);
  * of those added before.
  */
 unsigned ledger_add(struct ledger *, uint32_t id, const char *name);
+
+/* This backup is a cache, which keeps nothing over a restart: old copies need not wait for new ones. */
+void ledger_is_cache(struct ledger *, unsigned backup);
 
 /* `wait` may be NULL; if not, it hears when the backup has this or a later version. */
 void ledger_promise(struct ledger *, unsigned backup, const struct promise *, struct wait *);
@@ -123,7 +133,10 @@ void ledger_compare(struct ledger *, unsigned backup, const struct promise *, st
 /* Recovery: the backup had applied seq, so no mark up to it remains at path. */
 void ledger_was_applied(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
-/* Make the whole tree equal to the primary's. */
+/* An operator has this removed, though no change did. */
+void ledger_prune(struct ledger *, unsigned backup, const char *path, uint64_t seq);
+
+/* Compare the whole tree with the primary's: copy what differs, and remove nothing. */
 void ledger_resync(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
 /* The next change to send now; false: none. */
@@ -142,8 +155,16 @@ bool ledger_is_fault(const struct ledger *, unsigned backup, uint64_t attempt, e
 uint64_t ledger_ended(struct ledger *, unsigned backup, uint64_t attempt, enum outcome, enum cause,
     struct view reason);
 
+/*
+ * A comparison has found another file, or none: it is copied.  False: nothing of the kind is known.
+ * The path is good until the next call; NULL: the catalog has it.
+ */
+bool ledger_differs(struct ledger *, unsigned backup, uint64_t attempt, const char **path,
+    uint64_t *size);
+
 /* A tree to be walked: its path and where to go on, or false.  One at a time per backup. */
 bool ledger_walk(struct ledger *, unsigned backup, const char **path, const char **after);
+uint64_t ledger_walk_limit(const struct ledger *, unsigned backup); /* places wanted at most */
 /* Which walk that is; answers to earlier ones are to be dropped. */
 uint64_t ledger_walk_number(const struct ledger *, unsigned backup);
 /* What the walk found: each place, then the end of the page. */
@@ -210,10 +231,17 @@ struct lack {
  * has a file there, it is the primary's, as that was answered last or later.
  */
 bool ledger_lacks(struct ledger *, unsigned backup, const char *path, struct lack *);
+/*
+ * Another change of the path than this attempt, or one that takes a directory above it away, is still
+ * pending there: what the attempt has seen says nothing.
+ */
+bool ledger_will_change(struct ledger *, unsigned backup, uint64_t attempt, const char *path);
 /* Its place cannot be opened, and why; or, if that is empty, it can again. */
 void ledger_reached(struct ledger *, unsigned backup, struct view reason);
 /* Its breaker is open. */
 bool ledger_is_down(const struct ledger *, unsigned backup);
+/* Why it is down, for either reason; NULL: it is not. */
+const char *ledger_down_by(const struct ledger *, unsigned backup);
 
 /* What it lacks at and below path, with path > after: each path once, in their order, at most limit. */
 size_t ledger_targets(struct ledger *, unsigned backup, const char *path, const char *after,

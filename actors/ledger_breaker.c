@@ -6,8 +6,10 @@
  * behind all that has not: a file that the backup cannot take, having no room or
  * no right to, must not be every probe.
  *
- * As long as one path alone has failed, another one need not wait to be the probe.
- * And where no space is left, what makes some comes first.
+ * The probe is the smallest file: it costs least.  As long as one path alone has
+ * failed, another one need not wait to be the probe.
+ *
+ * Some failures are no sign of that, because the backup answers; ledger_rest.c.
  */
 
 #include "actors/ledger_internal.h"
@@ -75,11 +77,11 @@ suspect(struct backup *b, struct mark *mark)
 
 bool
 ledger_note_failure(struct ledger *ledger, struct backup *b, const struct sent *sent,
-    enum outcome outcome, struct view reason)
+    enum outcome outcome, enum cause cause, struct view reason)
 {
     b->failures++;
     ledger_set_reason(&b->reason, reason);
-    if (outcome == REFUSED) { /* it answers: others may do better */
+    if (ledger_blames_path(sent->mark, outcome, cause)) {
         b->is_open = b->is_open && !sent->is_probe;
         return false;
     }
@@ -102,20 +104,33 @@ ledger_probe_ms(const struct backup *b)
 }
 
 static bool
-makes_room(const struct mark *mark)
+is_file(const struct mark *mark)
 {
-    return mark->kind == REMOVE || mark->kind == REMOVE_TREE || mark->kind == LAG_PRUNE;
+    return mark->kind == PUT || mark->kind == LAG_PATH;
 }
 
 /* A RENAME needs all in its order; else what is behind may go first, as if the others had rested. */
 struct mark *
 ledger_probe(struct backup *b)
 {
-    struct mark *mark = b->queue;
+    struct mark *probe = b->queue, *mark;
 
-    if (!b->is_out_of_space || b->detached > 0)
-        return mark;
-    while (mark && !makes_room(mark))
-        mark = mark->next;
-    return mark ? mark : b->queue;
+    if (!probe || !is_file(probe) || b->detached > 0)
+        return probe;
+    DL_FOREACH(b->queue, mark)
+    {
+        if (is_file(mark) && mark->size < probe->size)
+            probe = mark;
+    }
+    return probe;
+}
+
+const char *
+ledger_down_by(const struct ledger *ledger, unsigned backup)
+{
+    const struct backup *b = &ledger->backups[backup];
+
+    if (b->shut_by)
+        return b->shut_by;
+    return b->is_open ? b->reason ? b->reason : "" : NULL;
 }

@@ -124,6 +124,8 @@ ledger_lacks(struct ledger *ledger, unsigned backup, const char *path, struct la
         add_lack(lack, 0, 0);
     if (b->has_rows || b->has_sleepers)
         look_in_catalog(ledger, b, path, lack);
+    if (catalog_is_held(ledger->args.catalog, b->id, path)) /* the primary has no such file */
+        add_lack(lack, 0, 0);
     return lack->since_ms != UINT64_MAX;
 }
 
@@ -131,4 +133,39 @@ bool
 ledger_is_down(const struct ledger *ledger, unsigned backup)
 {
     return ledger->backups[backup].is_open;
+}
+
+/* A mark or a row at the path itself stands for a change of it; one above only if it covers what is below. */
+static bool
+covers(unsigned kind, bool removes, bool is_above)
+{
+    return !is_above || (removes && ledger_by_state(kind) != LAG_PATH);
+}
+
+bool
+ledger_will_change(struct ledger *ledger, unsigned backup, uint64_t attempt, const char *path)
+{
+    struct backup *b = &ledger->backups[backup];
+    char above[PATH_BYTES_MAX + 1];
+    struct view at = view_of(path);
+    bool is_above = false;
+
+    if (b->detached > 0 && was_moved(b, path))
+        return true;
+    for (snprintf(above, sizeof above, "%s", path);; is_above = true) {
+        const struct mark *mark = ledger_find(b, above);
+        struct catalog_lag row;
+
+        if (mark && (mark->state != SENT || mark->attempt != attempt) &&
+            covers(mark->kind, mark->removes, is_above))
+            return true;
+        if (!mark && (b->has_rows || b->has_sleepers) &&
+            catalog_lag_get(ledger->args.catalog, b->id, above, &row) &&
+            covers(row.kind, row.removes, is_above))
+            return true;
+        if (at.length <= 1)
+            return false;
+        at = path_parent(at);
+        above[at.length] = '\0';
+    }
 }

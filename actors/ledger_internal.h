@@ -5,14 +5,17 @@
  * The ledger's own: its marks and queues, shared by
  *
  *     ledger.c        what a promise does to the marks
+ *     ledger_promise.c  what the journal promises a backup
  *     ledger_rename.c  what a RENAME does to them
  *     ledger_send.c   what is sent next, and how it ended
  *     ledger_breaker.c  whether the backup is to blame for a failure
+ *     ledger_rest.c   paths that rest after a failure, until its cause is gone
  *     ledger_walk.c   the walk of a tree
  *     ledger_arrive.c  who waited for a tree, once it was compared
  *     ledger_save.c   the part of a backlog that is in the catalog
  *     ledger_sleep.c  what rests for long, when there is too much of it
  *     ledger_view.c   what operators and waiters see
+ *     ledger_moved.c  marks by state; an old copy stays until the new one is there
  *     ledger_fresh.c  what may be lacking of a path
  *     ledger_hold.c   who waits for what, also for the ledger that follows
  */
@@ -24,6 +27,13 @@
 #include <utlist.h>
 
 enum mark_state { QUEUED, RESTING, SENT, WALKING };
+
+/*
+ * Added to the kind of a new mark.  REMOVES: a recorded change removed what was there, so
+ * the backup may remove what the primary does not have.  COMPARES: no change is pending,
+ * so an equal size and time is enough.
+ */
+enum { REMOVES = 256, COMPARES = 512, KIND_MASK = 255 };
 
 struct mark {
     UT_hash_handle hh;        /* in backup.marks while it is the newest of its path */
@@ -37,8 +47,11 @@ struct mark {
     uint64_t attempt;    /* SENT: as this one */
     uint64_t suspect_in; /* it failed since that success of the backup, counted from 1 */
     struct body *body;
-    char *to;     /* RENAME */
-    char *reason; /* of the last failure */
+    char *to;       /* RENAME */
+    char *after;    /* LAG_TREE: where its comparison goes on, or NULL */
+    char *reason;   /* of the last failure */
+    char *moved_to; /* what was here is to be there first; or NULL */
+    bool is_held;   /* RESTING: for that */
     struct wait_link *links;
     uint32_t detached_at; /* the first of backup.renames behind it */
     uint32_t mode;
@@ -46,7 +59,10 @@ struct mark {
     uint16_t tries;  /* of this round */
     uint8_t kind;    /* enum change_kind, or LAG_... */
     uint8_t state;   /* enum mark_state */
+    uint8_t cause;   /* enum cause: of the last failure */
     bool is_barrier; /* the mark it replaced is under way */
+    bool removes;    /* see REMOVES */
+    bool compares;   /* see COMPARES */
     bool is_exact;   /* stands for the changes of its path up to seq, and for nothing else */
     bool is_newest;  /* found by its path */
     /*
@@ -60,6 +76,8 @@ struct mark {
     bool is_saved;    /* has a row in the catalog */
     bool is_dirty;    /* which is not what it should be */
     bool is_quarantined, is_dead;
+    bool is_probe; /* of its cause: the others that failed for it wait for this one */
+    bool was_quarantined, was_dead; /* before that */
     char path[];
 };
 
@@ -75,6 +93,12 @@ struct moved {
     char *from, *to;
 };
 
+/* A comparison of the whole primary: first all files are counted, then each is compared. */
+struct filling {
+    bool is_on, is_counting;
+    uint64_t total, total_bytes, seen, copied;
+};
+
 struct arrival;
 
 struct backup {
@@ -88,11 +112,14 @@ struct backup {
     uint64_t walk_number;
     char *walk_after;
     bool walk_asked, walk_done, walk_failed, walk_pruned;
+    struct filling filling;
+    bool is_cache;
     bool root_found; /* the walk found something at its beginning */
     uint64_t root_size;
     struct moved *renames; /* since the oldest mark that is detached */
     size_t rename_count, rename_room;
     uint64_t detached;            /* marks */
+    bool has_held;                /* some that rest are held back, or were */
     struct wait_link *idle_links; /* pass on to an arrival when memory has all that is lacking */
     struct arrival *arrivals;     /* trees that were compared, for those who waited for them */
 
@@ -119,7 +146,10 @@ struct backup {
     unsigned in_a_row; /* failures since the last success */
     unsigned openings; /* failed probes since the last success */
     uint64_t probe_due_ms;
-    bool is_out_of_space; /* as it said last */
+    uint64_t
+        no_space_bytes; /* files of this size found no space, larger ones rest untried; 0: none */
+    uint64_t cause_due_ms; /* when causes are probed; 0: nothing has failed yet */
+    unsigned cause_probes; /* since the last one that succeeded */
     uint64_t successes;
     uint64_t suspects; /* paths that failed since the last one */
     char *reason;      /* of the last failure, until a success */
@@ -153,6 +183,13 @@ struct mark *ledger_mark(struct ledger *, struct backup *, const struct promise 
 /* The same by state, whatever seq the mark there has. */
 struct mark *ledger_mark_state(struct ledger *, struct backup *, const char *path, uint64_t seq,
     unsigned kind, uint64_t size);
+/* The same of a path that a RENAME has left. */
+struct mark *ledger_mark_left(struct ledger *, struct backup *, const char *path, uint64_t seq,
+    unsigned kind, const char *to);
+/* Put the mark to rest, if what was at its path is not yet where it is to be. */
+bool ledger_hold_back(struct ledger *, struct backup *, struct mark *);
+/* Queue again one of those for which that is over; false: there is none. */
+bool ledger_let_go(struct ledger *, struct backup *);
 /* Where the renames behind a detached mark have taken a path of its; free() it. */
 char *ledger_by_now(const struct backup *, const struct mark *, const char *path);
 /*
@@ -172,6 +209,10 @@ void ledger_rename_by_state(struct ledger *, struct backup *, const struct promi
     struct wait *);
 /* As it is to be said when nobody knows what arrived. */
 unsigned ledger_by_state(unsigned kind);
+bool ledger_takes(unsigned kind);          /* something away, by a client's change */
+bool ledger_brings_content(unsigned kind); /* a client's, by this change */
+/* REMOVES and COMPARES, as a mark has them. */
+unsigned ledger_flags(const struct mark *);
 
 /* Every live mark, once. */
 void ledger_each_mark(struct backup *, void (*each)(void *context, struct mark *), void *context);
@@ -184,11 +225,26 @@ void ledger_set_reason(char **place, struct view reason);
 void ledger_note_success(struct backup *);
 /* True if the backup, not the path, is to blame. */
 bool ledger_note_failure(struct ledger *, struct backup *, const struct sent *, enum outcome,
-    struct view reason);
+    enum cause, struct view reason);
 /* The breaker is open: when the first of the queue may be the probe, in clock_ms(). */
 uint64_t ledger_probe_ms(const struct backup *);
 /* And which one it is then; NULL: nothing is queued. */
 struct mark *ledger_probe(struct backup *);
+
+/* The path, not the backup, is to blame: others may do better. */
+bool ledger_blames_path(const struct mark *, enum outcome, enum cause);
+/* After a failure, in no list: the mark rests, and as long as the failure asks for. */
+void ledger_rest_until(struct backup *, struct mark *, uint64_t due_ms);
+void ledger_rest(struct ledger *, struct backup *, struct mark *, enum outcome, enum cause);
+/* What the first of the queue needs is known not to be there: they rest, too. */
+void ledger_pass_over(struct ledger *, struct backup *);
+/* One path of each cause is due, if it is time; and when that is, in clock_ms(), or UINT64_MAX. */
+void ledger_probe_causes(struct ledger *, struct backup *);
+uint64_t ledger_cause_ms(const struct backup *);
+/* Nothing is queued or sent but such probes; how many, of quarantined paths and of dead ones. */
+bool ledger_only_probes(const struct backup *, uint64_t counts[2]);
+/* The backup has done what the mark says: if others rest for the same cause, they are due. */
+void ledger_end_cause(struct ledger *, struct backup *, const struct mark *);
 
 /* No more marks go to memory.  If marks can be put to sleep for that, they are: none that rests stays good. */
 bool ledger_is_full(struct ledger *, struct backup *);
@@ -219,6 +275,8 @@ bool ledger_has_sleepers_in(struct ledger *, struct backup *, const char *path);
 /* One may stand for this change; or, if that is 0, for one at or below the path. */
 bool ledger_sleeps(struct ledger *, struct backup *, uint64_t seq, const char *path);
 
+/* A comparison lets other trees pass: it goes on where it was.  False: not now. */
+bool ledger_suspend_walk(struct backup *);
 /* The tree goes back among those to be walked, from its beginning. */
 void ledger_cancel_walk(struct backup *);
 /* Forget it if it is walked and pruned; put it to rest if either failed. */

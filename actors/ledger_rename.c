@@ -60,10 +60,10 @@ void
 ledger_rename_by_state(struct ledger *ledger, struct backup *b, const struct promise *p,
     struct wait *wait)
 {
-    unsigned kind = p->is_directory ? LAG_TREE : LAG_PATH;
+    unsigned kind = (p->is_directory ? LAG_TREE : LAG_PATH) | REMOVES;
 
     /* One by one: the second mark may take the first one's place, and its waits. */
-    ledger_hold(ledger, b, ledger_mark_state(ledger, b, p->path, p->seq, kind, 0), wait);
+    ledger_hold(ledger, b, ledger_mark_left(ledger, b, p->path, p->seq, kind, p->to), wait);
     ledger_hold(ledger, b, ledger_mark_state(ledger, b, p->to, p->seq, kind, p->size), wait);
 }
 
@@ -98,7 +98,7 @@ rename_unsent(struct ledger *ledger, struct backup *b, struct mark *mark, const 
     wait_pass_on(&held, links);
     if (wait)
         wait_hold(wait, ledger_index(ledger, b), links);
-    ledger_mark_state(ledger, b, p->path, p->seq, LAG_PATH, 0);
+    ledger_mark_left(ledger, b, p->path, p->seq, LAG_PATH | REMOVES, p->to);
 }
 
 /* What is owed under a new name, once the RENAME is in the queue. */
@@ -117,7 +117,7 @@ owe_moved(struct owed **list, struct mark *mark, const struct promise *p, bool i
     size_t length = strlen(p->to) + strlen(rest);
     struct owed *owed = memory_new(sizeof *owed + length + 1);
 
-    owed->kind = is_tree ? LAG_TREE : LAG_PATH;
+    owed->kind = (is_tree ? LAG_TREE : LAG_PATH) | ledger_flags(mark);
     owed->size = mark->size;
     wait_pass_on(&mark->links, &owed->links);
     snprintf(owed->path, length + 1, "%s%s", p->to, rest);
@@ -240,10 +240,13 @@ is_at_or_below(const char *path, const char *tree)
  * made something else of that name, and a RENAME would move that.
  */
 static bool
-is_certain(struct backup *b, const struct promise *p, const struct mark *at)
+is_certain(const struct ledger *ledger, struct backup *b, const struct promise *p,
+    const struct mark *at)
 {
     struct sent *sent, *next;
-    bool certain = b->rename_count < RENAMES_MAX && (!at || is_ready(at) || at->state == SENT) &&
+    struct mark *left, *next_left;
+    bool certain = !catalog_holds_below(ledger->args.catalog, b->id, p->path) &&
+        b->rename_count < RENAMES_MAX && (!at || is_ready(at) || at->state == SENT) &&
         !is_in_owed_tree(b, p->path) && !ledger_has_arrivals(b, p->path);
 
     HASH_ITER(hh, b->sent, sent, next)
@@ -254,6 +257,11 @@ is_certain(struct backup *b, const struct promise *p, const struct mark *at)
             (is_at_or_below(mark->path, p->path) ||
                 (covers_tree(mark) && is_at_or_below(p->path, mark->path))))
             certain = false;
+    }
+    HASH_ITER(hh, b->marks, left, next_left)
+    {
+        if (left->moved_to && is_at_or_below(left->path, p->path))
+            certain = false; /* an old copy stays where it is until the new one is there */
     }
     return certain;
 }
@@ -325,7 +333,7 @@ ledger_rename(struct ledger *ledger, struct backup *b, const struct promise *p, 
         rename_unsent(ledger, b, old, p, wait);
         return;
     }
-    if (is_full || b->has_sleepers || !is_certain(b, p, old)) {
+    if (is_full || b->has_sleepers || !is_certain(ledger, b, p, old)) {
         ledger_rename_by_state(ledger, b, p, wait);
         return;
     }

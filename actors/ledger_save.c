@@ -60,18 +60,21 @@ ledger_unspill(struct backup *b, uint64_t rows, uint64_t bytes)
 }
 
 void
-ledger_spill(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned kind)
+ledger_spill(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned flagged)
 {
+    const unsigned kind = flagged & KIND_MASK;
     struct catalog_lag old,
         row = {
             .backup = b->id,
             .path = p->path,
             .seq = p->seq,
             .kind = ledger_by_state(kind),
+            .removes = flagged & REMOVES,
+            .compares = flagged & COMPARES,
             .mode = p->mode,
             .size = kind == PUT || kind == LAG_PATH ? p->size : 0,
             .since_ms = wall_of(clock_ms()),
-            .reason = "",
+            .reason = p->left_for ? p->left_for : "",
         };
     struct report report;
 
@@ -79,6 +82,9 @@ ledger_spill(struct ledger *ledger, struct backup *b, const struct promise *p, u
         b->superseded += ledger_unspill(b, 1, old.size);
         if (old.kind != LAG_PATH && row.kind != LAG_PRUNE)
             row.kind = LAG_TREE;
+        row.removes =
+            row.removes || (old.removes && (old.kind != LAG_PATH || !ledger_brings_content(kind)));
+        row.compares = row.compares && old.compares;
         if (kind == CHMOD || old.seq > p->seq)
             row.size = old.size;
         if (old.seq > p->seq) /* an older change failed: what is owed is the newer one */
@@ -133,6 +139,8 @@ add_mark(struct loading *loading, const struct catalog_lag *row)
     loading->loaded++;
     loading->bytes += row->size;
     mark = ledger_mark_new(b, row->path, ledger_by_state(row->kind), row->seq);
+    mark->removes = row->removes;
+    mark->compares = row->compares;
     mark->is_saved = true;
     mark->is_dirty = false;
     mark->mode = row->mode;
@@ -140,6 +148,8 @@ add_mark(struct loading *loading, const struct catalog_lag *row)
     b->bytes += row->size;
     mark->since_ms = monotonic_of(row->since_ms, 0);
     mark->rounds = (uint16_t) row->failures;
+    if (*row->reason == '/')
+        mark->moved_to = memory_copy(row->reason, strlen(row->reason));
     if (row->rest_until_ms > 0) {
         mark->state = RESTING;
         mark->due_ms = due_of(loading->ledger, row);
@@ -238,37 +248,46 @@ static enum outcome
 save_row(struct ledger *ledger, struct backup *b, const struct mark *mark, const char *path,
     unsigned kind, struct report *report)
 {
+    const bool rests = mark->is_quarantined || mark->is_dead;
+    const char *reason =
+        mark->moved_to && (mark->is_held || !rests) ? mark->moved_to : mark->reason;
+
     return catalog_lag_put(ledger->args.catalog,
         &(struct catalog_lag){
             .backup = b->id,
             .path = path,
             .seq = mark->seq,
             .kind = kind,
+            .removes = mark->removes,
+            .compares = mark->compares,
             .mode = mark->mode,
             .size = mark->size,
             .since_ms = wall_of(mark->since_ms),
             .failures = mark->rounds,
-            .rest_until_ms = mark->is_quarantined || mark->is_dead ? wall_of(mark->due_ms) : 0,
+            .rest_until_ms = rests ? wall_of(mark->due_ms) : 0,
             .is_dead = mark->is_dead,
-            .reason = mark->reason ? mark->reason : "",
+            .reason = reason ? reason : "",
         },
         report);
 }
 
 /* What is newer at the path says nothing of what is below it: that is owed as well. */
 static void
-cover_tree(struct mark *newest)
+cover_tree(struct mark *newest, const struct mark *tree)
 {
-    newest->is_dirty = newest->is_dirty || !newest->covers_tree;
+    newest->is_dirty = newest->is_dirty || !newest->covers_tree || newest->removes != tree->removes;
     newest->covers_tree = true;
+    newest->removes = newest->removes || tree->removes;
 }
 
 static enum outcome
-cover_tree_in_row(struct ledger *ledger, struct catalog_lag *row, struct report *report)
+cover_tree_in_row(struct ledger *ledger, struct catalog_lag *row, const struct mark *tree,
+    struct report *report)
 {
-    if (row->kind == LAG_TREE)
+    if (row->kind == LAG_TREE && (row->removes || !tree->removes))
         return DONE;
     row->kind = LAG_TREE;
+    row->removes = row->removes || tree->removes;
     return catalog_lag_put(ledger->args.catalog, row, report);
 }
 
@@ -286,11 +305,11 @@ save_unless_newer(struct ledger *ledger, struct backup *b, const struct mark *ma
 
     if (newest && newest != mark && newest->seq >= mark->seq) {
         if (kind != LAG_PATH)
-            cover_tree(newest);
+            cover_tree(newest, mark);
         return DONE;
     }
     if (catalog_lag_get(ledger->args.catalog, b->id, path, &row) && row.seq > mark->seq)
-        return kind != LAG_PATH ? cover_tree_in_row(ledger, &row, report) : DONE;
+        return kind != LAG_PATH ? cover_tree_in_row(ledger, &row, mark, report) : DONE;
     return save_row(ledger, b, mark, path, kind, report);
 }
 
@@ -322,7 +341,7 @@ keep_rename(struct backup *b, const struct mark *mark)
         struct mark *newest = are_trees[i] ? ledger_find(b, paths[i]) : NULL;
 
         if (newest)
-            cover_tree(newest);
+            cover_tree(newest, mark);
     }
 }
 

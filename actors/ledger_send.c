@@ -48,6 +48,10 @@ note_sent(struct ledger *ledger, struct backup *b, struct mark *mark, bool prune
 static void
 order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct order *order)
 {
+    /* Nobody has removed what is held below a directory that goes: so all else goes one by one. */
+    if ((mark->kind == REMOVE || mark->kind == REMOVE_TREE) &&
+        catalog_holds_below(ledger->args.catalog, b->id, mark->path))
+        mark->kind = LAG_PRUNE;
     *order = (struct order){
         .attempt = ledger->next_attempt,
         .seq = mark->seq,
@@ -59,6 +63,8 @@ order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct or
         .mtime_ns = mark->mtime_ns,
         .is_barrier = mark->is_barrier || mark->kind == RENAME || mark->kind == REMOVE_TREE ||
             mark->kind == LAG_PRUNE || has_busy_ancestor(b, mark->path),
+        .removes = mark->removes,
+        .compares = mark->compares,
         .is_awaited = mark->links != NULL,
         .body = mark->body,
     };
@@ -69,21 +75,34 @@ order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct or
     note_sent(ledger, b, mark, false);
 }
 
-/* A tree begins: first goes what the primary has not, then it is walked. */
 static void
-begin_tree(struct ledger *ledger, struct backup *b, struct mark *tree, struct order *order)
+begin_walk(struct backup *b, struct mark *tree)
 {
     tree->state = WALKING;
     b->walking = tree;
-    b->walk_after = memory_copy("", 0);
+    b->walk_pruned = tree->after != NULL; /* it goes on after another tree */
+    b->walk_after = tree->after ? tree->after : memory_copy("", 0);
+    tree->after = NULL;
     b->walk_number++;
-    b->walk_asked = b->walk_done = b->walk_failed = b->walk_pruned = b->root_found = false;
+    b->walk_asked = b->walk_done = b->walk_failed = b->root_found = false;
+}
+
+/* A tree begins: first goes, or is found, what the primary has not; then it is walked. */
+static void
+begin_tree(struct ledger *ledger, struct backup *b, struct mark *tree, struct order *order)
+{
+    begin_walk(b, tree);
+    if (!tree->removes)
+        catalog_held_delete_below(ledger->args.catalog, b->id, tree->path);
+    if (!tree->removes && strcmp(tree->path, "/") == 0)
+        b->filling = (struct filling){ .is_on = true, .is_counting = true };
     *order = (struct order){
         .attempt = ledger->next_attempt,
         .seq = tree->seq,
         .kind = LAG_PRUNE,
         .path = tree->path,
         .is_barrier = true,
+        .removes = tree->removes,
     };
     note_sent(ledger, b, tree, true);
 }
@@ -153,6 +172,32 @@ is_full(const struct ledger *ledger, const struct backup *b)
     return HASH_COUNT(b->sent) >= (b->is_open ? 1 : ledger->args.in_flight);
 }
 
+/* The first that may be sent now, out of the queue; or NULL. */
+static struct mark *
+take_next(struct ledger *ledger, struct backup *b)
+{
+    for (;;) {
+        struct mark *mark;
+
+        if (!b->is_open)
+            ledger_pass_over(ledger, b);
+        mark = b->is_open ? ledger_probe(b) : b->queue;
+        if ((!mark && ledger_let_go(ledger, b)) ||
+            (mark && mark->kind == LAG_TREE && mark->removes && b->walking &&
+                ledger_suspend_walk(b)))
+            continue;
+        if (!mark || is_blocked(b, mark))
+            return NULL;
+        ledger_unlist(b, mark);
+        mark->is_held = false;
+        if (ledger_hold_back(ledger, b, mark))
+            continue;
+        if (mark->kind != LAG_TREE || !mark->after)
+            return mark;
+        begin_walk(b, mark);
+    }
+}
+
 bool
 ledger_next(struct ledger *ledger, unsigned backup, struct order *order)
 {
@@ -162,11 +207,11 @@ ledger_next(struct ledger *ledger, unsigned backup, struct order *order)
     if (is_full(ledger, b) || (b->is_open && clock_ms() < ledger_probe_ms(b)))
         return false;
     ledger_load(ledger, b);
+    ledger_probe_causes(ledger, b);
     wake_rested(b);
-    mark = b->is_open ? ledger_probe(b) : b->queue;
-    if (!mark || is_blocked(b, mark))
+    mark = take_next(ledger, b);
+    if (!mark)
         return false;
-    ledger_unlist(b, mark);
     if (mark->kind == LAG_TREE)
         begin_tree(ledger, b, mark, order);
     else
@@ -180,6 +225,7 @@ static void
 succeed(struct ledger *ledger, struct backup *b, struct mark *mark)
 {
     b->applied++;
+    ledger_end_cause(ledger, b, mark);
     if (mark->kind != LAG_PRUNE) /* what it has brought is the newest there is */
         wait_release(&mark->links, ledger_index(ledger, b));
     if (ledger_reads_primary(mark)) {
@@ -218,36 +264,6 @@ ledger_is_fault(const struct ledger *ledger, unsigned backup, uint64_t attempt, 
     return sent && is_fault(sent, cause);
 }
 
-static void
-rest_until(struct backup *b, struct mark *mark, uint64_t due_ms)
-{
-    mark->state = RESTING;
-    mark->due_ms = due_ms;
-    ledger_enqueue(b, mark, false);
-}
-
-static void
-rest(struct ledger *ledger, struct backup *b, struct mark *mark, enum outcome outcome)
-{
-    uint64_t wait;
-
-    mark->tries++;
-    if (outcome == REFUSED) {
-        mark->is_dead = true;
-        wait = ledger->args.quarantine_ms;
-    } else if (mark->tries < ledger->args.retries_per_round) {
-        wait = ledger_backoff_ms(ledger, mark->tries - 1u, ledger->args.retry_interval_ms);
-    } else {
-        mark->tries = 0;
-        mark->rounds++;
-        mark->is_quarantined = mark->rounds >= ledger->args.quarantine_after;
-        wait = mark->is_quarantined ? ledger->args.quarantine_ms : ledger->args.retry_interval_ms;
-    }
-    b->dead += mark->is_dead;
-    b->quarantined += mark->is_quarantined;
-    rest_until(b, mark, clock_ms() + wait);
-}
-
 /*
  * What was removed or moved may not be removed or moved by a repetition: what
  * stands there by now came later.  Compare with the primary instead.  What is owed for that, or NULL.
@@ -258,8 +274,9 @@ fail_to_state(struct ledger *ledger, struct backup *b, struct mark *mark)
     struct wait_link *links = NULL;
     bool is_path = mark->kind == LAG_PATH || (mark->kind == RENAME && mark->is_file) ||
         mark->kind == PUT || mark->kind == MKDIR || mark->kind == CHMOD;
-    unsigned kind = is_path ? LAG_PATH : LAG_TREE;
-    unsigned kind_there = mark->covers_tree ? LAG_TREE : kind; /* where a RENAME goes */
+    const unsigned flags = ledger_flags(mark);
+    unsigned kind = (is_path ? LAG_PATH : LAG_TREE) | flags;
+    unsigned kind_there = mark->covers_tree ? LAG_TREE | flags : kind; /* where a RENAME goes */
     char *path = ledger_by_now(b, mark, mark->path);
     char *from = memory_copy(mark->path, strlen(mark->path));
     char *to = mark->to ? ledger_by_now(b, mark, mark->to) : NULL;
@@ -274,7 +291,7 @@ fail_to_state(struct ledger *ledger, struct backup *b, struct mark *mark)
     if (owed && !to)
         owed->is_barrier = true;
     if (to) {
-        ledger_hold_all(ledger, b, ledger_mark_state(ledger, b, from, seq, kind, 0), links);
+        ledger_hold_all(ledger, b, ledger_mark_left(ledger, b, from, seq, kind, to), links);
         ledger_hold_all(ledger, b, ledger_mark_state(ledger, b, to, seq, kind_there, 0), links);
     }
     wait_release(&links, ledger_index(ledger, b));
@@ -317,7 +334,7 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
 {
     struct mark *mark = sent->mark;
     bool blames_backup = (b->is_open || is_fault(sent, cause)) &&
-        ledger_note_failure(ledger, b, sent, outcome, reason);
+        ledger_note_failure(ledger, b, sent, outcome, cause, reason);
     bool is_single = mark->kind == PUT || mark->kind == MKDIR || mark->kind == LAG_PATH ||
         mark->kind == LAG_PRUNE || (mark->kind == CHMOD && cause != CAUSE_NOT_FOUND);
 
@@ -333,7 +350,7 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
         if (was_by_state && owed && !blames_backup) {
             ledger_set_reason(&owed->reason, reason);
             ledger_unlist(b, owed);
-            rest(ledger, b, owed, outcome);
+            ledger_rest(ledger, b, owed, outcome, cause);
         }
         if (is_moved_on)
             give_up_renames(ledger, b);
@@ -342,20 +359,20 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
         mark->kind = (uint8_t) ledger_by_state(mark->kind);
         mark->is_barrier = mark->is_barrier || outcome == REFUSED; /* by what went beside it? */
         if (blames_backup)
-            rest_until(b, mark, b->probe_due_ms);
+            ledger_rest_until(b, mark, b->probe_due_ms);
         else
-            rest(ledger, b, mark, outcome);
+            ledger_rest(ledger, b, mark, outcome, cause);
     }
 }
 
 static void
 tree_pruned(struct ledger *ledger, struct backup *b, const struct sent *sent, enum outcome outcome,
-    struct view reason)
+    enum cause cause, struct view reason)
 {
     if (outcome == DONE)
         ledger_note_success(b);
     else
-        ledger_note_failure(ledger, b, sent, outcome, reason);
+        ledger_note_failure(ledger, b, sent, outcome, cause, reason);
     if (!sent->mark)
         return;
     if (outcome == DONE) {
@@ -364,8 +381,9 @@ tree_pruned(struct ledger *ledger, struct backup *b, const struct sent *sent, en
         return;
     }
     ledger_set_reason(&sent->mark->reason, reason);
+    sent->mark->cause = (uint8_t) cause;
     ledger_rest_tree(b);
-    if (outcome == REFUSED) /* it is not down */
+    if (ledger_blames_path(sent->mark, outcome, cause))
         sent->mark->tries++;
 }
 
@@ -380,9 +398,8 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     if (!sent)
         return 0; /* an answer nobody waits for */
     HASH_DEL(b->sent, sent);
-    b->is_out_of_space = cause == CAUSE_NO_SPACE;
     if (sent->prunes_tree) {
-        tree_pruned(ledger, b, sent, outcome, reason);
+        tree_pruned(ledger, b, sent, outcome, cause, reason);
     } else if (outcome == DONE) {
         applied_seq = sent->mark->is_exact ? sent->mark->seq : 0;
         ledger_note_success(b);
@@ -394,12 +411,41 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     return applied_seq;
 }
 
+bool
+ledger_differs(struct ledger *ledger, unsigned backup, uint64_t attempt, const char **path,
+    uint64_t *size)
+{
+    struct backup *b = &ledger->backups[backup];
+    struct sent *sent = find_sent(b, attempt);
+    struct mark *mark = sent ? sent->mark : NULL;
+
+    if (!mark || !mark->compares || mark->is_detached)
+        return false;
+    HASH_DEL(b->sent, sent);
+    free(sent);
+    ledger_note_success(b);
+    mark->compares = mark->is_exact = false;
+    b->filling.copied++;
+    if (mark->is_newest) {
+        mark->is_dirty = true;
+        mark->state = QUEUED;
+        ledger_enqueue(b, mark, false);
+    } else {
+        mark = fail_to_state(ledger, b, mark); /* the newer one may not bring the content */
+    }
+    *path = mark ? mark->path : NULL;
+    *size = mark ? mark->size : 0;
+    return true;
+}
+
 /* When there is something to do although nobody has said anything. */
 static uint64_t
 due_of(const struct ledger *ledger, const struct backup *b)
 {
     uint64_t due = b->resting ? b->rest_due_ms : UINT64_MAX;
 
+    if (ledger_cause_ms(b) < due)
+        due = ledger_cause_ms(b);
     if (ledger_wake_ms(ledger, b) < due)
         due = ledger_wake_ms(ledger, b);
     if (is_full(ledger, b))

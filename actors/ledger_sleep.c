@@ -58,12 +58,15 @@ ledger_make_room(struct ledger *ledger, struct backup *b)
     const uint64_t now = clock_ms();
     struct mark *mark, *next;
     struct report report;
+    bool has_probe = false;
     unsigned count = 0;
 
     if (b->dead + b->quarantined == 0)
         return false;
     DL_FOREACH_SAFE(b->resting, mark, next)
     {
+        has_probe = has_probe || count == SLEEPERS_AT_ONCE ||
+            (mark->cause == CAUSE_NO_SPACE && !mark->is_held && !may_sleep(mark, now));
         if (count == SLEEPERS_AT_ONCE)
             break;
         if (!may_sleep(mark, now))
@@ -74,6 +77,8 @@ ledger_make_room(struct ledger *ledger, struct backup *b)
         put_to_sleep(ledger, b, mark);
         count++;
     }
+    if (!has_probe) /* of the files that found no space: so the next file is sent */
+        b->no_space_bytes = 0;
     return count > 0;
 }
 

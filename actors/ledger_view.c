@@ -88,8 +88,11 @@ await_mark(void *context, struct mark *mark)
         : is_at_or_below(mark->path, a->path) || (mark->to && is_at_or_below(mark->to, a->path)) ||
             (mark->kind == LAG_TREE && is_at_or_below(a->path, mark->path));
 
-    if (is_meant)
-        wait_hold(a->wait, a->backup, &mark->links);
+    if (!is_meant)
+        return;
+    wait_hold(a->wait, a->backup, &mark->links);
+    if (mark->reason)
+        wait_blame(mark->links, a->backup, mark->cause, view_of(mark->reason));
 }
 
 void
@@ -119,19 +122,44 @@ ledger_reached(struct ledger *ledger, unsigned backup, struct view reason)
 {
     struct backup *b = &ledger->backups[backup];
 
+    if (b->shut_by && reason.length == 0)
+        b->probe_due_ms = clock_ms(); /* what failed there may succeed now */
     free(b->shut_by);
     b->shut_by = reason.length > 0 ? view_dup(reason) : NULL;
 }
 
+/* A comparison of the whole primary is to come, or what it has found is not copied yet. */
+static bool
+is_filling(struct backup *b, uint64_t pending)
+{
+    const struct mark *root = ledger_find(b, "/");
+
+    b->filling.is_on = b->filling.is_on && pending > 0;
+    return b->filling.is_on || (root && root->kind == LAG_TREE && !root->removes);
+}
+
+/* Files that the comparison has counted, and not looked at yet. */
+static uint64_t
+unseen(const struct backup *b)
+{
+    const struct filling *filling = &b->filling;
+
+    return filling->is_on && !filling->is_counting && filling->seen < filling->total
+        ? filling->total - filling->seen
+        : 0;
+}
+
 static const char *
-state_name(const struct backup *b, uint64_t pending, uint64_t lag_ms)
+state_name(struct backup *b, uint64_t pending, uint64_t lag_ms, bool only_probes)
 {
     if (b->is_open || b->shut_by)
         return "down";
     if (pending == 0)
         return "idle";
-    if (!b->sent && !b->queue && !b->walking && !b->has_rows)
+    if (only_probes && !b->walking && !b->has_rows)
         return "stalled";
+    if (is_filling(b, pending))
+        return "filling";
     return lag_ms < BEHIND_MS ? "syncing" : "behind";
 }
 
@@ -142,7 +170,9 @@ ledger_state(struct ledger *ledger, unsigned backup, struct ledger_state *state)
     uint64_t now = clock_ms();
     struct mark *oldest = NULL;
     /* Rows may be there that were counted as something else: not in sync before one has looked. */
-    uint64_t unknown = (b->has_rows || b->has_sleepers) && b->spilled == 0;
+    uint64_t unknown = ((b->has_rows || b->has_sleepers) && b->spilled == 0) + unseen(b);
+    uint64_t probes[2];
+    const bool only_probes = ledger_only_probes(b, probes);
 
     ledger_each_mark(b, find_oldest, &oldest);
     *state = (struct ledger_state){
@@ -150,20 +180,23 @@ ledger_state(struct ledger *ledger, unsigned backup, struct ledger_state *state)
         .pending_bytes = b->bytes + b->spilled_bytes,
         .lag_ms = oldest && now > oldest->since_ms ? now - oldest->since_ms : 0,
         .oldest_path = oldest ? oldest->path : NULL,
-        .reason = b->reason ? b->reason
-            : b->shut_by    ? b->shut_by
-                            : "",
-        .quarantined = b->quarantined + b->sleepers[false],
-        .dead = b->dead + b->sleepers[true],
+        .reason = b->shut_by ? b->shut_by
+            : b->reason      ? b->reason
+                             : "",
+        .quarantined = b->quarantined + b->sleepers[false] + probes[false],
+        .dead = b->dead + b->sleepers[true] + probes[true],
         .promised = b->promised + unknown,
         .applied = b->applied,
         .superseded = b->superseded,
         .failures = b->failures,
         .probe_ms = b->is_open && b->probe_due_ms > now ? b->probe_due_ms - now : 0,
     };
+    catalog_held_count(ledger->args.catalog, b->id, &state->held, &state->missing);
     if (oldest && oldest->reason && !*state->reason)
         state->reason = oldest->reason;
-    state->state = state_name(b, state->pending, state->lag_ms);
+    state->state = state_name(b, state->pending, state->lag_ms, only_probes);
+    if (is_filling(b, state->pending) && !b->filling.is_counting)
+        state->older = b->filling.total;
 }
 
 struct picking {
@@ -199,6 +232,8 @@ by_path(const void *a, const void *b)
 static void
 target_of(const struct mark *mark, struct target *target)
 {
+    const bool is_dead = mark->is_dead || (mark->is_probe && mark->was_dead);
+
     *target = (struct target){
         .path = mark->path,
         .seq = mark->seq,
@@ -206,8 +241,9 @@ target_of(const struct mark *mark, struct target *target)
         .size = mark->size,
         .failures = mark->rounds,
         .is_sent = mark->state == SENT,
-        .is_quarantined = mark->is_quarantined || mark->is_dead,
-        .is_dead = mark->is_dead,
+        .is_quarantined =
+            mark->is_quarantined || is_dead || (mark->is_probe && mark->was_quarantined),
+        .is_dead = is_dead,
         .reason = mark->reason ? mark->reason : "",
     };
 }

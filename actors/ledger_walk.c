@@ -5,12 +5,17 @@
 #include "actors/ledger_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 enum {
     WALK_RETRY_MS = 1000,
+    /* A comparison makes room for new changes: few old files wait in front of them. */
+    COMPARED_AT_ONCE = 128,
+    WAITING_MAX = 64,
     DOUBLINGS = 5, /* while the primary cannot read all of it */
 };
 
@@ -38,6 +43,21 @@ ledger_cancel_walk(struct backup *b)
     ledger_enqueue(b, tree, false);
 }
 
+bool
+ledger_suspend_walk(struct backup *b)
+{
+    struct mark *tree = b->walking;
+
+    if (tree->removes || b->walk_asked || b->walk_done || !b->walk_pruned || b->filling.is_counting)
+        return false;
+    tree->after = b->walk_after;
+    b->walk_after = NULL;
+    end_walk(b);
+    tree->state = QUEUED;
+    ledger_enqueue(b, tree, false);
+    return true;
+}
+
 /* All of the tree has marks of its own now, but for its beginning. */
 void
 ledger_finish_walk(struct ledger *ledger, struct backup *b)
@@ -54,6 +74,8 @@ ledger_finish_walk(struct ledger *ledger, struct backup *b)
         return;
     }
     path = memory_copy(tree->path, strlen(tree->path));
+    if (!tree->removes)
+        b->filling.seen = b->filling.total; /* some have gone since they were counted */
     end_walk(b);
     ledger_arrived(b, path, &tree->links);
     ledger_forget(ledger, b, tree);
@@ -69,17 +91,46 @@ ledger_walk_number(const struct ledger *ledger, unsigned backup)
     return ledger->backups[backup].walk_number;
 }
 
+static bool
+goes_slowly(const struct backup *b)
+{
+    return b->walking && !b->walking->removes && !b->filling.is_counting;
+}
+
+static bool
+has_time(const struct backup *b)
+{
+    return !goes_slowly(b) || b->queued + HASH_COUNT(b->sent) < WAITING_MAX;
+}
+
+uint64_t
+ledger_walk_limit(const struct ledger *ledger, unsigned backup)
+{
+    return goes_slowly(&ledger->backups[backup]) ? COMPARED_AT_ONCE : UINT64_MAX;
+}
+
 bool
 ledger_walk(struct ledger *ledger, unsigned backup, const char **path, const char **after)
 {
     struct backup *b = &ledger->backups[backup];
 
-    if (!b->walking || b->walk_asked || b->walk_done)
+    if (!b->walking || b->walk_asked || b->walk_done || !has_time(b))
         return false;
     b->walk_asked = true;
     *path = b->walking->path;
     *after = b->walk_after;
     return true;
+}
+
+/*
+ * The mark of a path brings the newest file, but a CHMOD does not.  If a recorded change is owed for the
+ * tree, a comparison is not enough; nor is a mark under way, which may have read the file before the change.
+ */
+static bool
+suffices(const struct mark *mark, const struct mark *tree)
+{
+    return mark && mark->kind != CHMOD &&
+        (!tree->removes || (mark->state != SENT && !mark->compares));
 }
 
 void
@@ -90,14 +141,21 @@ ledger_walk_found(struct ledger *ledger, unsigned backup, const char *path, uint
 
     if (!b->walking || strcmp(path, "/") == 0)
         return;
+    if (b->filling.is_counting) {
+        b->filling.total++;
+        b->filling.total_bytes += size;
+        return;
+    }
+    b->filling.seen++;
     if (strcmp(path, b->walking->path) == 0) {
         b->root_found = true;
         b->root_size = size;
         return;
     }
-    if (mark && mark->state != SENT && mark->kind != CHMOD)
-        return; /* it is sent anyway, as it is by then; of a CHMOD only the mode */
-    ledger_mark_state(ledger, b, path, b->walking->seq, LAG_PATH, size);
+    if (suffices(mark, b->walking))
+        return;
+    ledger_mark_state(ledger, b, path, b->walking->seq,
+        LAG_PATH | (b->walking->removes ? 0 : COMPARES), size);
 }
 
 void
@@ -108,9 +166,14 @@ ledger_walk_paged(struct ledger *ledger, unsigned backup, bool has_more, struct 
     if (!b->walking)
         return;
     b->walk_asked = false;
-    b->walk_done = !has_more;
     free(b->walk_after);
-    b->walk_after = view_dup(next);
+    b->walk_after = view_dup(has_more ? next : view_of(""));
+    b->walk_done = !has_more && !b->filling.is_counting;
+    if (!has_more && b->filling.is_counting) {
+        b->filling.is_counting = false;
+        LOG(INFO, "backup_compared", "backup=%s files=%" PRIu64 " bytes=%" PRIu64, b->name,
+            b->filling.total, b->filling.total_bytes);
+    }
     ledger_finish_walk(ledger, b);
 }
 
@@ -155,14 +218,18 @@ ledger_walk_failed(struct ledger *ledger, unsigned backup, enum outcome outcome,
     free(b->walking->reason);
     b->walking->reason = view_dup(reason);
     b->walk_done = b->walk_failed = true;
+    b->filling.is_counting = false;
     ledger_finish_walk(ledger, b);
 }
 
 /* ---- where nobody may look ------------------------------------------------------------ */
 
-/* The mark of a directory at or above the path that is to be compared, with all below it. */
+/*
+ * The mark of a directory at or above the path that is to be compared, with all below it.  A tree
+ * that a recorded change is owed for needs another one of this kind.
+ */
 static struct mark *
-find_tree(const struct backup *b, const char *path)
+find_tree(const struct backup *b, const char *path, bool removes)
 {
     struct view at = view_of(path);
 
@@ -170,7 +237,8 @@ find_tree(const struct backup *b, const char *path)
         struct mark *mark;
 
         HASH_FIND(hh, b->marks, at.at, at.length, mark);
-        if (mark && mark->kind == LAG_TREE && (mark->state == QUEUED || mark->state == RESTING))
+        if (mark && mark->kind == LAG_TREE && (mark->removes || !removes) &&
+            (mark->state == QUEUED || mark->state == RESTING))
             return mark;
         if (at.length <= 1)
             return NULL;
@@ -179,19 +247,18 @@ find_tree(const struct backup *b, const char *path)
 }
 
 static void
-owe_file(struct ledger *ledger, struct backup *b, const char *path, uint64_t seq)
+owe_file(struct ledger *ledger, struct backup *b, const char *path, const struct mark *tree)
 {
-    const struct mark *mark = ledger_find(b, path);
-
-    if (!mark || mark->state == SENT || mark->kind == CHMOD)
-        ledger_mark_state(ledger, b, path, seq, LAG_PATH, 0);
+    if (!suffices(ledger_find(b, path), tree))
+        ledger_mark_state(ledger, b, path, tree->seq, LAG_PATH | ledger_flags(tree), 0);
 }
 
 static void
-owe_directory(struct ledger *ledger, struct backup *b, const char *path, uint64_t seq,
+owe_directory(struct ledger *ledger, struct backup *b, const char *path, const struct mark *tree,
     struct view reason)
 {
-    struct mark *mark = ledger_mark_state(ledger, b, path, seq, LAG_TREE, 0);
+    struct mark *mark =
+        ledger_mark_state(ledger, b, path, tree->seq, LAG_TREE | ledger_flags(tree), 0);
 
     if (!mark)
         return;
@@ -219,9 +286,9 @@ ledger_walk_closed(struct ledger *ledger, unsigned backup, const char *path, str
 {
     struct backup *b = &ledger->backups[backup];
 
-    if (!b->walking || fail_walk_of(b, path, reason) || find_tree(b, path))
+    if (!b->walking || fail_walk_of(b, path, reason) || find_tree(b, path, b->walking->removes))
         return false;
-    owe_directory(ledger, b, path, b->walking->seq, reason);
+    owe_directory(ledger, b, path, b->walking, reason);
     return true;
 }
 
@@ -242,13 +309,13 @@ ledger_passed(struct ledger *ledger, unsigned backup, uint64_t attempt, const ch
         return false;       /* all of it is done again */
     tree->is_exact = false; /* or a start would take it for done */
     now = ledger_by_now(b, tree, path);
-    owed = find_tree(b, now);
+    owed = find_tree(b, now, tree->removes);
     if (owed) /* perhaps above what was waited for */
         ledger_hold_all(ledger, b, owed, tree->links);
     else if (is_directory)
-        owe_directory(ledger, b, now, tree->seq, reason);
+        owe_directory(ledger, b, now, tree, reason);
     else
-        owe_file(ledger, b, now, tree->seq);
+        owe_file(ledger, b, now, tree);
     free(now);
     return is_directory && !owed;
 }

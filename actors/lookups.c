@@ -36,6 +36,18 @@ seek(struct request *r, const struct message_seek *seek)
     host_post(r->router->host, "reader", &message, NULL);
 }
 
+/* A scope without files is a directory for clients, as it is when they list it. */
+static enum outcome
+look_for_client(struct request *r, struct entry *entry, struct report *report)
+{
+    const enum outcome outcome = look(r->router, r->path, entry, report);
+
+    if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
+        return outcome;
+    *entry = (struct entry){ .is_directory = true, .mode = 0755 };
+    return DONE;
+}
+
 static void
 answer_stat(struct request *r)
 {
@@ -43,7 +55,7 @@ answer_stat(struct request *r)
     struct report report;
     struct entry entry;
     struct body body;
-    const enum outcome outcome = look(r->router, r->path, &entry, &report);
+    const enum outcome outcome = look_for_client(r, &entry, &report);
     size_t length;
 
     if (outcome != DONE) {
@@ -132,6 +144,8 @@ begin(struct request *r, const struct message *message)
     r->is_working = true;
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
+    case READ_COPY: copies_read(r, &message->read_copy); break;
+    case LIST_COPY: copies_list(r, &message->list_copy); break;
     case STAT: ahead_ask(r, answer_stat); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
@@ -167,14 +181,42 @@ optional_path(struct request *r, struct view uri)
     return uri.length == 0 || request_paths(r, uri, view_of(""));
 }
 
+/* Of a backup: it is named as the backup knows it.  False: refused and answered. */
+static bool
+copy_path(struct request *r, struct view path)
+{
+    const char *flaw = path_flaw(path);
+    struct report report;
+
+    if (!flaw && !path_is_internal(path)) {
+        r->path = view_dup(path);
+        return true;
+    }
+    report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the path %s",
+        flaw ? flaw : "is the storage's own");
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
+static bool
+has_path(struct request *r, enum message_tag tag, struct view name)
+{
+    switch (tag) {
+    case STATUS: return optional_path(r, name);
+    case READ_COPY:
+    case LIST_COPY: return copy_path(r, name);
+    default: return request_paths(r, name, view_of(""));
+    }
+}
+
+/* `name` is a URI or a path. */
 static void
-lookup(void *arg, struct envelope *envelope, uint64_t id, struct view uri)
+lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
 {
     const struct message *message = envelope_message(envelope);
     struct request *r = request_new(arg, envelope, id);
 
-    if (!r ||
-        !(message->tag == STATUS ? optional_path(r, uri) : request_paths(r, uri, view_of(""))))
+    if (!r || !has_path(r, message->tag, name))
         return;
     if (may_begin(r->session) && !r->session->waiting)
         begin(r, message);
@@ -276,6 +318,22 @@ on_read(void *arg, struct envelope *envelope)
 }
 
 void
+on_read_copy(void *arg, struct envelope *envelope)
+{
+    const struct message_read_copy *m = &envelope_message(envelope)->read_copy;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_list_copy(void *arg, struct envelope *envelope)
+{
+    const struct message_list_copy *m = &envelope_message(envelope)->list_copy;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
 on_list(void *arg, struct envelope *envelope)
 {
     const struct message_list *m = &envelope_message(envelope)->list;
@@ -349,6 +407,20 @@ on_surveyed(void *arg, struct envelope *envelope)
 
 /* ---- by the journal ----------------------------------------------------------------- */
 
+static bool
+is_backup(struct request *r, struct view name)
+{
+    const struct conf *conf = r->router->conf;
+    struct report report;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (view_is(name, conf->backups[b].name))
+            return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
 void
 on_retry_sync(void *arg, struct envelope *envelope)
 {
@@ -360,6 +432,39 @@ on_retry_sync(void *arg, struct envelope *envelope)
             &(struct message){
                 .tag = REVIVE,
                 .revive = { .request = r->number, .path = view_of(r->path ? r->path : "") },
+            },
+            NULL);
+}
+
+void
+on_extras(void *arg, struct envelope *envelope)
+{
+    const struct message_extras *m = &envelope_message(envelope)->extras;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && is_backup(r, m->backup))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = SURVEY,
+                .survey = { .request = r->number,
+                    .after = m->after,
+                    .limit = m->limit,
+                    .holder = m->backup },
+            },
+            NULL);
+}
+
+void
+on_prune(void *arg, struct envelope *envelope)
+{
+    const struct message_prune *m = &envelope_message(envelope)->prune;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && is_backup(r, m->backup))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = REVIVE,
+                .revive = { .request = r->number, .holder = m->backup },
             },
             NULL);
 }

@@ -1,9 +1,10 @@
 #include "actors/place.h"
 
 #include "backends/waited.h"
+#include "base/disk.h"
 #include "base/seal.h"
 
-#include <openssl/rand.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,18 +54,6 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
-/* "" if it has none. */
-static enum outcome
-get_id(const struct backend_kind *kind, struct backend *backend, char id[PLACE_ID_BYTES],
-    struct report *report)
-{
-    size_t got;
-    enum outcome outcome = get(kind, backend, PLACE_MARKER, id, PLACE_ID_BYTES - 1, &got, report);
-
-    id[got] = '\0';
-    return outcome;
-}
-
 /* ---- the guard ----------------------------------------------------------------------- */
 
 static enum shape
@@ -99,25 +88,23 @@ has_guard(const struct backend_kind *kind, struct backend *backend)
         report.cause != CAUSE_NOT_FOUND;
 }
 
-struct listing_answer {
-    struct listing listing; /* first */
-    struct answer answer;
-    bool has_others;
-};
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
+bool
+place_is_own_name(const char *name)
 {
-    (void) entry;
-    if (strncmp(name, INTERNAL_PREFIX, strlen(INTERNAL_PREFIX)) != 0 &&
-        strcmp(name, GUARD_NAME) != 0)
-        ((struct listing_answer *) listing)->has_others = true;
+    char path[PATH_BYTES_MAX + 1];
+
+    snprintf(path, sizeof path, "/%s", name);
+    return path_is_internal(view_of(path));
 }
 
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
 {
-    note(&((struct listing_answer *) listing)->answer, outcome, report);
+    bool *is_empty = context;
+
+    (void) entry;
+    *is_empty = place_is_own_name(name);
+    return *is_empty;
 }
 
 struct flush_answer {
@@ -135,16 +122,12 @@ static enum outcome
 look(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     struct place *place, struct report *report)
 {
-    struct listing_answer listing = {
-        .listing = { .path = "/", .after = "", .limit = 16, .found = on_found, .ended = on_listed },
-        .answer = { .outcome = RETRY, .report = report },
-    };
     char guard[SEAL_OVERHEAD];
     size_t got;
     enum outcome outcome;
 
-    *place = (struct place){ .id = "" };
-    outcome = get_id(kind, backend, place->id, report);
+    *place = (struct place){ .is_empty = true };
+    outcome = marker_read(kind, backend, &place->marker, report);
     if (outcome != DONE)
         return outcome;
     outcome = get(kind, backend, GUARD, guard, sizeof guard, &got, report);
@@ -152,12 +135,11 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
         return outcome;
     if (has_guard(kind, backend))
         read_guard(place, args, (struct view){ guard, got });
-    kind->list(backend, &listing.listing);
-    place->is_empty = !listing.has_others;
+    outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
     /* A guard that a power cut has emptied: it says nothing where there is nothing. */
     if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_SEALED)
         place->shape = SHAPE_UNKNOWN;
-    return listing.answer.outcome;
+    return outcome;
 }
 
 static enum outcome
@@ -178,13 +160,29 @@ place_look(const struct backend_kind *kind, const struct backend_args *args, str
     enum outcome outcome;
 
     kind = waited_kind(kind);
-    *place = (struct place){ .id = "", .is_empty = true };
+    *place = (struct place){ .is_empty = true };
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
-        return outcome;
+        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome; /* no directory: it is empty */
     outcome = look(kind, backend, args, place, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+enum outcome
+place_read_marker(const struct backend_kind *kind, const struct backend_args *args,
+    struct marker *marker, struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome;
+
+    kind = waited_kind(kind);
+    outcome = open_reader(kind, &backend, args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = marker_read(kind, backend, marker, report);
     kind->close(&backend);
     return outcome;
 }
@@ -193,46 +191,21 @@ enum outcome
 place_identify(const struct backend_kind *kind, const struct backend_args *args, const char *id,
     bool *began_anew, struct report *report)
 {
-    char found[PLACE_ID_BYTES];
-    struct backend *backend;
-    enum outcome outcome;
+    struct marker found;
+    enum outcome outcome = place_read_marker(kind, args, &found, report);
 
-    *began_anew = false;
-    kind = waited_kind(kind);
-    outcome = open_reader(kind, &backend, args, report);
-    if (outcome != DONE)
+    *began_anew = outcome == DONE && place_began_anew(id, found.id);
+    if (outcome != DONE || strcmp(found.id, id) == 0 || *began_anew)
         return outcome;
-    outcome = get_id(kind, backend, found, report);
-    kind->close(&backend);
-    if (outcome != DONE || strcmp(found, id) == 0)
-        return outcome;
-    *began_anew = place_began_anew(id, found);
-    if (!*began_anew)
-        outcome = report_set(report, RETRY, CAUSE_CONFIG,
-            "%s: what is at %.200s now is not the place that was there", args->name, args->place);
-    return outcome;
-}
-
-static enum outcome
-make_id(char id[PLACE_ID_BYTES], struct report *report)
-{
-    unsigned char b[16];
-
-    if (RAND_bytes(b, sizeof b) != 1)
-        return report_set(report, RETRY, CAUSE_INTERNAL, "there is no randomness to be had");
-    b[6] = (unsigned char) ((b[6] & 0x0f) | 0x40); /* a version 4 uuid */
-    b[8] = (unsigned char) ((b[8] & 0x3f) | 0x80);
-    snprintf(id, PLACE_ID_BYTES,
-        "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", b[0], b[1], b[2],
-        b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11], b[12], b[13], b[14], b[15]);
-    return DONE;
+    return report_set(report, RETRY, CAUSE_CONFIG,
+        "%s: what is at %.200s now is not the place that was there", args->name, args->place);
 }
 
 enum outcome
 place_mark_fleeting(const struct backend_kind *kind, struct backend *backend, struct report *report)
 {
     char id[PLACE_ID_BYTES];
-    enum outcome outcome = make_id(id, report);
+    enum outcome outcome = marker_make_id(id, report);
 
     memcpy(id, FLEETING, strlen(FLEETING));
     return outcome == DONE ? put(kind, backend, PLACE_MARKER, view_of(id), report) : outcome;
@@ -274,7 +247,7 @@ new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *
         i++;
     if (i == count || i == MADE_MAX) {
         i = count % MADE_MAX;
-        outcome = make_id(made[i].id, report);
+        outcome = marker_make_id(made[i].id, report);
         made[i].place = outcome == DONE ? place : 0;
         count += outcome == DONE;
     }
@@ -330,66 +303,79 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     return outcome;
 }
 
+/* A store that hung there may still do something when the place answers again; or another server. */
 static enum outcome
-put_marks(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
-    struct place *place, struct report *report)
+lock_directory(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct report *report)
 {
-    enum outcome outcome = put(kind, backend, PLACE_MARKER, view_of(place->id), report);
+    const int directory = kind->directory && !args->is_primary ? kind->directory(backend) : -1;
+
+    if (directory < 0 || disk->lock(directory, LOCK_EX) == 0 || errno != EWOULDBLOCK)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_BUSY, "%s: another store still writes to %.200s",
+        args->name, args->place);
+}
+
+static enum outcome
+write_marks(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct place *place, struct report *report)
+{
+    const bool is_first = !place->marker.id[0];
+    enum outcome outcome = is_first ? new_id(args, place->marker.id, report) : DONE;
 
     if (outcome == DONE)
-        outcome = put_guard(kind, backend, args, place, report);
-    return outcome == DONE ? flush(kind, backend, report) : outcome;
+        outcome = marker_write(kind, backend, &place->marker, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = put_guard(kind, backend, args, place, report);
+    /* A guard that went and cannot be put back stops nobody. */
+    return outcome == DONE || !is_first ? flush(kind, backend, report) : outcome;
 }
 
 /*
- * Whoever put it there may have ended before it was durable, or was told that it never will be.  So it
- * is put there again.
+ * The marker is written also where it is right: whoever wrote it may have ended before it was durable.
+ * An id that may not be there the next time is none: it would be looked for.
  */
 static enum outcome
-renew_marks(const struct backend_kind *kind, struct backend *backend,
-    const struct backend_args *args, struct place *place, struct report *report)
-{
-    const enum outcome outcome = put(kind, backend, PLACE_MARKER, view_of(place->id), report);
-    struct report untold; /* a guard that went and cannot be put back stops nobody */
-
-    put_guard(kind, backend, args, place, &untold);
-    return outcome == DONE ? flush(kind, backend, report) : outcome;
-}
-
-/* An id that may not be there the next time is none: it would be looked for. */
-static enum outcome
 mark(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
-    struct place *place, struct report *report)
+    const struct marker *wanted, struct place *place, struct report *report)
 {
-    enum outcome outcome = look(kind, backend, args, place, report);
+    enum outcome outcome = lock_directory(kind, backend, args, report);
+    char id[PLACE_ID_BYTES];
 
+    if (outcome == DONE)
+        outcome = look(kind, backend, args, place, report);
     if (outcome != DONE)
         return outcome;
-    if (place->id[0])
-        return renew_marks(kind, backend, args, place, report);
-    outcome = new_id(args, place->id, report);
-    if (outcome == DONE)
-        outcome = put_marks(kind, backend, args, place, report);
+    memcpy(id, wanted && wanted->id[0] ? wanted->id : place->marker.id, sizeof id);
+    if (wanted)
+        place->marker = *wanted;
+    memcpy(place->marker.id, id, sizeof id);
+    outcome = write_marks(kind, backend, args, place, report);
     if (outcome != DONE)
-        place->id[0] = '\0';
+        place->marker.id[0] = '\0';
     return outcome;
 }
 
 enum outcome
-place_mark(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
-    struct report *report)
+place_mark(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, struct place *place, struct report *report)
 {
+    struct backend_args careful = *args;
     struct backend *backend;
     enum outcome outcome;
 
     kind = waited_kind(kind);
-    *place = (struct place){ .id = "", .is_empty = true };
+    *place = (struct place){ .is_empty = true };
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;
-    outcome = kind->open(&backend, args, report);
+    /* Whatever the durability of files is: a power cut leaves the old marker, or the new one. */
+    careful.is_careless = false;
+    careful.keeps_flushed = true;
+    outcome = kind->open(&backend, &careful, report);
     if (outcome != DONE)
         return outcome;
-    outcome = mark(kind, backend, args, place, report);
+    outcome = mark(kind, backend, args, wanted, place, report);
     kind->close(&backend);
     return outcome;
 }

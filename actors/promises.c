@@ -152,19 +152,11 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
  * right, and then nobody would find it wrong again.
  */
 void
-journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+journal_note_owed(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
     uint64_t size)
 {
-    /* With the seq of a change under way it would be taken for that one. */
-    const struct promise p = {
-        .seq = journal_done_seq(self),
-        .kind = kind,
-        .path = path,
-        .size = size,
-    };
     char ids[4];
 
-    ledger_compare(self->ledger, backup, &p, NULL);
     journal_append_note(self, RECORD_OWED,
         &(struct message){
             .tag = PROMISE,
@@ -176,6 +168,22 @@ journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const 
     self->has_owed = true;
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
+}
+
+void
+journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+    uint64_t size)
+{
+    /* With the seq of a change under way it would be taken for that one. */
+    const struct promise p = {
+        .seq = journal_done_seq(self),
+        .kind = kind,
+        .path = path,
+        .size = size,
+    };
+
+    ledger_compare(self->ledger, backup, &p, NULL);
+    journal_note_owed(self, backup, kind, path, size);
 }
 
 /* ---- committing --------------------------------------------------------------- */
@@ -324,8 +332,9 @@ promise_of(const struct op *op)
 static void
 owe(struct journal *self, const struct op *op, struct wait *wait)
 {
-    const struct promise p = promise_of(op);
+    struct promise p = promise_of(op);
 
+    p.is_excluded = true;
     for (unsigned b = 0; b < self->backup_count; b++) {
         bool gets_it = op->targets & (UINT64_C(1) << b);
 

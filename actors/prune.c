@@ -15,11 +15,12 @@ struct level {
     char *path;
     char *after; /* the last name listed */
     bool has_more;
+    bool is_extra; /* the primary does not have this directory */
 };
 
 struct name {
     struct name *next;
-    bool is_directory;
+    struct entry entry;
     char path[];
 };
 
@@ -34,19 +35,24 @@ struct prune {
     struct level *levels; /* the deepest first */
     struct name *names;   /* of the deepest, still to be asked for */
     char *asked;
-    bool is_directory; /* what is here of that name */
+    struct entry here; /* what is here of that name */
+    bool is_here;
+    bool removes;
+    struct view held;
     bool has_heard, found_nothing;
 };
 
 struct prune *
 prune_new(const struct backend_kind *kind, struct backend *backend, const char *path, uint64_t seq,
-    const struct prune_caller *caller)
+    bool removes, struct view held, const struct prune_caller *caller)
 {
     struct prune *prune = memory_new(sizeof *prune);
 
     prune->kind = kind;
     prune->backend = backend;
     prune->seq = seq;
+    prune->removes = removes;
+    prune->held = held;
     prune->caller = *caller;
     prune->asked = memory_copy(path, strlen(path));
     return prune;
@@ -112,7 +118,9 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
         prune->caller.ended(prune->caller.context, outcome, report);
         return;
     }
-    prune->is_directory = outcome == DONE && lookup->entry.is_directory;
+    prune->is_here = outcome == DONE;
+    if (prune->is_here)
+        prune->here = lookup->entry;
     ask(prune);
 }
 
@@ -134,7 +142,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     size_t length = strlen(level->path) + 1 + strlen(name);
     struct name *found = memory_new(sizeof *found + length + 1);
 
-    found->is_directory = entry->is_directory;
+    found->entry = *entry;
     snprintf(found->path, length + 1, "%s/%s", level->path[1] ? level->path : "", name);
     free(level->after);
     level->after = memory_copy(name, strlen(name));
@@ -163,12 +171,13 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
     struct prune *prune =
         (struct prune *) (void *) ((char *) listing - offsetof(struct prune, listing));
 
-    if (outcome != DONE && report->cause == CAUSE_NOT_A_DIRECTORY) {
+    if (outcome != DONE && report->cause == CAUSE_NOT_A_DIRECTORY && prune->removes) {
         remove_file(prune);
         return;
     }
     /* What is not here has nothing in it to remove. */
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND) {
+    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND &&
+        report->cause != CAUSE_NOT_A_DIRECTORY) {
         prune->caller.ended(prune->caller.context, outcome, report);
         return;
     }
@@ -189,6 +198,33 @@ list_more(struct prune *prune)
     prune->kind->list(prune->backend, &prune->listing);
 }
 
+static void
+on_tidied(struct change *change, enum outcome outcome, const struct report *report)
+{
+    struct prune *prune = (struct prune *) change;
+
+    if (outcome == RETRY)
+        prune->caller.ended(prune->caller.context, outcome, report);
+    else
+        go_on(prune); /* a directory that is not empty stays */
+}
+
+/* An empty directory is nobody's file, and no change would ever remove it. */
+static void
+remove_if_empty(struct prune *prune)
+{
+    free(prune->asked);
+    prune->asked = memory_copy(prune->levels->path, strlen(prune->levels->path));
+    leave_level(prune);
+    prune->removal = (struct change){
+        .kind = REMOVE,
+        .path = prune->asked,
+        .seq = prune->seq,
+        .ended = on_tidied,
+    };
+    prune->kind->begin(prune->backend, &prune->removal);
+}
+
 /* The next name to ask for; at the end of a directory, the one above. */
 static void
 go_on(struct prune *prune)
@@ -196,8 +232,13 @@ go_on(struct prune *prune)
     const struct report none = { CAUSE_NONE, "" };
     struct name *name;
 
-    while (prune->levels && !prune->names && !prune->levels->has_more)
+    while (prune->levels && !prune->names && !prune->levels->has_more) {
+        if (prune->levels->is_extra) {
+            remove_if_empty(prune);
+            return;
+        }
         leave_level(prune);
+    }
     if (!prune->levels && !prune->names) {
         prune->caller.ended(prune->caller.context, DONE, &none);
         return;
@@ -210,7 +251,8 @@ go_on(struct prune *prune)
     prune->names = name->next;
     free(prune->asked);
     prune->asked = memory_copy(name->path, strlen(name->path));
-    prune->is_directory = name->is_directory;
+    prune->here = name->entry;
+    prune->is_here = true;
     free(name);
     ask(prune);
 }
@@ -218,10 +260,11 @@ go_on(struct prune *prune)
 /* ---- what the primary has ------------------------------------------------------------ */
 
 static void
-enter(struct prune *prune)
+enter(struct prune *prune, bool is_extra)
 {
     struct level *level = memory_new(sizeof *level);
 
+    level->is_extra = is_extra;
     level->path = memory_copy(prune->asked, strlen(prune->asked));
     level->after = memory_copy("", 0);
     LL_PREPEND(prune->levels, level);
@@ -239,9 +282,32 @@ on_removed(struct change *change, enum outcome outcome, const struct report *rep
         go_on(prune);
 }
 
+/* Is one of the held files at the path, or below it? */
+static bool
+holds(const struct prune *prune, const char *path)
+{
+    const char *end = prune->held.at + prune->held.length;
+
+    for (const char *at = prune->held.at; at < end; at += strlen(at) + 1)
+        if (strcmp(at, path) == 0 || path_is_under(view_of(at), view_of(path)))
+            return true;
+    return false;
+}
+
 static void
 remove_here(struct prune *prune)
 {
+    if (prune->levels && !prune->levels->path[1] && prune->here.is_directory) {
+        go_on(prune); /* in the root it may be anybody's */
+        return;
+    }
+    if (holds(prune, prune->asked)) {
+        if (prune->here.is_directory)
+            enter(prune, true);
+        else
+            go_on(prune);
+        return;
+    }
     prune->removal = (struct change){
         .kind = REMOVE_TREE,
         .path = prune->asked,
@@ -254,7 +320,25 @@ remove_here(struct prune *prune)
 static void
 pass_over(struct prune *prune, const struct report *report)
 {
-    prune->caller.passed(prune->caller.context, prune->asked, prune->is_directory, report);
+    prune->caller.passed(prune->caller.context, prune->asked, prune->here.is_directory, report);
+    go_on(prune);
+}
+
+/*
+ * A directory in the root that the primary does not have may be anybody's, such as lost+found
+ * or somebody's photos: nobody looks into it.
+ */
+static void
+leave_here(struct prune *prune)
+{
+    const bool is_in_root = strchr(prune->asked + 1, '/') == NULL;
+
+    if (prune->here.is_directory && !is_in_root) {
+        enter(prune, true);
+        return;
+    }
+    if (prune->is_here)
+        prune->caller.extra(prune->caller.context, prune->asked, &prune->here);
     go_on(prune);
 }
 
@@ -267,12 +351,17 @@ prune_heard(struct prune *prune, enum outcome outcome, const struct report *repo
     if (!prune->has_heard)
         prune->found_nothing = is_gone;
     prune->has_heard = true;
-    if (outcome == DONE && !prune->is_directory)
+    if (outcome == DONE && !prune->here.is_directory)
         go_on(prune);
+    else if (!prune->removes && (outcome == DONE || is_gone))
+        leave_here(prune);
     else if (outcome == DONE || is_gone) /* of a directory where it has a file it has nothing */
         remove_here(prune);
+    else if (report->cause == CAUSE_IS_A_DIRECTORY && !prune->removes && prune->is_here &&
+        !prune->here.is_directory)
+        leave_here(prune);
     else if (report->cause == CAUSE_IS_A_DIRECTORY)
-        enter(prune);
+        enter(prune, false);
     else if (report->cause == CAUSE_PERMISSION_DENIED)
         pass_over(prune, report);
     else

@@ -2,8 +2,8 @@
 #define ACTORS_PRUNE_H
 
 /*
- * prune - remove from a tree what the primary does not have there, or what its
- * owner does not want to have.
+ * prune - find in a tree what the primary does not have there, and remove it if a
+ * recorded change removed it.
  *
  *     a path ──ask──▶ primary has a file        it stays; a change behind brings its content;
  *                                               a directory of ours is removed
@@ -12,6 +12,8 @@
  *                     primary has nothing       it is removed here, with all below it
  *                     nobody may look there     it is passed over
  *
+ * Without a recorded change no file is removed: each is told as an extra one.  With
+ * one, files that are held stay (catalog.h).  Empty directories go in both cases.
  * Nothing that the primary has is ever removed, however often this is done:
  * so a backup that acknowledged a file keeps it while trees are compared.
  */
@@ -26,13 +28,18 @@ struct prune_caller {
     void (*ask)(void *context, const char *path);
     /* Nobody may look there: it stays as it is, with all below it. */
     void (*passed)(void *context, const char *path, bool is_directory, const struct report *);
+    /* The primary does not have it, and it stays.  May be NULL where `removes` is set. */
+    void (*extra)(void *context, const char *path, const struct entry *);
     /* Over; prune_free() may be called from here. */
     void (*ended)(void *context, enum outcome, const struct report *);
 };
 
-/* `seq` names the removals to the backend, as in struct change. */
+/*
+ * `seq` names the removals to the backend, as in struct change.  `removes`: a recorded change did.
+ * `held`: paths below that stay all the same, each with its NUL; the caller's until the end.
+ */
 struct prune *prune_new(const struct backend_kind *, struct backend *, const char *path,
-    uint64_t seq, const struct prune_caller *);
+    uint64_t seq, bool removes, struct view held, const struct prune_caller *);
 void prune_free(struct prune **);
 
 void prune_begin(struct prune *);

@@ -13,7 +13,8 @@
  *     that RENAME                 if the directory is still      owed: both trees are
  *                                   at its old name                compared
  *     PUT                         its bytes, or its stage,       owed again, as the file
- *                                   once more                      is by then
+ *                                   once more; if a restore        is by then
+ *                                   lost the stage: nothing
  *     RENAME of a file            its bytes or its stage at      owed: both are compared
  *                                   the new name, the old one
  *                                   removed
@@ -48,7 +49,7 @@ struct again {         /* a change found in the journal */
     size_t ids_length;
     char *compared_ids;
     size_t compared_ids_length;
-    bool is_aborted;
+    bool is_aborted, is_owed;
     struct again *prev, *next; /* among the owed */
 };
 
@@ -127,6 +128,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     again->ids = memory_copy(m->promise.targets.at, again->ids_length);
     again->compared_ids_length = m->promise.compared.length;
     again->compared_ids = memory_copy(m->promise.compared.at, again->compared_ids_length);
+    again->is_owed = is_owed;
     if (is_owed) {
         DL_APPEND(redo->owed, again);
         return DONE;
@@ -190,6 +192,7 @@ owe_again(struct journal *self, const struct again *again)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .is_directory = op->inode != 0,
+        .is_excluded = !again->is_aborted && !again->is_owed,
     };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
@@ -338,7 +341,7 @@ apply_again(struct journal *self, struct op *op)
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
     self->redo->left++;
-    if (op->kind == CHMOD || op->kind == RENAME)
+    if (op->kind == CHMOD || op->kind == RENAME || (op->stage && self->redo->is_restored))
         attempt |= MAY_FIND_NOTHING;
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* a directory may be there by now; what is in it comes again */

@@ -28,6 +28,7 @@ struct redo {
     bool returned[BACKUPS_MAX]; /* nobody knows what they have: they are compared as a whole */
     bool forgot;                /* the catalog is new, and the journal is not */
     bool has_stubs;             /* the primary knows those that there are */
+    bool is_restored;           /* the primary is a copy of a backup: stages are gone */
     bool is_stopped;            /* one of them failed: the program ends */
     uint64_t last_seq;          /* in the journal; the catalog may not know it yet */
     uint64_t least_seq;         /* OpenViking used those before */
@@ -41,6 +42,7 @@ enum whole {
     MAY_BE_WHOLE,
     IS_WHOLE,
     IS_NOT_WHOLE, /* it did not receive what was written */
+    LEAVES_OLDER, /* files that were there before: they are counted */
 };
 enum outcome recovery_set_whole(struct journal *, unsigned backup, enum whole, struct report *);
 enum outcome recovery_doubt_whole(struct journal *, unsigned backup, struct report *);

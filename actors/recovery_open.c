@@ -18,7 +18,18 @@
 
 #define SEALED "sealed" /* a number of the catalog: starts since files are */
 
+#define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
+
 enum { WHOLE_NAME_BYTES = 32 };
+
+enum outcome
+journal_expect_restored(struct catalog *catalog, struct report *report)
+{
+    const enum outcome outcome = catalog_set_number(catalog, RESTORED, 1, report);
+
+    return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
+                           : outcome;
+}
 
 static void
 whole_name(const struct journal *self, unsigned b, char name[WHOLE_NAME_BYTES])
@@ -51,23 +62,24 @@ recovery_doubt_whole(struct journal *self, unsigned b, struct report *report)
 }
 
 /*
- * What a backup had before anything was owed to it may be anything.  One that
- * serves reads is made whole before it does, and any other one when it receives
- * again: what it lacked before is forgotten, and the rest was never owed to it.
- * That is remembered until a checkpoint has what it is owed by then.
+ * A backup that is new, or receives again, is compared as a whole: it gets the older files that
+ * it lacks, unless the configuration leaves them out.  That is remembered until a checkpoint has
+ * the comparison among what the backup lacks.
  */
 static enum outcome
 know_whole(struct journal *self, unsigned b, struct report *report)
 {
     const struct journal_backup *backup = &self->backups[b];
+    const bool leaves_older = !backup->has_history && !backup->serves_reads;
     const enum whole whole = whole_of(self, b);
 
     if (!backup->receives)
         return recovery_set_whole(self, b, IS_NOT_WHOLE, report);
     if (backup->is_fresh) /* it lacks all in any case, and `refill` says what it gets of that */
         return whole == IS_NOT_WHOLE ? recovery_set_whole(self, b, MAY_BE_WHOLE, report) : DONE;
-    self->redo->returned[b] =
-        whole == IS_NOT_WHOLE || (whole == MAY_BE_WHOLE && backup->serves_reads);
+    self->redo->returned[b] = (whole != IS_WHOLE || self->redo->is_restored) && !leaves_older;
+    if (leaves_older && whole != IS_WHOLE && !self->redo->forgot)
+        older_know(self, b, whole == LEAVES_OLDER);
     return DONE;
 }
 
@@ -158,6 +170,8 @@ know_backup(struct journal *self, unsigned b, struct report *report)
     if (self->backups[b].is_fresh || !self->backups[b].receives)
         catalog_lag_delete_all(self->catalog, row.id);
     ledger_add(self->ledger, row.id, row.name);
+    if (!(self->backups[b].kind->traits & KEEPS_OVER_RESTART))
+        ledger_is_cache(self->ledger, b);
     return DONE;
 }
 
@@ -266,12 +280,12 @@ open_directory(struct journal *self, const char *directory, struct report *repor
         if (parent >= 0)
             disk->close(parent);
     } else if (errno != EEXIST) {
-        outcome = report_errno(report, errno, "cannot make %s", path);
+        outcome = report_errno_at(report, errno, path, "cannot make %s", path);
     }
     if (outcome == DONE) {
         self->directory_fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
         if (self->directory_fd < 0)
-            outcome = report_errno(report, errno, "cannot open %s", path);
+            outcome = report_errno_at(report, errno, path, "cannot open %s", path);
     }
     free(path);
     return outcome;
@@ -355,6 +369,8 @@ open_known(struct journal *self, uint64_t epoch, const struct journal_args *args
         outcome = open_backups(self, &primary, report);
     if (outcome == DONE)
         outcome = read_journal(self, epoch, report);
+    if (self->next_seq <= args->since)
+        self->next_seq = args->since + 1;
     if (outcome == DONE && args->has_scribe)
         adopt_number(self, &primary);
     sidecar_close(&primary);
@@ -375,11 +391,14 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;
+    self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
     open_ledger(self, epoch);
     self->epoch = epoch;
     self->next_own = epoch << 32;
     outcome = open_known(self, epoch, args, report);
     away_open(self);
     arrange_open(self);
+    if (outcome == DONE) /* committed with the checkpoint at the end */
+        outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
     return outcome == DONE ? recovery_begin(self, report) : outcome;
 }

@@ -1,6 +1,6 @@
 /*
- * reload - clients may ask for the configuration to be read again; the
- * supervisor does it.
+ * reload - clients may ask for the configuration to be read again, or for a backup to use what is at
+ * its place; the supervisor does it.
  */
 
 #include "actors/router_internal.h"
@@ -14,6 +14,20 @@ on_reload(void *arg, struct envelope *envelope)
     if (r)
         host_post(self->host, "supervisor",
             &(struct message){ .tag = CONFIGURE, .configure = { r->number } }, NULL);
+}
+
+void
+on_accept(void *arg, struct envelope *envelope)
+{
+    const struct message_accept *m = &envelope_message(envelope)->accept;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+
+    if (r)
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = TAKE_PLACE,
+                .take_place = { r->number, m->backup, m->forced } },
+            NULL);
 }
 
 void

@@ -7,9 +7,13 @@
 #include "base/memory.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <utlist.h>
 
-enum { SPACE_MS = 5000 };
+enum {
+    SPACE_MS = 5000,
+    ADDRESS_BYTES = 128, /* the kernel accepts shorter paths of sockets only */
+};
 
 /* ---- saying ---------------------------------------------------------------------------- */
 
@@ -212,12 +216,12 @@ remote_space(struct backend *self, struct space *space, struct report *report)
 
 /* ---- the handle --------------------------------------------------------------------------------- */
 
-static const char *address = HUB_ENDPOINT;
+static char address[ADDRESS_BYTES] = HUB_ENDPOINT;
 
 void
 remote_reach(const char *hub)
 {
-    address = hub;
+    snprintf(address, sizeof address, "%s", hub);
 }
 
 static enum outcome

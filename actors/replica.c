@@ -1,5 +1,6 @@
 #include "actors/replica.h"
 
+#include "actors/browse.h"
 #include "actors/content.h"
 #include "actors/place.h"
 #include "actors/store.h"
@@ -34,12 +35,14 @@ struct replica {
     char *place_id;
 
     bool may_open;           /* its store has it open */
+    bool is_ahead;           /* and not: the place is for clients that name the backup */
     struct backend *backend; /* or NULL, and why */
     struct report down;
     uint64_t open_next_ms;
     bool is_doubtful; /* it failed: open it anew */
 
     struct errand *errands;
+    struct browse *browses;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
 };
 
@@ -123,6 +126,7 @@ close_place(struct replica *self)
         answer(errand, RETRY, &self->down, NULL);
         end_errand(errand);
     }
+    browses_end(&self->browses, &self->down);
 }
 
 static enum outcome
@@ -144,7 +148,7 @@ open_place(struct replica *self)
 static bool
 is_open(struct replica *self)
 {
-    if (self->backend && self->is_doubtful && !self->errands)
+    if (self->backend && self->is_doubtful && !self->errands && !self->browses)
         close_place(self);
     if (!self->backend && self->may_open && clock_ms() >= self->open_next_ms)
         open_place(self);
@@ -159,6 +163,7 @@ on_opened(void *arg, struct envelope *envelope)
     if (self->backend)
         close_place(self);
     self->may_open = envelope_message(envelope)->opened.is_open;
+    self->is_ahead = envelope_message(envelope)->opened.ahead;
     self->open_next_ms = 0;
 }
 
@@ -213,10 +218,22 @@ on_consult(void *arg, struct envelope *envelope)
     const struct message_consult *m = &envelope_message(envelope)->consult;
     struct replica *self = arg;
 
-    if (is_open(self))
+    if ((m->named || !self->is_ahead) && is_open(self))
         begin_read(self, m, false, m->path);
     else
         tell(self, m->request, NULL, RETRY, &self->down, NULL);
+}
+
+static void
+on_browse(void *arg, struct envelope *envelope)
+{
+    const struct message_browse *m = &envelope_message(envelope)->browse;
+    struct replica *self = arg;
+
+    if (is_open(self))
+        browse_begin(&self->browses, self->host, self->kind, self->backend, m);
+    else
+        browse_refuse(self->host, m->request, RETRY, &self->down);
 }
 
 static void
@@ -227,7 +244,7 @@ on_lend(void *arg, struct envelope *envelope)
     char path[KEPT_PATH_BYTES];
 
     kept_path(path, m->kept);
-    if (is_open(self))
+    if (!self->is_ahead && is_open(self))
         begin_read(self,
             &(struct message_consult){ .request = m->ticket,
                 .path = m->kept ? view_of(path) : m->path,
@@ -266,6 +283,7 @@ replica_close(void *arg)
     self->kind->close(&self->backend);
     while (self->errands)
         end_errand(self->errands);
+    browses_end(&self->browses, NULL);
     free(self->spare);
     backend_args_drop(&self->args);
     free(self->place_id);
@@ -274,6 +292,7 @@ replica_close(void *arg)
 static const struct handler handlers[] = {
     { OPENED, on_opened },
     { CONSULT, on_consult },
+    { BROWSE, on_browse },
     { LEND, on_lend },
 };
 

@@ -6,8 +6,10 @@
  *
  *     hears   OPENED      from the backup's store
  *             CONSULT     from the router
+ *             BROWSE      from the router
  *             LEND        from the reader
  *     says    CONSULTED   to the router
+ *             BROWSED     to the router
  *             LENT        to the reader
  *
  * It has a handle of its own on the backup's place, so that a read waits for no

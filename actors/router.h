@@ -17,7 +17,7 @@
  *             STAGE STAGE_DATA                     to the primary's store
  *             SEEK                                 to the reader
  *             CONSULT                              to the replicas
- *             RESUMED CONFIGURE                    to the supervisor
+ *             RESUMED CONFIGURE TAKE_PLACE              to the supervisor
  *
  *     a change   checks ──▶ claim ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                              large: STAGE before or behind the claim

@@ -83,6 +83,7 @@ struct request {
     char *uri, *to_uri; /* as the client wrote them, for what it is told */
     char *path, *to;
     uint64_t how, offset, size, acks, timeout_ms;
+    uint64_t mtime_ns; /* PUT_BACK: as it says; else 0 */
     uint32_t mode;
     bool waits, recursive;
     bool keeps_mode;  /* of the file that is there: the client gave none */
@@ -120,6 +121,7 @@ struct request {
     uint64_t refused;     /* copies that may not answer, by index */
     size_t turn;          /* in router.copies: who is asked next */
     struct copy *asked;   /* that is being asked, or NULL */
+    const char *named;    /* the backup that the client names, while it is asked; or NULL */
     struct copy *doubted; /* one may have the file that no other has, and did not answer */
     uint64_t due_ms;      /* then the next one is asked */
     struct request *consult_prev, *consult_next;
@@ -174,6 +176,7 @@ struct router {
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
     struct request *consulting; /* the one that is due first in front */
+    struct request *naming;     /* likewise, of those that name a backup */
     struct message_tally tally; /* of the READs that have ended */
     uint64_t check_ms;
     struct kept *kept; /* to be told to the journal after the pause */
@@ -213,6 +216,7 @@ void on_resume(void *, struct envelope *);
 
 /* reload.c */
 void on_reload(void *, struct envelope *);
+void on_accept(void *, struct envelope *);
 void on_configured(void *, struct envelope *);
 
 /* router.c */
@@ -251,6 +255,7 @@ void change_granted(struct request *); /* its paths are its own */
 enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOWS };
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
+void on_put_back(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
 void on_delete(void *, struct envelope *);
 void on_make(void *, struct envelope *);
@@ -325,6 +330,9 @@ uint64_t read_version(uint64_t size, uint64_t mtime_ns);
 void copies_open(struct router *);
 /* There may be others: what they were asked for is asked again. */
 void copies_renew(struct router *);
+/* Of one backup, whatever the others have. */
+void copies_read(struct request *, const struct message_read_copy *);
+void copies_list(struct request *, const struct message_list_copy *);
 void copies_ask(struct request *); /* which may answer; then on_routed() goes on with it */
 void copies_forget(struct request *);
 void copies_woken(struct router *);
@@ -340,12 +348,17 @@ void lookup_cancel(struct request *);
 void lookup_ended(struct request *);
 void on_ping(void *, struct envelope *);
 void on_read(void *, struct envelope *);
+void on_read_copy(void *, struct envelope *);
+void on_list_copy(void *, struct envelope *);
+void on_browsed(void *, struct envelope *);
 void on_stat(void *, struct envelope *);
 void on_list(void *, struct envelope *);
 void on_glob(void *, struct envelope *);
 void on_grep(void *, struct envelope *);
 void on_status(void *, struct envelope *);
 void on_retry_sync(void *, struct envelope *);
+void on_extras(void *, struct envelope *);
+void on_prune(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_sought(void *, struct envelope *);

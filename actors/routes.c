@@ -13,6 +13,7 @@
 
 #include "actors/journal_internal.h"
 
+#include "actors/plan.h"
 #include "base/clock.h"
 
 #include <string.h>
@@ -80,6 +81,17 @@ may_serve_own(struct route *self, unsigned backup)
     return true;
 }
 
+/* A policy keeps the file from this backup.  A comparison leaves an old copy there, whatever its age. */
+static bool
+is_excluded(const struct route *self, unsigned backup)
+{
+    struct journal *journal = self->journal;
+    struct catalog_version version;
+
+    return catalog_version_get(journal->catalog, self->path, &version) && version.kind != MKDIR &&
+        plan_rule(journal->conf, backup, self->path, version.size);
+}
+
 static bool
 may_serve(struct route *self, unsigned backup)
 {
@@ -88,6 +100,10 @@ may_serve(struct route *self, unsigned backup)
     uint64_t age_ms;
 
     if (self->stale_ms == 0 && (!self->is_settled || ledger_is_down(ledger, backup)))
+        return false;
+    if (catalog_is_held(self->journal->catalog, self->journal->ids[backup], self->path))
+        return false; /* at no age: it is no version of a file of the primary */
+    if (is_excluded(self, backup))
         return false;
     if (!ledger_lacks(ledger, backup, self->path, &lack))
         return true;

@@ -49,7 +49,7 @@ struct scribe {
 struct line {
     struct view name;
     uint64_t seq, owed; /* the set of those that lack it */
-    bool is_tree;
+    bool is_tree, removes;
     const struct entry *found; /* what is there; NULL: that is to be looked up */
     struct synclog_copy copies[RECIPIENTS_MAX];
 };
@@ -156,7 +156,8 @@ write_line(struct page *page, struct line *line)
         }
     }
     free(name);
-    if (!key || page->outcome != DONE) {
+    /* Of a file that nobody removed by the server, OpenViking must not remove the last copy. */
+    if (!key || page->outcome != DONE || (!found && !line->removes)) {
         free(key);
         return;
     }
@@ -283,6 +284,7 @@ write_page(struct page *page, struct view body)
         line.seq = m.owed.seq > line.seq ? m.owed.seq : line.seq;
         line.owed |= UINT64_C(1) << m.owed.recipient;
         line.is_tree = line.is_tree || m.owed.is_tree;
+        line.removes = line.removes || m.owed.removes;
         line.copies[m.owed.recipient] = (struct synclog_copy){ .retry_failures = m.owed.failures,
             .is_quarantined = m.owed.quarantined };
     }

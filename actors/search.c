@@ -20,9 +20,13 @@ over(struct search *self)
     return SEARCH_OVER;
 }
 
+/* A scope without files is an empty directory for clients. */
 static enum search_step
 fail(struct search *self, enum outcome outcome, const struct report *report)
 {
+    if (self->kind != SEARCH_WALK && report->cause == CAUSE_NOT_FOUND &&
+        path_is_scope(view_of(self->path)))
+        return over(self);
     self->outcome = outcome;
     self->report = *report;
     return SEARCH_OVER;
@@ -134,16 +138,13 @@ static bool
 add_match(struct search *self)
 {
     char uri[URI_BYTES_MAX + 1];
-    const struct message message = {
-        .tag = MATCH,
-        .match = { .uri = { uri, 0 }, .line = self->scan.match.line + 1, .text = self->scan.text }
-    };
-    struct message named = message;
+    struct message message = { .tag = MATCH,
+        .match = { .line = self->scan.match.line + 1, .text = self->scan.text } };
 
     if (!path_to_uri(view_of(self->file), uri))
         return true; /* nobody may see it */
-    named.match.uri = view_of(uri);
-    return page_add(self, &named);
+    message.match.uri = view_of(uri);
+    return page_add(self, &message);
 }
 
 /* ---- waiting ------------------------------------------------------------------------------ */
@@ -375,7 +376,7 @@ on_start(struct search *self)
     static const struct position start = { 0 };
 
     if (self->outcome != DONE)
-        return SEARCH_OVER;
+        return fail(self, self->outcome, &self->report);
     self->step = on_entry;
     self->is_file = !self->lookup.entry.is_directory;
     if (self->kind == SEARCH_WALK && !add_place(self, self->path, &self->lookup.entry))

@@ -48,7 +48,8 @@ take_row(void *context, const struct catalog_lag *lag)
             .seq = lag->seq,
             .is_tree = lag->kind != LAG_PATH,
             .failures = lag->failures,
-            .quarantined = lag->rest_until_ms > 0 },
+            .quarantined = lag->rest_until_ms > 0,
+            .removes = lag->removes },
     };
 }
 
@@ -114,7 +115,10 @@ pack_page(const struct journal *self, const struct rows *rows, struct body *body
     body_wrap(body, bytes, used);
 }
 
-/* The backups that are to compare the directory, or one above it, as a tree. */
+/*
+ * The backups that are to compare the directory, or one above it, as a tree.  Not the root: no change
+ * is pending there, and to list every file of the primary takes long.  What the comparison finds is told.
+ */
 static void
 find_whole(struct journal *self, const struct sheet *sheet)
 {
@@ -122,7 +126,7 @@ find_whole(struct journal *self, const struct sheet *sheet)
     char *path = memory_copy(sheet->path, strlen(sheet->path));
 
     s->whole = s->whole_seq = 0;
-    for (size_t length = strlen(path); length > 0;) {
+    for (size_t length = strlen(path); length > 1;) {
         path[length] = '\0';
         for (unsigned b = 0; b < self->backup_count; b++) {
             struct catalog_lag lag;
@@ -133,7 +137,7 @@ find_whole(struct journal *self, const struct sheet *sheet)
             s->whole |= UINT64_C(1) << b;
             s->whole_seq = lag.seq > s->whole_seq ? lag.seq : s->whole_seq;
         }
-        length = length == 1 ? 0 : path_parent((struct view){ path, length }).length;
+        length = path_parent((struct view){ path, length }).length;
     }
     free(path);
 }

@@ -355,6 +355,7 @@ stagings_begin(struct stagings *all, const struct message_stage *m)
         .owner = s->owner,
         .expected = m->whole,
         .mode = (uint32_t) m->mode,
+        .mtime_ns = m->mtime_ns,
         .ended = on_ended,
         .consumed = on_consumed,
     };

@@ -11,8 +11,6 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { OPEN_FOR_READERS_MS = 1000 };
-
 void
 store_name(char name[STORE_NAME_BYTES], uint64_t number)
 {
@@ -145,6 +143,18 @@ on_flush_ended(struct flush *flush, enum outcome outcome, const struct report *r
 }
 
 static void
+on_reach(void *arg, struct envelope *envelope)
+{
+    struct store *self = arg;
+
+    (void) envelope;
+    if (store_is_dropping(self))
+        return;
+    handle_is_open(self);
+    handle_tell_reached(self);
+}
+
+static void
 on_stage(void *arg, struct envelope *envelope)
 {
     struct store *self = arg;
@@ -194,6 +204,7 @@ flush_is_due(const struct store *self)
 void
 store_flush(struct store *self)
 {
+    place_note_highest(self, false);
     self->is_flushing = true;
     self->has_unlogged = false;
     seqs_swap(&self->applied, &self->flushing);
@@ -201,17 +212,17 @@ store_flush(struct store *self)
         seqs_swap(&self->tickets, &self->tickets_flushing);
     if (self->stagings)
         stagings_flushing(self->stagings);
-    if (handle_is_open(self))
+    if (handle_is_open(self) && place_is_there(self))
         self->kind->flush(self->backend, &self->flush);
     else
         on_flush_ended(&self->flush, RETRY, &self->down);
 }
 
-/* What would be done through it from now on would be done again. */
+/* What would be done through it from now on would be done again.  The primary's handle is lent, and stays. */
 static bool
 is_sound(struct store *self)
 {
-    return !self->backend || !self->kind->is_sound ||
+    return self->number == 0 || !self->backend || !self->kind->is_sound ||
         self->kind->is_sound(self->backend, &self->down);
 }
 
@@ -229,14 +240,16 @@ store_settled(void *arg)
         store_flush(self);
     if (!self->is_flushing && !is_sound(self))
         self->is_lost = true;
+    if (!self->is_flushing && self->places && self->backend && clock_ms() >= self->watch_ms)
+        self->is_lost |= !place_is_there(self);
     if (!self->is_flushing && self->is_lost)
         handle_give_up(self);
     if (self->applied.count > 0 && !self->is_flushing) /* else the end of that wakes it */
         host_wake_at(self->host, self->flush_due_ms);
     if (self->intake && !self->is_flushing)
         host_wake_at(self->host, intake_due_ms(self->intake));
-    if (!self->backend && self->has_replica)
-        host_wake_at(self->host, clock_ms() + OPEN_FOR_READERS_MS);
+    if (self->places && self->backend && !self->is_flushing)
+        host_wake_at(self->host, self->watch_ms);
 }
 
 /* ---- beginning and end --------------------------------------------------------------- */
@@ -254,7 +267,10 @@ take_args(struct store *self, const struct store_args *args)
     self->loan = args->loan;
     self->flush.ended = on_flush_ended;
     backend_args_keep(&self->opened, &args->backend);
-    self->place_id = args->place_id ? view_dup(view_of(args->place_id)) : NULL;
+    self->primary_kind = args->primary_kind;
+    self->primary = args->primary;
+    if (args->places)
+        self->places = memory_copy(args->places, sizeof *args->places);
 }
 
 static void
@@ -277,9 +293,11 @@ store_close(void *arg)
     if (self->stagings)
         stagings_stop(self->stagings);
     intake_stop(self);
+    place_note_highest(self, true);
     if (self->loan)
         self->loan->backend = NULL;
     self->kind->close(&self->backend);
+    place_forget_marking(self);
     DL_FOREACH_SAFE(self->started, apply, next)
     {
         apply_free(apply);
@@ -287,7 +305,8 @@ store_close(void *arg)
     stagings_free(&self->stagings);
     claims_free(&self->turns);
     backend_args_drop(&self->opened);
-    free(self->place_id);
+    free(self->places);
+    free(self->marker);
     free(self->applied.at);
     free(self->flushing.at);
     free(self->tickets.at);
@@ -317,7 +336,6 @@ store_open(void *arg, struct host *host, const void *args, struct report *report
     turns_open(self);
     host_drive(host, self->kind, &self->backend);
     if (self->number > 0) {
-        self->is_unreached = true; /* as the store before it may have told this journal */
         host_wake_at(host, clock_ms());
         return DONE;
     }
@@ -341,6 +359,7 @@ store_woken(void *arg)
 static const struct handler handlers[] = {
     { APPLY, on_apply },
     { FLUSH, on_flush },
+    { REACH, on_reach },
     { CHUNK, on_chunk },
     { STAGE, on_stage },
     { STAGE_DATA, on_stage_data },

@@ -25,6 +25,7 @@
  */
 
 #include "actors/actor.h"
+#include "actors/judge.h"
 #include "actors/loan.h"
 #include "backends/backend.h"
 #include "conf/conf.h"
@@ -39,8 +40,10 @@ struct store_args {
     uint64_t number; /* 0 the primary, else 1 + the backup's index; comes back in APPLIED */
     const struct backend_kind *kind;
     struct backend_args backend;
-    const char *
-        place_id; /* of the marker it must have, see actors/place.h; "": of the first one there; NULL: any */
+    const struct known_places *places; /* to judge its place by; NULL: any place is right */
+    const struct backend_kind *primary_kind;
+    struct backend_args
+        primary; /* to look there, if `places` is given; its strings stay the caller's */
     uint64_t flush_delay_ms; /* how long an applied change waits for others behind it; 0: not */
     uint64_t flush_items;    /* or until so many wait */
     const struct conf *conf; /* its policies say what it does not get, even if asked to fetch it */

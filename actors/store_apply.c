@@ -45,6 +45,11 @@ tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
     struct store *self = apply->store;
     uint64_t attempt = apply->change.seq;
 
+    if (outcome == RETRY)
+        self->watch_ms = 0;
+    if (outcome == DONE && apply->change.as_of > self->highest &&
+        apply->change.as_of < KEPT_MADE_UP)
+        self->highest = apply->change.as_of;
     if (apply->change.has_left)
         host_post(self->host, "journal",
             &(struct message){
@@ -129,6 +134,8 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->is_inlined = m->inlined;
     apply->is_barrier = m->barrier;
     apply->is_awaited = m->awaited;
+    apply->removes = m->removes;
+    apply->compares = m->compares;
     apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){

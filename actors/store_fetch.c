@@ -8,6 +8,9 @@
  *                      nothing, or a file that this backup excludes:
  *                                     see actors/absence.h
  *
+ * Of a path that a comparison found, the first question is what it is: an equal copy stays as it
+ * is, and the journal hears of another one (CONFLICT).
+ *
  * At most one FETCH of a change is under way, so every CHUNK that is heard
  * while it fetches is the answer to its last question.
  */
@@ -57,8 +60,8 @@ fetch_stop(struct apply *apply)
         HASH_DEL(apply->store->fetching, apply);
 }
 
-static bool
-is_excluded(const struct apply *apply, const char *path, uint64_t size)
+bool
+apply_is_excluded(const struct apply *apply, const char *path, uint64_t size)
 {
     const struct store *self = apply->store;
 
@@ -80,13 +83,32 @@ on_absence_ended(void *context, enum outcome outcome, const struct report *repor
     apply_end(context, outcome, report);
 }
 
-/* The path is gone on the primary, so it goes here. */
 static void
-begin_absence(struct apply *apply)
+on_extra(void *context, const char *path, const struct entry *entry)
+{
+    const struct apply *apply = context;
+    const struct store *self = apply->store;
+
+    host_post(self->host, "journal",
+        &(struct message){ .tag = EXTRA,
+            .extra = { .store = self->number,
+                .attempt = apply->change.seq,
+                .path = view_of(path),
+                .is_directory = entry->is_directory,
+                .size = entry->size } },
+        NULL);
+}
+
+/* The path is gone on the primary, or this backup is not to have it. */
+static void
+begin_absence(struct apply *apply, bool removes)
 {
     apply->absence = absence_new(apply->store->kind, apply->store->backend, apply->path,
-        apply->change.seq,
-        &(struct prune_caller){ .context = apply, .ask = ask_primary, .ended = on_absence_ended });
+        apply->change.seq, removes, apply->is_barrier,
+        &(struct prune_caller){ .context = apply,
+            .ask = ask_primary,
+            .extra = on_extra,
+            .ended = on_absence_ended });
     absence_begin(apply->absence);
 }
 
@@ -96,7 +118,7 @@ on_prune_ended(void *context, enum outcome outcome, const struct report *report)
     struct apply *apply = context;
 
     if (outcome == DONE && prune_found_nothing(apply->prune))
-        begin_absence(apply);
+        begin_absence(apply, apply->removes);
     else
         apply_end(apply, outcome, report);
 }
@@ -120,12 +142,13 @@ on_passed(void *context, const char *path, bool is_directory, const struct repor
 static void
 begin_prune(struct apply *apply)
 {
-    apply->prune =
-        prune_new(apply->store->kind, apply->store->backend, apply->path, apply->change.seq,
-            &(struct prune_caller){ .context = apply,
-                .ask = ask_primary,
-                .passed = on_passed,
-                .ended = on_prune_ended });
+    apply->prune = prune_new(apply->store->kind, apply->store->backend, apply->path,
+        apply->change.seq, apply->removes, body_view(&apply->body),
+        &(struct prune_caller){ .context = apply,
+            .ask = ask_primary,
+            .passed = on_passed,
+            .extra = on_extra,
+            .ended = on_prune_ended });
     prune_begin(apply->prune);
 }
 
@@ -147,8 +170,8 @@ fetch_start(struct apply *apply)
     apply->store->reserved += apply->reserved;
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         begin_prune(apply);
-    else if (is_excluded(apply, apply->path, 0))
-        tell_fetch(apply, apply->path, 0); /* by its name: what matters is what it is */
+    else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
+        tell_fetch(apply, apply->path, 0); /* what matters is what it is */
     else
         tell_fetch(apply, apply->path, UINT64_MAX);
 }
@@ -225,7 +248,7 @@ fetch_failed(struct apply *apply, const struct message_chunk *m, const struct re
     if (m->cause == CAUSE_CONFLICT || (m->outcome == REFUSED && apply->is_begun)) {
         fetch_again(apply, report);
     } else if (m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY) {
-        begin_absence(apply);
+        begin_absence(apply, apply->removes);
     } else if (m->cause == CAUSE_IS_A_DIRECTORY) {
         begin_directory(apply, (uint32_t) m->mode);
     } else {
@@ -261,8 +284,8 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     size_t length = body_view(body).length;
     struct report report;
 
-    if (!apply->is_begun && is_excluded(apply, apply->path, m->size)) {
-        begin_absence(apply);
+    if (!apply->is_begun && apply_is_excluded(apply, apply->path, m->size)) {
+        begin_absence(apply, true); /* the primary has it */
         return;
     }
     if (!apply->is_begun && m->kept && !apply->has_none_kept && apply->store->number > 0) {
@@ -290,14 +313,14 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     apply_give(apply, body);
 }
 
-/* A file that is excluded here counts as none. */
+/* A file that is excluded here counts as none, but a comparison leaves what there is. */
 static void
 hear_for_prune(struct apply *apply, const struct message_chunk *m, struct report *report)
 {
     const char *path = prune_asked(apply->prune);
     enum outcome outcome = m->outcome;
 
-    if (outcome == DONE && is_excluded(apply, path, m->size))
+    if (outcome == DONE && apply->removes && apply_is_excluded(apply, path, m->size))
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s is excluded", path);
     prune_heard(apply->prune, outcome, report);
 }
@@ -314,7 +337,9 @@ fetch_heard(struct store *self, struct envelope *envelope)
         return; /* it failed here, with this on its way */
     apply->is_fetching = false;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (apply->absence)
+    if (apply->compares)
+        compare_heard(apply, m, &report);
+    else if (apply->absence)
         absence_heard(apply->absence, m->outcome, &report, (uint32_t) m->mode);
     else if (apply->prune)
         hear_for_prune(apply, m, &report);

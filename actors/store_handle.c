@@ -3,9 +3,8 @@
  *
  * The primary must open or nothing starts.  A backup may be down for a while:
  * until it opens, every change is answered with the reason, and opening is
- * tried again by the changes that come to see, not more often than every
- * OPEN_AGAIN_MS.  For those who read there it is also tried when no change comes
- * (store_settled).
+ * tried again by the changes that come to see, and when the journal asks, not more often than every
+ * OPEN_AGAIN_MS.
  *
  * After a flush that failed, or is known to fail, a handle is not believed any more (backend.h): all
  * that was done through it since the last good flush, all that is under way and
@@ -13,7 +12,6 @@
  * waits is answered, too, because it may build on what was lost.
  */
 
-#include "actors/place.h"
 #include "actors/replica.h"
 #include "actors/store_internal.h"
 #include "base/clock.h"
@@ -25,51 +23,6 @@
 #include <utlist.h>
 
 enum { OPEN_AGAIN_MS = 200 };
-
-/*
- * One that was not there when the server started, or has lost what it had: what is there now is the one, and
- * marked.
- */
-static enum outcome
-learn_place(struct store *self, struct report *report)
-{
-    struct place place;
-    enum outcome outcome = place_look(self->kind, &self->opened, &place, report);
-
-    /* That may have taken long: then another store has the place by now, and gives it its id. */
-    if (outcome == DONE && store_is_dropping(self))
-        outcome =
-            report_set(report, RETRY, CAUSE_BUSY, "%s: this store is to end", self->opened.name);
-    if (outcome == DONE)
-        outcome = place_mark(self->kind, &self->opened, &place, report);
-    if (outcome != DONE)
-        return outcome;
-    free(self->place_id);
-    self->place_id = view_dup(view_of(place.id));
-    host_post(self->host, "journal",
-        &(struct message){
-            .tag = PLACED,
-            .placed = { view_of(self->opened.name), view_of(self->opened.place),
-                view_of(place.id) },
-        },
-        NULL);
-    return DONE;
-}
-
-/* A place that was not mounted, or another one, must not take what this one lacks. */
-static enum outcome
-check_place(struct store *self, struct report *report)
-{
-    bool began_anew;
-    enum outcome outcome;
-
-    if (!self->place_id || !(self->kind->traits & KEEPS_OVER_RESTART))
-        return DONE;
-    if (!self->place_id[0])
-        return learn_place(self, report);
-    outcome = place_identify(self->kind, &self->opened, self->place_id, &began_anew, report);
-    return began_anew ? learn_place(self, report) : outcome;
-}
 
 /*
  * A store that hung there when it was to stop may do one more thing when the place
@@ -109,23 +62,25 @@ open_backend(struct store *self, struct report *report)
 }
 
 static void
-tell_opened(struct store *self, bool is_open)
+tell_opened(struct store *self, bool is_open, bool is_ahead)
 {
     char name[REPLICA_NAME_BYTES];
 
     if (!self->has_replica)
         return;
     replica_name(name, self->number - 1);
-    host_post(self->host, name, &(struct message){ .tag = OPENED, .opened = { is_open } }, NULL);
+    host_post(self->host, name, &(struct message){ .tag = OPENED, .opened = { is_open, is_ahead } },
+        NULL);
 }
 
 /* Nothing may be owed to it, and then nobody else would hear.  One that is to end has a successor, who tells. */
-static void
-tell_reached(struct store *self, const char *reason)
+void
+handle_tell_reached(struct store *self)
 {
-    if (self->number == 0 || (!*reason && !self->is_unreached) || store_is_dropping(self))
+    const char *reason = self->backend ? "" : self->down.text;
+
+    if (self->number == 0 || store_is_dropping(self))
         return;
-    self->is_unreached = *reason != '\0';
     host_post(self->host, "journal",
         &(struct message){
             .tag = REACHED,
@@ -134,10 +89,34 @@ tell_reached(struct store *self, const char *reason)
         NULL);
 }
 
+/* What was acknowledged there may be in the log of the place only. */
+static bool
+settle(struct store *self)
+{
+    struct report report;
+
+    if (open_backend(self, &report) != DONE)
+        return false;
+    intake_free(&self->intake);
+    self->kind->close(&self->backend);
+    return true;
+}
+
+/* The operator may want the newer files that are there: knarr restore NAME --newer. */
+static void
+let_look(struct store *self, bool was_ahead)
+{
+    if (self->is_ahead && !was_ahead)
+        self->is_ahead = settle(self);
+    if (self->is_ahead != was_ahead)
+        tell_opened(self, self->is_ahead, true);
+}
+
 enum outcome
 handle_open(struct store *self, struct report *report)
 {
-    enum outcome outcome = check_place(self, report);
+    const bool was_ahead = self->is_ahead;
+    enum outcome outcome = place_check(self, report);
     bool is_first = self->open_next_ms == 0;
 
     self->open_next_ms = clock_ms() + OPEN_AGAIN_MS;
@@ -145,10 +124,12 @@ handle_open(struct store *self, struct report *report)
     if (outcome == DONE)
         outcome = open_backend(self, report);
     if (outcome == DONE)
-        tell_opened(self, true);
+        tell_opened(self, true, false);
     else
         self->down = *report;
-    tell_reached(self, outcome == DONE ? "" : report->text);
+    if (outcome != DONE)
+        let_look(self, was_ahead);
+    handle_tell_reached(self);
     if (outcome != DONE && is_first && self->number > 0)
         LOG(WARN, "backup_not_opened", "backup=%s reason=%s", self->opened.name,
             log_quote(report->text));
@@ -211,8 +192,9 @@ handle_give_up(struct store *self)
     answer_waiting(self);
     if (self->running > 0)
         return; /* of a kind that ends later: the store comes back when it is settled */
-    tell_opened(self, false);
+    tell_opened(self, false, false);
     intake_free(&self->intake);
     self->kind->close(&self->backend);
+    place_forget_marking(self);
     handle_open(self, &report);
 }

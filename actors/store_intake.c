@@ -81,6 +81,10 @@ log_waiting(struct store *self)
     }
     if (outcome == DONE)
         outcome = intake_commit(self->intake, &report);
+    if (outcome == DONE && !place_is_there(self)) {
+        self->is_lost = true; /* what is logged elsewhere is not acknowledged */
+        return;
+    }
     for (apply = self->waiting; outcome == DONE && apply != end; apply = apply->next)
         apply->is_logged = true;
 }

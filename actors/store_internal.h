@@ -8,10 +8,12 @@
  *     store_turns.c   the primary's changes in turn, where they take their time
  *     store_apply.c   one change: waiting, running, ended
  *     store_fetch.c   its content, by state, from the primary
+ *     store_compare.c whether a copy is equal, so that it needs none
  *     store_intake.c  what is logged first, because somebody waits for it
  *     store_keep.c    content that is kept here instead of on the primary
  *     store_sweep.c   and what of it nobody wants any more
  *     store_handle.c  the backend's handle: opened, given up, opened again
+ *     store_place.c   whose files are at its place
  */
 
 #include "actors/absence.h"
@@ -37,6 +39,7 @@ struct apply {
     bool is_inlined, is_barrier, is_begun;
     bool is_sated; /* it fetches the next bytes when those before are consumed */
     bool is_awaited, is_logged;
+    bool removes, compares; /* as in APPLY */
     bool is_recall;      /* to the primary: nothing was promised by it, so no flush waits for it */
     bool is_fetching;    /* the reader has its question; else, before it is begun, the backend */
     bool *has_ended;     /* set by its end while begin() runs; else NULL */
@@ -63,15 +66,22 @@ struct store {
     uint64_t number;
     char name[STORE_NAME_BYTES];
     const struct backend_kind *kind;
-    struct backend *backend;    /* NULL: it could not be opened yet, see `down` */
-    struct stagings *stagings;  /* the primary's, else NULL */
-    struct loan *loan;          /* likewise */
-    struct backend_args opened; /* with strings of our own */
-    char *place_id;             /* as in struct store_args */
+    struct backend *backend;     /* NULL: it could not be opened yet, see `down` */
+    struct stagings *stagings;   /* the primary's, else NULL */
+    struct loan *loan;           /* likewise */
+    struct backend_args opened;  /* with strings of our own */
+    struct known_places *places; /* our own copy; NULL: any place is right */
+    const struct backend_kind *primary_kind;
+    struct backend_args primary; /* to look there */
+    struct marker *marker;       /* of our place, as it was written last; NULL: not judged yet */
+    struct marking *marking;     /* it is being written again, or NULL */
+    uint64_t marking_next_ms;    /* not before */
+    uint64_t highest;            /* change that was applied there */
 
     struct report down; /* why there is no handle, or why it is not believed */
     uint64_t open_next_ms;
-    bool is_unreached; /* and the journal was told so */
+    uint64_t watch_ms; /* when to look at the path of a backup's place again; 0: now */
+    bool is_ahead;     /* the primary was set back: only clients that name the backup read there */
     bool is_lost;      /* a flush failed: what was done through this handle is not sure */
 
     struct intake *intake;   /* a backup's that has one, while it is open; else NULL */
@@ -140,6 +150,12 @@ void fetch_more(struct apply *);                                 /* all that cam
 bool fetch_has_room(const struct store *, const struct apply *); /* for this one, too */
 void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
 
+/* A policy keeps the file from this backup. */
+bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
+
+/* store_compare.c */
+void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
+
 /* store_keep.c */
 void keep_start(struct apply *); /* an APPLY_KEEP */
 void note_start(struct apply *); /* an APPLY_NOTE */
@@ -154,9 +170,19 @@ bool intake_admits(const struct store *, const struct apply *); /* it may begin 
 void intake_work(struct store *); /* nothing more is heard: log, or flush, what waits for that */
 void intake_stop(struct store *); /* before the handle is closed */
 
+/* store_place.c */
+/* Before the handle is opened: not DONE if the place is not this backup's. */
+enum outcome place_check(struct store *, struct report *);
+/* Does the path still lead to the directory that is open?  Else `down` says so. */
+bool place_is_there(struct store *);
+/* Now and then, and at the end: the marker says which change is the highest there. */
+void place_note_highest(struct store *, bool is_last);
+void place_forget_marking(struct store *); /* the handle is closed */
+
 /* store_handle.c */
 enum outcome handle_open(struct store *, struct report *);
-bool handle_is_open(struct store *); /* tries to open it, now and then */
-void handle_give_up(struct store *); /* answers all and opens it anew */
+bool handle_is_open(struct store *);      /* tries to open it, now and then */
+void handle_tell_reached(struct store *); /* to the journal: can it be opened, and why not? */
+void handle_give_up(struct store *);      /* answers all and opens it anew */
 
 #endif

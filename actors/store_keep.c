@@ -59,10 +59,11 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
     const struct entry *entry = &lookup->entry;
     struct report other;
     const bool is_odd = outcome == DONE && !apply->to && !is_well_sealed(apply, entry);
+    const struct entry expected = { .size = apply->change.size,
+        .mtime_ns = apply->change.mtime_ns,
+        .has_no_mode = true };
 
-    if (outcome == DONE &&
-        (entry->is_directory || entry->size != apply->change.size ||
-            entry->mtime_ns != copy_mtime_ns(apply->change.mtime_ns) || is_odd)) {
+    if (outcome == DONE && (entry_difference(entry, &expected) || is_odd)) {
         const bool tells = entry->is_directory && !apply->to;
 
         outcome = report_set(&other, REFUSED, tells ? CAUSE_IS_A_DIRECTORY : CAUSE_CONFLICT,
@@ -84,7 +85,7 @@ keep_start(struct apply *apply)
     const struct store *self = apply->store;
     struct report report;
 
-    if (apply->to && self->place_id && place_is_fleeting(self->place_id)) {
+    if (apply->to && self->marker && place_is_fleeting(self->marker->id)) {
         report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
             "%s: what is there is gone when its worker ends, so the primary keeps %s",
             self->opened.name, path_excerpt(apply->path).text);

@@ -1,5 +1,5 @@
 /*
- * survey - what operators and waiters are told.
+ * survey - what operators are told.
  */
 
 #include "actors/journal_internal.h"
@@ -9,14 +9,12 @@
 #include "base/memory.h"
 #include "base/uri.h"
 
-#include <inttypes.h>
 #include <string.h>
 #include <utlist.h>
 
 enum {
     PACKED_MAX = 512 << 10,
     TARGETS_MAX = 1000,
-    COPY_BYTES_MAX = 1024, /* a name, a state and a report, packed */
 };
 
 /* Messages packed one behind the other. */
@@ -40,176 +38,17 @@ pack(struct packing *p, const struct message *message)
     return length > 0;
 }
 
-/* ---- waits ------------------------------------------------------------------------ */
-
-static const char *
-copy_state(const struct wait *wait, unsigned backup)
-{
-    if (wait->excluded & (UINT64_C(1) << backup))
-        return "excluded";
-    if (!(wait->pending & (UINT64_C(1) << backup)))
-        return "acked";
-    return wait->backup[backup].reason ? "failed" : "pending";
-}
-
-void
-pack_copies(struct journal *self, const struct wait *wait, struct body *body)
-{
-    struct packing p = { .room = COPY_BYTES_MAX * (size_t) self->backup_count };
-    uint64_t concerned = wait->targets | wait->excluded;
-
-    body_init(body);
-    if (concerned == 0)
-        return;
-    p.at = memory_resize(NULL, p.room);
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!(concerned & (UINT64_C(1) << b)))
-            continue;
-        pack(&p,
-            &(struct message){
-                .tag = COPY,
-                .copy = { .backup = view_of(self->backups[b].name),
-                    .state = view_of(copy_state(wait, b)),
-                    .cause = wait->backup[b].cause,
-                    .reason = view_of(wait_reason(wait, b)) },
-            });
-    }
-    body_copy(body, (struct view){ p.at, p.used });
-    free(p.at);
-}
-
-/* "a: acked; b: pending; c: failed (no space)" */
-static void
-describe(struct journal *self, const struct wait *wait, struct report *report)
-{
-    size_t used = (size_t) snprintf(report->text, sizeof report->text,
-        "sync write quorum failed: %" PRIu64 "/%d backups succeeded (required %" PRIu64 ")",
-        wait_acked(wait), __builtin_popcountll(wait->targets), wait->required);
-
-    if (wait->seq > 0 && used < sizeof report->text)
-        used += (size_t) snprintf(report->text + used, sizeof report->text - used,
-            "; the primary has the change as seq %" PRIu64, wait->seq);
-
-    for (unsigned b = 0; b < self->backup_count && used < sizeof report->text; b++) {
-        const char *reason = wait_reason(wait, b);
-
-        if ((wait->targets | wait->excluded) & (UINT64_C(1) << b))
-            used +=
-                (size_t) snprintf(report->text + used, sizeof report->text - used, "; %s: %s%s%s",
-                    self->backups[b].name, copy_state(wait, b), *reason ? ": " : "", reason);
-    }
-}
-
-void
-tell_waited(struct journal *self, struct wait *wait, bool is_late)
-{
-    struct report report = { CAUSE_NONE, "" };
-    struct body body;
-
-    pack_copies(self, wait, &body);
-    if (is_late) {
-        report.cause = CAUSE_QUORUM;
-        describe(self, wait, &report);
-    }
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = wait->request,
-                .outcome = is_late ? RETRY : DONE,
-                .cause = report.cause,
-                .reason = view_of(report.text),
-                .seq = wait->seq,
-                .is_final = true,
-                .required = wait->required,
-                .acked = wait_acked(wait) },
-        },
-        &body);
-}
-
-static void
-refuse(struct journal *self, uint64_t request, const struct report *report)
-{
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = request,
-                .outcome = REFUSED,
-                .cause = report->cause,
-                .reason = view_of(report->text),
-                .is_final = true },
-        },
-        NULL);
-}
-
-/* The set of backups a name stands for; 0 for an unknown one. */
-static uint64_t
-named(const struct journal *self, struct view name)
-{
-    uint64_t set = 0;
-
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->backups[b].receives && (name.length == 0 || view_is(name, self->backups[b].name)))
-            set |= UINT64_C(1) << b;
-    return set;
-}
-
-void
-on_await(void *arg, struct envelope *envelope)
-{
-    const struct message_await *m = &envelope_message(envelope)->await;
-    struct journal *self = arg;
-    uint64_t set = named(self, m->backup);
-    struct report report;
-    struct wait *wait;
-    char *path;
-
-    if (m->backup.length > 0 && set == 0) {
-        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'",
-            VIEW(m->backup));
-        refuse(self, m->request, &report);
-        return;
-    }
-    if (m->seq >= self->next_seq) {
-        report_set(&report, REFUSED, CAUSE_NOT_FOUND,
-            "there is no change %" PRIu64 " yet; the last one is %" PRIu64, m->seq,
-            self->next_seq - 1);
-        refuse(self, m->request, &report);
-        return;
-    }
-    wait = wait_new(self->backup_count, m->request, m->seq, set);
-    wait->required = (uint64_t) __builtin_popcountll(set);
-    if (m->timeout_ms > 0)
-        wait->deadline_ms = clock_ms() + m->timeout_ms;
-    path = view_dup(m->path);
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (set & (UINT64_C(1) << b))
-            ledger_await(self->ledger, b, m->seq, path, wait);
-    free(path);
-    DL_APPEND(self->waits, wait);
-}
-
-/* Its deadline is now. */
-void
-on_give_up(void *arg, struct envelope *envelope)
-{
-    const struct message_give_up *m = &envelope_message(envelope)->give_up;
-    struct journal *self = arg;
-    struct wait *wait;
-
-    DL_SEARCH_SCALAR(self->waits, wait, request, m->request);
-    if (wait)
-        wait->deadline_ms = 0;
-}
+/* ---- retries ------------------------------------------------------------------- */
 
 void
 on_revive(void *arg, struct envelope *envelope)
 {
     const struct message_revive *m = &envelope_message(envelope)->revive;
     struct journal *self = arg;
+    uint64_t revived = m->holder.length > 0 ? extras_prune(self, m->holder) : 0;
     char *path = view_dup(m->path);
-    uint64_t revived = 0;
 
-    for (unsigned b = 0; b < self->backup_count; b++)
+    for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++)
         revived += ledger_revive(self->ledger, b, path);
     free(path);
     host_post(self->host, "router",
@@ -239,8 +78,10 @@ on_reached(void *arg, struct envelope *envelope)
 
     const unsigned backup = backup_at(self, m->backup, m->at);
 
-    if (backup < self->backup_count)
-        ledger_reached(self->ledger, backup, m->reason);
+    if (backup == self->backup_count)
+        return;
+    silence_broken(self, backup);
+    ledger_reached(self->ledger, backup, m->reason);
 }
 
 /* ---- status ----------------------------------------------------------------------- */
@@ -297,6 +138,10 @@ pack_lag(struct packing *p, unsigned b)
                 .read_failures = reads.failures,
                 .read_stale = reads.stale,
                 .read_rested = reads.rested,
+                .older = state.older,
+                .held = state.held,
+                .missing = state.missing,
+                .left_out = self->older[b].files,
             },
         });
 }
@@ -352,11 +197,14 @@ pack_target(struct packing *p, const char *backup, const struct target *t, bool 
 
 /* The rule that keeps a path from a backup, or "". */
 static const char *
-rule_of(const struct journal *self, unsigned backup, const struct catalog_version *version)
+rule_of(const struct journal *self, unsigned backup, const struct catalog_version *version,
+    bool lacks)
 {
     const char *rule =
         version->kind == MKDIR ? NULL : plan_rule(self->conf, backup, version->path, version->size);
 
+    if (!rule && !lacks && version->kind != MKDIR && older_has(self, backup, version))
+        rule = "\"history\": false";
     return rule ? rule : "";
 }
 
@@ -383,7 +231,7 @@ pack_path(struct packing *p, const struct catalog_version *version)
         if (!self->backups[b].receives ||
             pack_target(p, self->backups[b].name, lacks ? &lacking : &is,
                 !lacks && !ledger_lacks(self->ledger, b, version->path, &lack),
-                rule_of(self, b, version)))
+                rule_of(self, b, version, lacks)))
             continue;
         p->used = used; /* all backups of a path, or none */
         p->count = count;
@@ -478,6 +326,11 @@ on_survey(void *arg, struct envelope *envelope)
     bool has_more = false;
     struct body body;
 
+    if (m->holder.length > 0) {
+        free(p.at);
+        extras_survey(self, m);
+        return;
+    }
     if (m->after.length == 0) {
         pack_tally(&p);
         for (unsigned b = 0; b < self->backup_count; b++)

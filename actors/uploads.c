@@ -76,7 +76,8 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
                 .tail = keeps_tail,
                 .mode = r->mode,
                 .owner = view_of(r->to ? r->to : r->path),
-                .whole = whole_size(r, head, size, keeps_tail) },
+                .whole = whole_size(r, head, size, keeps_tail),
+                .mtime_ns = r->mtime_ns },
         },
         NULL);
     if (head == 0)

@@ -74,6 +74,25 @@ wait_is_met(const struct wait *wait)
     return wait_acked(wait) >= wait->required;
 }
 
+bool
+wait_can_end(const struct wait *wait)
+{
+    return wait->hopeless == 0 ||
+        (uint64_t) __builtin_popcountll(wait->targets & ~wait->hopeless) >= wait->required;
+}
+
+static void
+find_hope(struct wait *wait, unsigned backup)
+{
+    const struct wait_backup *b = &wait->backup[backup];
+    const uint64_t set = UINT64_C(1) << backup;
+
+    if (b->links > 0 && b->refused == b->links)
+        wait->hopeless |= set;
+    else
+        wait->hopeless &= ~set;
+}
+
 void
 wait_hold(struct wait *wait, unsigned backup, struct wait_link **links)
 {
@@ -88,6 +107,7 @@ wait_hold(struct wait *wait, unsigned backup, struct wait_link **links)
     DL_APPEND2(wait->links, link, wait_prev, wait_next);
     wait->backup[backup].links++;
     wait->pending |= UINT64_C(1) << backup;
+    find_hope(wait, backup);
 }
 
 void
@@ -96,10 +116,19 @@ wait_release(struct wait_link **links, unsigned backup)
     while (*links) {
         struct wait *wait = (*links)->wait;
 
+        wait->backup[backup].refused -= (*links)->is_refused;
         if (--wait->backup[backup].links == 0)
             wait->pending &= ~(UINT64_C(1) << backup);
+        find_hope(wait, backup);
         link_free(*links);
     }
+}
+
+/* Another name or another size would do; nothing that is done to the backup. */
+static bool
+is_for_good(enum cause cause)
+{
+    return cause == CAUSE_INVALID_PATH || cause == CAUSE_TOO_LARGE || cause == CAUSE_UNSUPPORTED;
 }
 
 void
@@ -111,6 +140,10 @@ wait_blame(struct wait_link *links, unsigned backup, enum cause cause, struct vi
         b->cause = cause;
         free(b->reason);
         b->reason = view_dup(reason);
+        b->refused -= links->is_refused;
+        links->is_refused = is_for_good(cause);
+        b->refused += links->is_refused;
+        find_hope(links->wait, backup);
     }
 }
 

@@ -22,10 +22,12 @@ struct wait_link {                   /* one mark's hold on a wait */
     struct wait_link *next, **place; /* in the mark's list: behind it; what points to it */
     struct wait_link *wait_prev, *wait_next;
     struct wait *wait;
+    bool is_refused; /* for good: nobody can mend the cause */
 };
 
 struct wait_backup {
     uint32_t links;   /* marks still to be applied */
+    uint32_t refused; /* so many of them for good */
     enum cause cause; /* of the last failure */
     char *reason;
     const char *rule; /* that excludes it, or NULL; not the wait's own */
@@ -37,6 +39,7 @@ struct wait {
     uint64_t targets;         /* set of backups concerned */
     uint64_t excluded;        /* and of those that do not get it */
     uint64_t pending;         /* those that have not acknowledged */
+    uint64_t hopeless;        /* those that never will: all their links are refused */
     uint64_t required;        /* acknowledgements wanted */
     uint64_t deadline_ms;     /* UINT64_MAX: none */
     char *path;               /* of the file that the change leaves, or NULL */
@@ -62,6 +65,8 @@ const char *wait_reason(const struct wait *, unsigned backup);
 
 uint64_t wait_acked(const struct wait *); /* how many backups have it */
 bool wait_is_met(const struct wait *);
+/* Enough backups have it, or may have it some day. */
+bool wait_can_end(const struct wait *);
 
 /* One more link, in front of those of a mark. */
 void wait_hold(struct wait *, unsigned backup, struct wait_link **links);

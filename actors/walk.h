@@ -8,7 +8,8 @@
  *     walk_init ──▶ walk_next* ──▶ WALK_OVER or WALK_FAILED ──▶ walk_fini
  *
  * Depth first, a directory before what is in it, names in byte order.  Names
- * that are internal, and paths longer than PATH_BYTES_MAX, are passed over.
+ * that are internal, and paths longer than PATH_BYTES_MAX, are passed over; so is what systems
+ * put at the top of each disk, such as lost+found.
  *
  * A walk begun after a path (of an earlier walk, relative to the start) goes
  * on behind it, whether or not it is still there: the path says which

@@ -10,6 +10,7 @@
 #include "actors/router_internal.h"
 
 #include "base/memory.h"
+#include "base/rights.h"
 #include "base/uri.h"
 
 #include <string.h>
@@ -98,6 +99,22 @@ is_of_storage(enum cause cause)
         cause == CAUSE_DAMAGED;
 }
 
+/* The server's own user lacks rights: that is mended where the server is. */
+static void
+word_denial(struct report *report, const char *uri)
+{
+    const char *found = strstr(report->text, RIGHTS_ADVICE);
+    char advice[REPORT_TEXT_BYTES] = "";
+    size_t used;
+
+    if (found)
+        snprintf(advice, sizeof advice, ": no rights%s", found);
+    word_cause(report, CAUSE_PERMISSION_DENIED, uri);
+    used = strlen(report->text);
+    if (strlen(advice) < sizeof report->text - used)
+        strcpy(report->text + used, advice);
+}
+
 void
 word_failure(const struct request *r, struct report *report, bool of_target)
 {
@@ -106,6 +123,10 @@ word_failure(const struct request *r, struct report *report, bool of_target)
 
     if (!uri)
         return;
+    if (report->cause == CAUSE_PERMISSION_DENIED) {
+        word_denial(report, uri);
+        return;
+    }
     if (has_sentence(report->cause)) {
         word_cause(report, report->cause, uri);
         return;

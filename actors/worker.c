@@ -138,8 +138,11 @@ run(struct worker *self)
     while (clock_ms() < until_ms && !self->is_released) {
         int timeout_ms = IDLE_MS, count;
 
-        if (!is_leased(self, self->session))
+        if (!is_leased(self, self->session)) {
             follow_session(self, 0);
+            if (until_ms < UINT64_MAX) /* nobody is left who would release it */
+                return;
+        }
         mounts_turn(self);
         if (!follow_orders(self))
             timeout_ms = 0;

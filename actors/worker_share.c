@@ -93,13 +93,19 @@ share_waits(struct mount *mount)
 enum outcome
 share_look(const struct worker_args *args, bool *has_locks, struct report *report)
 {
-    struct backend_args reader = args->backend;
+    struct backend_args shared = args->backend;
     struct backend *backend;
     enum outcome outcome;
     int directory;
 
-    reader.is_reader = true;
-    outcome = args->kind->open(&backend, &reader, report);
+    shared.is_reader = true; /* the server has not judged yet whose place that is */
+    shared.is_shared = true;
+    outcome = args->kind->open(&backend, &shared, report);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && args->kind->directory) {
+        shared.is_reader = false; /* a reader creates no directory */
+        shared.is_trial = true;
+        outcome = args->kind->open(&backend, &shared, report);
+    }
     if (outcome != DONE)
         return outcome;
     directory = args->kind->directory ? args->kind->directory(backend) : -1;

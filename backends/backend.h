@@ -87,6 +87,7 @@ struct change {
     uint64_t kept;
     bool clear;    /* MKDIR: empty the place first */
     bool has_left; /* set by the end of a STUB, or RENAME of one: what is below it could not go */
+    bool yields;   /* PUT in a bucket: what others put there since stays; then CONFLICT, RETRY */
     bool is_aside; /* PUT: if the directory went meanwhile, let it not come back for this */
     /* PUT, where files are sealed: see backends/sealed.h. */
     bool is_sealed;    /* the bytes are, and `size` counts them so */
@@ -126,7 +127,16 @@ struct entry {
     uint64_t kept;      /* the content is elsewhere, and called so; 0: it is here */
     bool is_odd;        /* it is not sealed as a file would be that is written now */
     bool is_dated_late; /* of a listing: mtime_ns is when it came here, and a lookup knows better */
+    /* What the place cannot keep, see entry_difference. */
+    bool has_no_mode;           /* it has the same mode for all files */
+    uint64_t least_ns, most_ns; /* the time that was set is between these; 0, 0: it is mtime_ns */
 };
+
+/*
+ * What tells two files from each other, as far as both places can keep it: "kind", "size", "time",
+ * "mode"; or NULL.  Of two directories: nothing.
+ */
+const char *entry_difference(const struct entry *, const struct entry *);
 
 struct lookup {
     const char *path;
@@ -218,9 +228,10 @@ enum { CHANGE_GOOD_MS = 5000 };
 /* What open() is given: the strings of the configuration, checked by it. */
 struct backend_args {
     const char *name;   /* for sentences: the backup's name or "primary" */
-    const char *place;  /* local: directory, created if missing; memory: a name for the store */
+    const char *place;  /* local: directory, which a writer creates; memory: a name for the store */
     uint64_t max_bytes; /* memory: 0 is unlimited */
     bool is_reader;     /* only lookup, read and list will be called */
+    bool is_trial;      /* only a look: open() leaves no files there, and removes none */
     bool is_careless;   /* durability "process": flush need not reach the disk */
     bool is_shared;     /* other processes may change it, too, each what this one does not */
     struct landlord *landlord; /* asked before each change of such a place; NULL: it is ours */

@@ -24,6 +24,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+
+enum { PLACE_BYTES = 512 }; /* of a longer one no command is said */
 
 #define OTHERS_NS (3600 * UINT64_C(1000000000)) /* that they may need for one change */
 
@@ -31,7 +34,10 @@ enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
 {
-    return report_errno(report, error, "%s: cannot %s %s in %.150s", self->name, act,
+    char at[PLACE_BYTES];
+
+    snprintf(at, sizeof at, "%s%s", self->place, path);
+    return report_errno_at(report, error, at, "%s: cannot %s %s in %.150s", self->name, act,
         path_excerpt(path).text, self->place);
 }
 
@@ -39,6 +45,55 @@ static int
 open_place(const char *place)
 {
     return disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+}
+
+/* A disk that was away and came back is another directory, though it has the same path. */
+static bool
+is_at_its_path(const struct backend *self)
+{
+    const int fd = open_place(self->place);
+    struct stat ours, found;
+    bool is_same;
+
+    if (fd < 0)
+        return false;
+    is_same = disk->stat(self->root, &ours) == 0 && disk->stat(fd, &found) == 0 &&
+        ours.st_dev == found.st_dev && ours.st_ino == found.st_ino;
+    disk->close(fd);
+    return is_same;
+}
+
+enum outcome
+local_not_made(struct backend *self, int error, const char *act, const char *path,
+    struct report *report)
+{
+    const enum outcome outcome = local_explain(self, path, report);
+
+    return outcome != DONE ? outcome : local_failed(self, error, act, path, report);
+}
+
+static enum outcome
+lose(struct backend *self, const struct report *report)
+{
+    self->is_lost = true;
+    self->loss = *report;
+    return RETRY;
+}
+
+enum outcome
+local_explain(struct backend *self, const char *path, struct report *report)
+{
+    if (!is_at_its_path(self)) {
+        report_set(report, RETRY, CAUSE_IO,
+            "%s: cannot write in %.150s: the directory was removed, or its disk is gone",
+            self->name, self->place);
+        return lose(self, report);
+    }
+    if (!names_are_possible(self, path))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH,
+            "%s: cannot keep %s: the file system of %.150s has no such names", self->name,
+            path_excerpt(path).text, self->place);
+    return DONE;
 }
 
 /* Every part of the place that is missing, from the top. */
@@ -65,18 +120,24 @@ make_place(const char *place)
 }
 
 static enum outcome
-open_root(struct backend *self, struct report *report)
+open_root(struct backend *self, const struct backend_args *args, struct report *report)
 {
     struct stat found;
 
     self->root = open_place(self->place);
-    if (self->root < 0 && errno == ENOENT && make_place(self->place) == 0)
+    if (self->root < 0 && errno == ENOENT && !args->is_reader && make_place(self->place) == 0)
         self->root = open_place(self->place);
     self->top->fd = self->root;
-    if (self->root < 0 || disk->stat(self->root, &found) != 0)
-        return report_errno(report, errno, "%s: cannot open the directory %.200s", self->name,
-            self->place);
+    if (self->root < 0 || disk->stat(self->root, &found) != 0) {
+        const int error = errno;
+        char at[PLACE_BYTES];
+
+        snprintf(at, sizeof at, "%s/", self->place);
+        return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
+            self->name, self->place);
+    }
     self->device = found.st_dev;
+    keeps_find(&self->keeps, self->root, args);
     return DONE;
 }
 
@@ -95,7 +156,8 @@ backend_new(const struct backend_args *args)
     self->top->mode_asked = MODE_UNKNOWN;
     self->is_dirty = true;
     self->aside_ns = clock_wall_ns();
-    self->swept_ns = self->aside_ns - (args->is_shared ? OTHERS_NS : 0);
+    if (!args->is_trial) /* else nothing is old enough: a server may be at work with it */
+        self->swept_ns = self->aside_ns - (args->is_shared ? OTHERS_NS : 0);
     return self;
 }
 
@@ -109,6 +171,7 @@ local_close(struct backend **backend)
     parents_forget(self);
     parent_release(&self->top);
     list_forget(&self->snapshot);
+    free(self->names);
     free(self->name);
     free(self->place);
     free(self);
@@ -124,7 +187,7 @@ local_open(struct backend **backend, const struct backend_args *args, struct rep
     if (!args->place || !args->place[0])
         return report_set(report, REFUSED, CAUSE_CONFIG, "%s: no directory is given", args->name);
     self = backend_new(args);
-    outcome = open_root(self, report);
+    outcome = open_root(self, args, report);
     if (outcome != DONE) {
         local_close(&self);
         return outcome;
@@ -139,6 +202,7 @@ static void
 local_flush(struct backend *self, struct flush *flush)
 {
     const struct report fine = { .cause = CAUSE_NONE };
+    struct report report;
 
     if (self->is_lost) {
         flush->ended(flush, RETRY, &self->loss);
@@ -148,16 +212,26 @@ local_flush(struct backend *self, struct flush *flush)
         flush->ended(flush, DONE, &fine);
         return;
     }
+    if (self->has_lent)
+        parents_forget(self); /* before that is durable */
     if (disk->syncfs(self->root) != 0) {
-        self->is_lost = true;
-        report_set(&self->loss, RETRY, CAUSE_IO,
+        report_set(&report, RETRY, CAUSE_IO,
             "%s: what changed since the last flush may not be on the disk of %.150s: %s",
             self->name, self->place, strerror(errno));
+        lose(self, &report);
         flush->ended(flush, RETRY, &self->loss);
         return;
     }
     self->is_dirty = false;
     flush->ended(flush, DONE, &fine);
+}
+
+static bool
+local_is_sound(struct backend *self, struct report *report)
+{
+    if (self->is_lost)
+        *report = self->loss;
+    return !self->is_lost;
 }
 
 static enum outcome
@@ -198,6 +272,7 @@ const struct backend_kind backend_local = {
     .finish = local_finish,
     .cancel = local_cancel,
     .flush = local_flush,
+    .is_sound = local_is_sound,
     .lookup = local_lookup,
     .read = local_read,
     .list = local_list,

@@ -58,7 +58,9 @@ aside_take(struct backend *self, struct aside *aside, int dir, const char *name,
         next_name(self, aside);
         if (disk_rename(dir, name, aside->dir, aside->name) == 0)
             return DONE;
-        if ((errno == EXDEV || errno == EACCES || errno == EPERM) && aside->dir != dir)
+        if (errno == EACCES && tries == 1)
+            directory_at(dir, name, directory_lend);
+        else if ((errno == EXDEV || errno == EACCES || errno == EPERM) && aside->dir != dir)
             aside->dir = dir;
         else if (!is_taken(errno) || tries == TRIES_MAX)
             break;

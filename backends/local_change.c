@@ -9,25 +9,37 @@
 #include <errno.h>
 #include <fcntl.h>
 
+/* What is open below a directory was opened with its former mode. */
+static enum outcome
+change_mode_of(struct backend *self, int fd, const struct stat *found, const struct change *change,
+    struct report *report)
+{
+    if (self->keeps.has_no_modes)
+        return DONE;
+    if (disk->chmod(fd, change->mode & MODE_MASK) != 0)
+        return local_failed(self, errno, "set the mode of", change->path, report);
+    if (S_ISDIR(found->st_mode))
+        parents_forget(self);
+    return DONE;
+}
+
 /* Give the directory `name` this mode if it has another. */
 static enum outcome
 set_directory_mode(struct backend *self, int dir, const char *name, const struct change *change,
     struct report *report)
 {
-    const mode_t mode = change->mode & MODE_MASK;
-    enum outcome outcome = DONE;
+    enum outcome outcome;
     struct stat found;
     int fd;
 
     if (disk->statat(dir, name, &found) != 0)
         return local_failed(self, errno, "make", change->path, report);
-    if ((found.st_mode & MODE_MASK) == mode)
+    if (mode_of(&found) == (change->mode & MODE_MASK))
         return DONE;
-    fd = disk->openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    fd = disk->openat(dir, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0)
         return local_failed(self, errno, "open", change->path, report);
-    if (disk->chmod(fd, mode) != 0)
-        outcome = local_failed(self, errno, "set the mode of", change->path, report);
+    outcome = change_mode_of(self, fd, &found, change, report);
     disk->close(fd);
     return outcome;
 }
@@ -51,7 +63,7 @@ make_at(struct backend *self, int dir, const struct change *change, struct repor
         if (disk->mkdirat(dir, name, change->mode & MODE_MASK) == 0)
             break;
         if (errno != EEXIST || tries == TRIES_MAX)
-            return local_failed(self, errno, "make", change->path, report);
+            return local_not_made(self, errno, "make", change->path, report);
         if (!change->clear && is_directory(dir, name))
             break;
         outcome = local_remove_at(self, dir, name, change->path, report);
@@ -108,7 +120,21 @@ remove_path(struct backend *self, struct change *change, struct report *report)
 
 /* A file that shares its bytes with another name must not share its new mode. */
 static enum outcome
-set_mode(struct backend *self, int fd, const struct change *change, struct report *report)
+copy_with_mode(struct backend *self, int dir, const struct change *change, struct report *report)
+{
+    const int fd = disk->openat(dir, name_of(change->path),
+        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
+    enum outcome outcome;
+
+    if (fd < 0)
+        return local_failed(self, errno, "open", change->path, report);
+    outcome = temporary_copy(self, fd, change->path, change->seq, change->mode, report);
+    disk->close(fd);
+    return outcome;
+}
+
+static enum outcome
+set_mode(struct backend *self, int dir, int fd, const struct change *change, struct report *report)
 {
     const mode_t mode = change->mode & MODE_MASK;
     struct stat found;
@@ -119,13 +145,11 @@ set_mode(struct backend *self, int fd, const struct change *change, struct repor
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: %s is neither a file nor a directory", self->name,
             path_excerpt(change->path).text);
-    if ((found.st_mode & MODE_MASK) == mode)
+    if (mode_of(&found) == mode || self->keeps.has_no_modes)
         return DONE;
     if (S_ISREG(found.st_mode) && found.st_nlink > 1)
-        return temporary_copy(self, fd, change->path, change->seq, mode, report);
-    if (disk->chmod(fd, mode) != 0)
-        return local_failed(self, errno, "set the mode of", change->path, report);
-    return DONE;
+        return copy_with_mode(self, dir, change, report);
+    return change_mode_of(self, fd, &found, change, report);
 }
 
 static enum outcome
@@ -137,18 +161,36 @@ change_mode(struct backend *self, struct change *change, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    fd = disk->openat(parent->fd, name_of(change->path),
-        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
+    /* It may be readable for nobody, until this. */
+    fd = disk->openat(parent->fd, name_of(change->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0)
         outcome = local_failed(self, errno, "open", change->path, report);
     else
-        outcome = set_mode(self, fd, change, report);
+        outcome = set_mode(self, parent->fd, fd, change, report);
     if (fd >= 0)
         disk->close(fd);
     if (outcome == DONE)
         temporary_forget(parent->fd, change->seq); /* of a copy that is not needed any more */
     parent_release(&parent);
     return outcome;
+}
+
+/* Where several names lead to one file, a change of one must not be done to another. */
+static enum outcome
+check_names(struct backend *self, const struct change *change, bool *is_absent,
+    struct report *report)
+{
+    const bool is_removal = change->kind == REMOVE || change->kind == REMOVE_TREE;
+
+    *is_absent = false;
+    if (change->kind == PUT || change->kind == MKDIR)
+        return names_allow(self, change->path, NULL, report);
+    *is_absent = names_differ(self, change->path, NULL);
+    if (*is_absent && !is_removal)
+        return local_failed(self, ENOENT, change_name(change->kind), change->path, report);
+    if (!change->to)
+        return DONE;
+    return names_allow(self, change->to, change->kind == RENAME ? change->path : NULL, report);
 }
 
 static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct change *,
@@ -166,14 +208,24 @@ local_begin(struct backend *self, struct change *change)
 {
     struct report report = { .cause = CAUSE_NONE };
     enum outcome outcome = change_check(self->name, change, &report);
+    bool is_absent = false;
 
+    if (outcome != DONE) {
+        change->ended(change, outcome, &report);
+        return;
+    }
+    outcome = check_names(self, change, &is_absent, &report);
     if (outcome == DONE)
         self->is_dirty = true; /* whatever comes of it */
     if (outcome == DONE && change->kind == PUT) {
         put_begin(self, change);
         return;
     }
-    if (outcome == DONE)
+    if (outcome == DONE && !is_absent)
         outcome = changes[change->kind](self, change, &report);
+    if (change->kind == REMOVE)
+        names_forget(self, change->path);
+    else if (change->kind != CHMOD && change->kind != MKDIR)
+        names_forget(self, NULL);
     change->ended(change, outcome, &report);
 }

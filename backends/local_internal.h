@@ -14,6 +14,9 @@
  *     local_aside.c      one step that makes a tree gone before it is deleted
  *     local_read.c       lookup, read
  *     local_list.c       list, over a snapshot of the names
+ *     local_keeps.c      what the place can keep: times, modes, names
+ *     local_names.c      names where several lead to one file
+ *     local_rights.c     directories that their owner may not write to
  *
  * Functions that take a directory's fd and a name never follow a link.
  */
@@ -34,10 +37,11 @@ enum {
 struct parent {
     int fd;
     unsigned references;
-    uint64_t generation;  /* of the backend when it was opened */
-    uint64_t verified_ns; /* when its path led to it */
-    mode_t mode_asked;    /* a file created here with this mode */
-    mode_t mode_got;      /* had that one: umask and default ACLs */
+    uint64_t generation;     /* of the backend when it was opened */
+    uint64_t verified_ns;    /* when its path led to it */
+    bool is_closed, is_lent; /* its owner may not write there, or only now; see local_rights.c */
+    mode_t mode_asked;       /* a file created here with this mode */
+    mode_t mode_got;         /* had that one: umask and default ACLs */
     size_t length;
     char path[]; /* "" is the root, else as "/a/b" */
 };
@@ -46,6 +50,24 @@ struct parent {
 #define MODE_UNKNOWN ((mode_t) -1)
 
 struct snapshot; /* the sorted names of the directory listed last */
+struct names;    /* those that the place is known to have */
+
+#define KEEPS_NAME INTERNAL_PREFIX "-keeps"
+
+/* What the place can keep. */
+struct keeps {
+    uint64_t step_ns;              /* of modification times; 1: all digits */
+    uint64_t oldest_ns, newest_ns; /* stand for all times beyond them */
+    bool has_no_modes;
+    bool folds_names; /* names that differ in case or accents may lead to one file */
+    bool drops_dots;  /* at the end of names, and spaces */
+};
+
+/* Both times: some FUSE file systems, such as exfat-fuse, ignore a request for one of them. */
+int local_set_time(int fd, const struct timespec *mtime);
+void keeps_find(struct keeps *, int root, const struct backend_args *);
+/* The entry says how exact it is. */
+void keeps_widen(const struct keeps *, struct entry *);
 
 struct backend {
     char *name;
@@ -54,6 +76,8 @@ struct backend {
     dev_t device;
     bool is_careless;
     bool keeps_flushed;
+    struct keeps keeps;
+    struct names *names; /* or NULL */
 
     struct parent *top;                  /* the root */
     struct parent *parents[PARENTS_MAX]; /* latest used first */
@@ -65,6 +89,7 @@ struct backend {
 
     uint64_t swept_ns, aside_ns; /* time of day: what is older goes; of the last name */
     bool has_leftovers;          /* set aside and not deleted */
+    bool has_lent;               /* there are parents that is_lent */
 
     struct snapshot *snapshot;
 };
@@ -72,9 +97,31 @@ struct backend {
 /* Fail with a sentence that names the act, the path and the root. */
 enum outcome local_failed(struct backend *, int error, const char *act, const char *path,
     struct report *);
+/* The same where something was to get this path: is it the name that the place cannot have? */
+enum outcome local_not_made(struct backend *, int error, const char *act, const char *path,
+    struct report *);
 
 /*
- * The directory that `path` is in.  With `make`, missing ones appear, and files
+ * Something went wrong again and again at a path.  DONE: nothing is known of why; else the place is not
+ * at its path any more (RETRY, and the handle is lost), or cannot have such a name (REFUSED).
+ */
+enum outcome local_explain(struct backend *, const char *path, struct report *);
+
+/* Does the path lead to a file of another name?  `other` is NULL, or has room for that path. */
+bool names_differ(struct backend *, const char *path, char *other);
+/* A file may come to be there; `from` is the one that it is now, or NULL. */
+enum outcome names_allow(struct backend *, const char *path, const char *from, struct report *);
+bool names_are_possible(const struct backend *, const char *path);
+/* What was at the path is not there any more; NULL: that may be true of any. */
+void names_forget(struct backend *, const char *path);
+
+mode_t mode_of(const struct stat *); /* as it was set */
+void directory_lend(int fd);
+void directory_restore(int fd);
+void directory_at(int dir, const char *name, void (*act)(int fd)); /* one of these two */
+
+/*
+ * The directory that `path` is in, for writing.  With `make`, missing ones appear, and files
  * or links in their place go; else what is missing is NOT_FOUND.  A directory
  * on another file system is UNSUPPORTED.  Give it back with parent_release.
  */
@@ -150,7 +197,7 @@ void local_begin(struct backend *, struct change *);
 enum outcome local_rename(struct backend *, struct change *, struct report *);
 enum outcome local_link(struct backend *, struct change *, struct report *);
 
-struct entry entry_of(const struct stat *);
+struct entry entry_of(const struct backend *, const struct stat *);
 void local_lookup(struct backend *, struct lookup *);
 void local_read(struct backend *, struct reading *);
 void local_list(struct backend *, struct listing *);

@@ -5,8 +5,8 @@
  * whole directory for every page would make a long listing quadratic.  So the
  * sorted names of the directory listed last are kept until its last page, and
  * used again while the directory's modification time says that no name came or
- * went.  That time ticks slowly; when it was younger than SETTLED_MS while the
- * names were read, it proves nothing and they are read again.
+ * went.  That time ticks slowly; when it was younger than SETTLED_MS and the place's
+ * step while the names were read, it proves nothing and they are read again.
  *
  * A large directory that changes all the time would be read for every page even
  * so.  There, a page that continues may come from a snapshot no older than
@@ -120,7 +120,7 @@ halve(struct snapshot *self)
 static void
 take(struct snapshot *self, const char *name)
 {
-    if (name_is_temporary(name) || strlen(name) > NAME_BYTES_MAX)
+    if (name_is_temporary(name) || strcmp(name, KEEPS_NAME) == 0 || strlen(name) > NAME_BYTES_MAX)
         return;
     if (self->bytes_used + self->count * sizeof *self->starts > SNAPSHOT_MAX / 2)
         halve(self); /* half of the bound: buffers double */
@@ -152,14 +152,15 @@ nanoseconds(const struct timespec *time)
 
 /* NULL with errno. */
 static struct snapshot *
-snapshot_read(int dir, const struct stat *directory, const char *after)
+snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, const char *after)
 {
     struct snapshot *self = memory_new(sizeof *self);
 
     self->read_ns = clock_ns();
     self->directory = directory->st_ino;
     self->mtime = directory->st_mtim;
-    self->is_settled = clock_wall_ns() > nanoseconds(&self->mtime) + SETTLED_MS * UINT64_C(1000000);
+    self->is_settled = clock_wall_ns() >
+        nanoseconds(&self->mtime) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
     memcpy(self->from, after, strlen(after) + 1);
     if (take_all(self, dir) != 0) {
         const int error = errno;
@@ -212,8 +213,9 @@ struct page {
 
 /* Tell names, leaving out those that are gone by now; -1 with errno. */
 static int
-tell(const struct snapshot *self, int dir, struct page *page)
+tell(const struct backend *backend, int dir, struct page *page)
 {
+    const struct snapshot *self = backend->snapshot;
     struct listing *listing = page->listing;
     size_t i = first_after(self, page->reached);
 
@@ -229,7 +231,7 @@ tell(const struct snapshot *self, int dir, struct page *page)
         }
         if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode))
             continue;
-        entry = entry_of(&found);
+        entry = entry_of(backend, &found);
         listing->found(listing, name_at(self, i), &entry);
         page->told++;
     }
@@ -248,7 +250,7 @@ snapshot_ready(struct backend *self, int dir, const char *after)
     if (self->snapshot && !snapshot_serves(self->snapshot, &directory, after))
         list_forget(&self->snapshot);
     if (!self->snapshot)
-        self->snapshot = snapshot_read(dir, &directory, after);
+        self->snapshot = snapshot_read(&self->keeps, dir, &directory, after);
     return self->snapshot ? 0 : -1;
 }
 
@@ -259,7 +261,7 @@ list_open(struct backend *self, int dir, struct listing *listing)
 
     memcpy(page.reached, listing->after, strlen(listing->after) + 1);
     do {
-        if (snapshot_ready(self, dir, page.reached) != 0 || tell(self->snapshot, dir, &page) != 0)
+        if (snapshot_ready(self, dir, page.reached) != 0 || tell(self, dir, &page) != 0)
             return -1;
     } while (listing->has_more && page.told < listing->limit);
     if (!listing->has_more)
@@ -276,6 +278,8 @@ list_path(struct backend *self, struct listing *listing, struct report *report)
 
     if (path_check(self->name, listing->path, report) != DONE)
         return REFUSED;
+    if (names_differ(self, listing->path, NULL))
+        return local_failed(self, ENOENT, "list", listing->path, report);
     if (strlen(listing->after) > NAME_BYTES_MAX)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "%s: no name is as long as the one to list after", self->name);

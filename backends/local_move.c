@@ -30,12 +30,17 @@ is_occupied(int error)
 static enum outcome
 rename_failed(struct backend *self, const struct change *change, struct report *report)
 {
-    if (errno == ENOENT || is_occupied(errno))
+    const int error = errno;
+    const enum outcome outcome = local_explain(self, change->to, report);
+
+    if (outcome != DONE)
+        return outcome;
+    if (error == ENOENT || is_occupied(error))
         return report_set(report, RETRY, CAUSE_BUSY,
             "%s: cannot rename %s in %.150s: somebody else keeps changing it", self->name,
             path_excerpt(change->path).text, self->place);
-    if (errno != EXDEV && errno != EBUSY)
-        return local_failed(self, errno, "rename", change->path, report);
+    if (error != EXDEV && error != EBUSY)
+        return local_failed(self, error, "rename", change->path, report);
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
         "%s: cannot rename %s in %.150s: another file system is mounted on the way", self->name,
         path_excerpt(change->path).text, self->place);
@@ -48,11 +53,19 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
     const char *from = name_of(change->path), *to = name_of(change->to);
     struct aside aside = { .name = "" };
     enum outcome outcome = DONE;
+    bool is_lent = false;
 
     for (int tries = 1; outcome == DONE; tries++) {
         if (disk_rename(from_dir, from, to_dir, to) == 0) {
+            if (is_lent)
+                directory_at(to_dir, to, directory_restore);
             aside_discard(self, &aside);
             return DONE;
+        }
+        if (errno == EACCES && tries == 1) { /* a directory that goes elsewhere is written to */
+            directory_at(from_dir, from, directory_lend);
+            is_lent = true;
+            continue;
         }
         if (!is_occupied(errno) || tries == TRIES_MAX)
             outcome = rename_failed(self, change, report);

@@ -36,6 +36,8 @@ parent_release(struct parent **parent)
     *parent = NULL;
     if (!self || --self->references > 0)
         return;
+    if (self->is_lent)
+        directory_restore(self->fd);
     if (self->fd >= 0)
         disk->close(self->fd);
     free(self);
@@ -45,6 +47,7 @@ void
 parents_forget(struct backend *self)
 {
     self->generation++;
+    self->has_lent = false;
     for (size_t i = 0; i < PARENTS_MAX; i++)
         parent_release(&self->parents[i]);
 }
@@ -100,6 +103,15 @@ parent_new(struct backend *self, const struct parent *above, int fd, const char 
     return parent;
 }
 
+static void
+lend(struct backend *self, struct parent *parent)
+{
+    if (!parent->is_closed || parent->is_lent)
+        return;
+    directory_lend(parent->fd);
+    parent->is_lent = self->has_lent = true;
+}
+
 /* Clear the way for the directory `name` after opening it failed with `error`. */
 static int
 make_part(int dir, const char *name, int error)
@@ -112,20 +124,25 @@ make_part(int dir, const char *name, int error)
 }
 
 static int
-open_part(int dir, const char *name, bool make)
+open_part(struct backend *self, struct parent *above, const char *name, bool make)
 {
     for (int tries = 1;; tries++) {
-        const int fd = disk->openat(dir, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+        const int fd =
+            disk->openat(above->fd, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+        const int error = errno;
 
-        if (fd >= 0 || !make || tries == TRIES_MAX || make_part(dir, name, errno) != 0)
+        if (fd >= 0 || !make || tries == TRIES_MAX)
+            return fd;
+        lend(self, above);
+        if (make_part(above->fd, name, error) != 0)
             return fd;
     }
 }
 
 /* The directory that the next part of the path names, below one that is open. */
 static enum outcome
-step(struct backend *self, const struct parent *above, const char *path, bool make,
-    struct parent **below, struct report *report)
+step(struct backend *self, struct parent *above, const char *path, bool make, struct parent **below,
+    struct report *report)
 {
     const char *start = path + above->length + 1;
     const char *end = strchr(start, '/');
@@ -137,7 +154,7 @@ step(struct backend *self, const struct parent *above, const char *path, bool ma
 
     memcpy(name, start, (size_t) (end - start));
     name[end - start] = '\0';
-    fd = open_part(above->fd, name, make);
+    fd = open_part(self, above, name, make);
     if (fd < 0)
         return local_failed(self, !make && errno == ENOTDIR ? ENOENT : errno,
             "open the directory of", path, report);
@@ -152,6 +169,9 @@ step(struct backend *self, const struct parent *above, const char *path, bool ma
         return outcome;
     }
     *below = parent_new(self, above, fd, path, length);
+    (*below)->is_closed = !(mode_of(&found) & S_IWUSR) && !self->keeps.has_no_modes;
+    (*below)->is_lent = found.st_mode & S_ISUID;
+    self->has_lent = self->has_lent || (*below)->is_lent;
     return DONE;
 }
 
@@ -171,6 +191,7 @@ walk(struct backend *self, const char *path, bool make, struct parent **found,
             return outcome;
         at = below;
     }
+    lend(self, at);
     *found = at;
     return DONE;
 }
@@ -189,10 +210,14 @@ parent_open(struct backend *self, const char *path, bool make, struct parent **f
 
     /* What was made or is open is gone again: somebody else is at work here. */
     for (int tries = 1; make && outcome == REFUSED && is_disturbed(report); tries++) {
-        if (tries == TRIES_MAX)
-            return report_set(report, RETRY, CAUSE_BUSY,
-                "%s: somebody else keeps changing the directories of %s in %.150s", self->name,
-                path_excerpt(path).text, self->place);
+        if (tries == TRIES_MAX) {
+            outcome = local_explain(self, path, report);
+            return outcome != DONE
+                ? outcome
+                : report_set(report, RETRY, CAUSE_BUSY,
+                      "%s: somebody else keeps changing the directories of %s in %.150s",
+                      self->name, path_excerpt(path).text, self->place);
+        }
         parents_forget(self);
         outcome = walk(self, path, make, found, report);
     }

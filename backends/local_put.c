@@ -54,15 +54,12 @@ abandon(struct backend *self, struct change *change, enum outcome outcome,
 static int
 set_time(const struct upload *upload, uint64_t mtime_ns)
 {
-    struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
-
     if (mtime_ns == 0 && upload->written < OWN_TIME_MIN)
         return 0;
     if (mtime_ns == 0)
         mtime_ns = clock_wall_ns();
-    times[1].tv_sec = (time_t) (mtime_ns / NS_PER_S);
-    times[1].tv_nsec = (long) (mtime_ns % NS_PER_S);
-    return disk->utimens(upload->temporary.fd, times);
+    return local_set_time(upload->temporary.fd,
+        &(struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) });
 }
 
 static void
@@ -70,8 +67,12 @@ complete(struct backend *self, struct change *change)
 {
     struct upload *upload = change->of_backend;
     struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome;
+    enum outcome outcome = names_allow(self, change->path, NULL, &report); /* as it is by now */
 
+    if (outcome != DONE) {
+        abandon(self, change, outcome, &report);
+        return;
+    }
     if (set_time(upload, change->mtime_ns) != 0 ||
         temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
             name_of(change->path)) != 0) {
@@ -194,7 +195,6 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
     size_t length, struct report *report)
 {
     const int fd = disk->openat(self->root, path + 1, O_WRONLY | O_NOFOLLOW | O_CLOEXEC, 0);
-    struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
     struct stat found;
     enum outcome outcome = DONE;
 
@@ -202,12 +202,11 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
         return local_failed(self, errno, "open", path, report);
     if (disk->stat(fd, &found) != 0)
         outcome = local_failed(self, errno, "look at", path, report);
-    else if (entry_of(&found).version != version)
+    else if (entry_of(self, &found).version != version)
         outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s is another by now", self->name,
             path_excerpt(path).text);
-    times[1] = found.st_mtim;
     if (outcome == DONE &&
-        (disk_write_all(fd, bytes, length, 0) != 0 || disk->utimens(fd, times) != 0))
+        (disk_write_all(fd, bytes, length, 0) != 0 || local_set_time(fd, &found.st_mtim) != 0))
         outcome = local_failed(self, errno, "write", path, report);
     self->is_dirty = true;
     disk->close(fd);

@@ -19,7 +19,7 @@ nanoseconds(const struct timespec *time)
 }
 
 struct entry
-entry_of(const struct stat *found)
+entry_of(const struct backend *self, const struct stat *found)
 {
     /* Not when it was last touched: a mode or the end of a stage makes no other version. */
     const uint64_t identity[] = { found->st_ino, (uint64_t) found->st_size,
@@ -27,14 +27,16 @@ entry_of(const struct stat *found)
     /* A directory is the same one whatever is put into it and wherever it is moved. */
     const size_t bytes = S_ISDIR(found->st_mode) ? sizeof *identity : sizeof identity;
     const uint64_t version = XXH3_64bits(identity, bytes);
-
-    return (struct entry){
+    struct entry entry = {
         .is_directory = S_ISDIR(found->st_mode),
-        .mode = found->st_mode & MODE_MASK,
+        .mode = mode_of(found),
         .size = S_ISDIR(found->st_mode) ? 0 : (uint64_t) found->st_size,
         .mtime_ns = nanoseconds(&found->st_mtim),
         .version = version ? version : 1,
     };
+
+    keeps_widen(&self->keeps, &entry);
+    return entry;
 }
 
 /* A path below the root as openat wants it. */
@@ -65,6 +67,8 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
 
     if (path_check(self->name, lookup->path, report) != DONE)
         return REFUSED;
+    if (names_differ(self, lookup->path, NULL))
+        return local_failed(self, ENOENT, "look at", lookup->path, report);
     fd = disk->openat(self->root, below_root(lookup->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0)
         return open_failed(self, "look at", lookup->path, report);
@@ -76,7 +80,7 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
         return RETRY;
     if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode))
         return no_file(self, lookup->path, report);
-    lookup->entry = entry_of(&found);
+    lookup->entry = entry_of(self, &found);
     return DONE;
 }
 
@@ -98,7 +102,7 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
 
     if (disk->stat(fd, &found) != 0)
         return local_failed(self, errno, "read", reading->path, report);
-    reading->entry = entry_of(&found);
+    reading->entry = entry_of(self, &found);
     if (S_ISDIR(found.st_mode))
         return local_failed(self, EISDIR, "read", reading->path, report);
     if (!S_ISREG(found.st_mode))
@@ -125,6 +129,8 @@ read_path(struct backend *self, struct reading *reading, struct report *report)
 
     if (path_check(self->name, reading->path, report) != DONE)
         return REFUSED;
+    if (names_differ(self, reading->path, NULL))
+        return local_failed(self, ENOENT, "read", reading->path, report);
     fd = disk->openat(self->root, below_root(reading->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
     if (fd < 0 && errno == ENXIO) /* a socket */

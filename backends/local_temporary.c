@@ -23,6 +23,10 @@
 static enum outcome
 disturbed(struct backend *self, const char *path, struct report *report)
 {
+    const enum outcome outcome = local_explain(self, path, report);
+
+    if (outcome != DONE)
+        return outcome;
     return report_set(report, RETRY, CAUSE_BUSY,
         "%s: the temporary file of %s in %.150s or its directory was removed by somebody else",
         self->name, path_excerpt(path).text, self->place);
@@ -80,11 +84,13 @@ make_file(struct temporary *temporary, void *mode)
  * in a directory is looked at once and remembered with the open directory.
  */
 static int
-correct_mode(struct temporary *temporary, mode_t mode)
+correct_mode(const struct backend *self, struct temporary *temporary, mode_t mode)
 {
     struct parent *parent = temporary->parent;
     struct stat found;
 
+    if (self->keeps.has_no_modes)
+        return 0;
     if (parent->mode_asked != mode) {
         if (disk->stat(temporary->fd, &found) != 0)
             return -1;
@@ -101,7 +107,7 @@ temporary_create(struct backend *self, struct temporary *temporary, const char *
     mode_t mode = asked & MODE_MASK;
     enum outcome outcome = create(self, temporary, path, seq, make_file, &mode, report);
 
-    if (outcome != DONE || correct_mode(temporary, mode) == 0)
+    if (outcome != DONE || correct_mode(self, temporary, mode) == 0)
         return outcome;
     outcome = local_failed(self, errno, "set the mode of", path, report);
     temporary_drop(temporary);
@@ -137,7 +143,11 @@ temporary_drop(struct temporary *temporary)
     if (temporary->fd >= 0)
         disk->close(temporary->fd);
     temporary->fd = -1;
-    disk->unlinkat(temporary->parent->fd, temporary->name, 0);
+    if (disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 && errno == EACCES) {
+        directory_lend(temporary->parent->fd); /* it got another mode meanwhile */
+        disk->unlinkat(temporary->parent->fd, temporary->name, 0);
+        temporary->parent->is_lent = true;
+    }
     parent_release(&temporary->parent);
 }
 
@@ -156,7 +166,7 @@ rename_over(struct backend *self, const struct temporary *temporary, const struc
             return DONE;
         }
         if (errno != EISDIR || tries == TRIES_MAX)
-            outcome = local_failed(self, errno, "put in place", path, report);
+            outcome = local_not_made(self, errno, "put in place", path, report);
         else
             outcome = aside_take(self, &aside, target->fd, name, path, report);
     }
@@ -244,15 +254,13 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
 {
     struct temporary temporary;
     struct stat source;
-    struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
     enum outcome outcome = temporary_create(self, &temporary, path, seq, mode, report);
 
     if (outcome != DONE)
         return outcome;
     if (disk->stat(from, &source) == 0 && copy_all(from, temporary.fd) == 0) {
-        times[1] = source.st_mtim;
         /* Nobody writes its bytes again after a power cut: what is done again sets only a mode. */
-        if (disk->utimens(temporary.fd, times) == 0 && disk->datasync(temporary.fd) == 0)
+        if (local_set_time(temporary.fd, &source.st_mtim) == 0 && disk->datasync(temporary.fd) == 0)
             return temporary_place(self, &temporary, path, report);
     }
     outcome = local_failed(self, errno, "copy to", path, report);

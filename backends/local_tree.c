@@ -29,21 +29,42 @@ struct removal {
     uint64_t until_ns; /* clock_ns() at which to stop; 0: never */
 };
 
-static int
-open_directory(int dir, const char *name)
+/* What is to be emptied may be closed to its owner. */
+static void
+unlock(int fd)
 {
-    return disk->openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    struct stat found;
+
+    if (disk->stat(fd, &found) == 0 && (found.st_mode & S_IRWXU) != S_IRWXU)
+        disk->chmod(fd, S_IRWXU);
 }
 
 static int
-is_foreign(const struct backend *self, int dir)
+open_directory(int dir, const char *name)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    const int fd = disk->openat(dir, name, flags, 0);
+
+    if (fd >= 0 || errno != EACCES)
+        return fd;
+    directory_at(dir, name, unlock);
+    return disk->openat(dir, name, flags, 0);
+}
+
+/* 0: what is in the directory may be removed; else -1 with errno. */
+static int
+prepare(const struct backend *self, int dir)
 {
     struct stat found;
 
     if (disk->stat(dir, &found) != 0)
         return -1;
     errno = EBUSY;
-    return found.st_dev == self->device ? 0 : -1;
+    if (found.st_dev != self->device)
+        return -1;
+    if ((found.st_mode & S_IRWXU) != S_IRWXU)
+        unlock(dir);
+    return 0;
 }
 
 /* Move a directory that is too deep up into the top of the tree. */
@@ -57,7 +78,9 @@ hoist(struct removal *removal, int dir, const char *name)
         snprintf(temporary, sizeof temporary, BACKEND_TEMPORARY "%" PRIx64, removal->hoisted++);
         if (disk_rename(dir, name, removal->top, temporary) == 0)
             return 0;
-        if ((errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR) || tries == 1 << 16)
+        if (errno == EACCES && tries == 1)
+            directory_at(dir, name, unlock);
+        else if ((errno != ENOTEMPTY && errno != EEXIST && errno != ENOTDIR) || tries == 1 << 16)
             return -1;
     }
 }
@@ -104,7 +127,7 @@ remove_directory(struct removal *removal, int dir, const char *name, int depth)
     below = open_directory(dir, name);
     if (below < 0)
         return -1;
-    result = is_foreign(removal->backend, below);
+    result = prepare(removal->backend, below);
     /* A name may be missed by the first round when others change the directory. */
     for (int tries = 1; result == 0 && tries <= TRIES_MAX; tries++) {
         result = remove_names(removal, below, depth + 1);
@@ -177,7 +200,7 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
 
         if (top < 0 && errno == ENOENT)
             return DONE;
-        if (top < 0 || is_foreign(self, top) != 0)
+        if (top < 0 || prepare(self, top) != 0)
             outcome = local_removal_failed(self, path, report);
         else
             outcome = empty(self, top, path, until_ns, report);
@@ -242,6 +265,8 @@ sweep(struct backend *self, int dir)
     while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
         is_swept = name_is_temporary(name);
     disk->list_end(&stream);
+    if (is_swept)
+        unlock(dir);
     while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
         if (name_is_temporary(name))
             local_remove_at(self, dir, name, name, &report);

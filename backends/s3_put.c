@@ -98,7 +98,7 @@ on_other(struct task *task)
     if (tag && object_is_made(task, body_of(task->put), &task->ask)) {
         write_beside(task, tag);
         on_there(task, tag);
-    } else if (++task->put->tries < TRIES_MAX) {
+    } else if (!task->change->yields && ++task->put->tries < TRIES_MAX) {
         put_object(task);
     } else {
         task_end(task,

@@ -2,7 +2,7 @@
 #define BASE_BYTES_H
 
 /*
- * bytes - a buffer that grows as it is filled; zeroed, it is empty.
+ * bytes - a buffer that grows. A zeroed struct is an empty buffer.
  */
 
 #include "base/memory.h"
@@ -13,7 +13,7 @@ struct bytes {
     size_t length, room;
 };
 
-/* Room for so many more, and where they begin; count them in `length` when they are there. */
+/* Reserve `count` more bytes and return their address. The caller writes and counts the bytes. */
 static inline char *
 bytes_more(struct bytes *bytes, size_t count)
 {

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* How strftime(3) writes it, of so many days from now; it has no word for a quarter, which follows a Q. */
+/*
+ * The format for strftime(3) and the offset from today. After a Q, the code adds the quarter.
+ */
 static const struct {
     const char *name;
     const char *format;
@@ -36,7 +38,7 @@ calendar_text(struct view name, time_t now, char into[CALENDAR_BYTES])
             continue;
         localtime_r(&now, &date);
         date.tm_mday += dates[i].days;
-        date.tm_hour = 12; /* which there is on every day, however clocks are turned */
+        date.tm_hour = 12; /* noon exists on every day, also when the clocks change */
         date.tm_isdst = -1;
         mktime(&date);
         length = strftime(into, CALENDAR_BYTES, dates[i].format, &date);

@@ -2,13 +2,13 @@
 #define BASE_CALENDAR_H
 
 /*
- * calendar - the dates that stand for {calendar:NAME} in a URI.
+ * calendar - the dates for {calendar:NAME} in a URI.
  *
  *     today, yesterday, tomorrow   2026/05/07       year, month, day   2026, 05, 07
  *     ym, yq, yw                   2026/05, 2026/Q2, 2026/w19
  *     quarter, week                Q2, 19
  *
- * In local time.  The week is that of ISO 8601, and so is the year of `yw`.
+ * Dates are in local time. Weeks, and the year of `yw`, follow ISO 8601.
  */
 
 #include "base/view.h"
@@ -18,9 +18,9 @@
 
 enum { CALENDAR_BYTES = 64 };
 
-extern const char calendar_names[]; /* for sentences: all, with commas between them */
+extern const char calendar_names[]; /* all names with commas, for messages */
 
-/* Its length, and the text with a NUL behind it; 0 if there is no such name. */
+/* Write the text with a NUL and return its length; 0 for an unknown name. */
 size_t calendar_text(struct view name, time_t now, char into[CALENDAR_BYTES]);
 
 #endif

@@ -1,17 +1,16 @@
 /*
- * claims - queues of places on the nodes of the tree of paths.
+ * claims - lock queues at the nodes of the path tree.
  *
- * A claim on /a/b has a shared place at "/" and at "/a" and an exclusive one at
- * "/a/b".  In a queue a shared place waits for the exclusive ones before it, an
- * exclusive one for all before it; so the granted places of a queue are always
- * its first ones, and what an end can grant begins at the first that waits.
- * Two claims share a queue with an exclusive place in it exactly if they meet;
- * and as all places are taken in one step, every queue has them in the same
- * order, so nobody waits in a circle.
+ * A claim on /a/b has shared places at "/" and "/a", and an exclusive place at "/a/b". In a queue,
+ * a shared place waits for earlier exclusive places, and an exclusive place waits for all earlier
+ * places. So the granted places are always the first ones of a queue, and only the first waiting
+ * place can be next. Two claims conflict exactly if they share a queue in which one of them has an
+ * exclusive place. A claim takes all its places in one step, so all queues have the same order, and
+ * a deadlock is impossible.
  *
- * A node is found by its parent and its name, so a claim costs the length of
- * its path whatever else is claimed.  It lives while it has places; whoever
- * has one at a node has one at its parent, so parents outlive children.
+ * The key of a node is its parent and its name, so a claim costs the length of its path, however
+ * many claims exist. A node lives while it has places. A claim with a place at a node also has a
+ * place at the parent, so parents outlive their children.
  */
 
 #include "base/claims.h"
@@ -30,20 +29,20 @@
 #include <utlist.h>
 
 struct node {
-    struct claim_place *queue;   /* in the order asked */
-    struct claim_place *waiting; /* the first not granted, or NULL */
+    struct claim_place *queue;   /* in the order of the requests */
+    struct claim_place *waiting; /* the first waiting place, or NULL */
     UT_hash_handle hh;
     size_t key_bytes;
-    char key[]; /* the parent's address, then the name */
+    char key[]; /* the address of the parent, then the name */
 };
 
 struct claim_place {
     struct claim *claim;
     struct node *node;
-    struct claim_place *prev, *next; /* in the node's queue */
+    struct claim_place *prev, *next; /* in the queue of the node */
     bool is_exclusive;
     bool is_granted;
-    /* Of a claim's first place only: granted, and not yet told so. */
+    /* Only for the first place of a claim: granted, but granted() has not been called yet. */
     bool is_ready;
     struct claim_place *ready_prev, *ready_next;
 };
@@ -111,7 +110,7 @@ may_go(const struct claim_place *place)
     return place == first || (!place->is_exclusive && !first->is_exclusive);
 }
 
-/* Grant what nothing before it in the queue forbids any more. */
+/* Grant places from the head of the queue, up to the first place that must still wait. */
 static void
 advance(struct claims *claims, struct node *node)
 {
@@ -128,8 +127,8 @@ advance(struct claims *claims, struct node *node)
 }
 
 /*
- * granted() may ask and drop in turn; one loop, the outermost, tells them all,
- * so a thousand claims that end at once do not go a thousand calls deep.
+ * granted() may call claim_ask() and claim_drop(). Only the outermost call has the loop, so a
+ * thousand claims that end together do not need a thousand nested calls.
  */
 static void
 tell_granted(struct claims *claims)
@@ -170,7 +169,7 @@ add_place(struct claims *claims, struct claim *claim, const struct node *parent,
     return place;
 }
 
-/* The number of leading parts two paths have in common. */
+/* The number of equal leading parts. */
 static size_t
 count_common(struct view a, struct view b)
 {
@@ -182,7 +181,7 @@ count_common(struct view a, struct view b)
     return count;
 }
 
-/* Places for the parts of a path but the first `known`, which places[known] stands for. */
+/* Add places for a path. The first `known` parts have places already, up to places[known]. */
 static void
 add_path(struct claims *claims, struct claim *claim, struct view path, size_t known)
 {
@@ -195,7 +194,7 @@ add_path(struct claims *claims, struct claim *claim, struct view path, size_t kn
     place->is_exclusive = true;
 }
 
-/* A path at or under the other adds nothing to it. */
+/* Drop a path that equals the other path or is below it. */
 static void
 merge(struct view *a, struct view *b)
 {

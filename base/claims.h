@@ -2,20 +2,18 @@
 #define BASE_CLAIMS_H
 
 /*
- * claims - who may change which path now, in the order they asked.
+ * claims - locks on paths, first come, first served.
  *
- *     claim_ask ──▶ granted()      at once, or when those before have let go
+ *     claim_ask ──▶ granted()      at once, or after earlier claims have ended
  *         └────────▶ claim_drop    at any time, granted or not
  *
- * A claim is on one or two whole subtrees (a file is the smallest).  Two
- * claims meet when a path of one equals or lies above a path of the other;
- * those that meet are granted in the order they were asked, all others at
- * once.  Below, an exclusive lock on each path and shared ones on all its
- * ancestors, first come first served at every node; asking takes all places in
- * all queues in one step, so there is no deadlock.  Cost: the length of the path.
+ * A claim covers one or two whole subtrees; the smallest subtree is a file. Two claims conflict
+ * when a path of one claim equals a path of the other or is above that path. Conflicting claims are
+ * granted in the order of their requests, and other claims at once. Internally, a claim has an
+ * exclusive lock on each path and shared locks on the ancestors. A claim enters all queues in one
+ * step, so a deadlock is impossible. The cost is the length of the path.
  *
- * granted() may ask and drop; it is never called from within another granted(),
- * but right after it.
+ * granted() may call claim_ask() and claim_drop(). Calls of granted() are never nested.
  */
 
 #include <stdbool.h>
@@ -23,20 +21,20 @@
 
 struct claims;
 
-struct claim { /* embed it, zeroed; private but for granted */
+struct claim { /* embed this struct, zeroed; only `granted` is public */
     void (*granted)(struct claim *);
-    struct claim_place *places; /* its places in queues */
+    struct claim_place *places; /* in the queues */
     size_t place_count;
-    size_t waiting; /* places not yet granted */
+    size_t waiting; /* places without a grant */
 };
 
 struct claims *claims_new(void);
-void claims_free(struct claims **); /* none may be left */
+void claims_free(struct claims **); /* all claims must have ended */
 
-/* Paths are normalised and absolute, "/" allowed; the second may be NULL. */
+/* Paths are normalised and absolute, "/" included. The second path may be NULL. */
 void claim_ask(struct claims *, struct claim *, const char *path, const char *other);
 void claim_drop(struct claims *, struct claim *);
 bool claim_is_granted(const struct claim *);
-size_t claims_count(const struct claims *); /* nodes in use: 0 when nobody claims */
+size_t claims_count(const struct claims *); /* nodes in use: 0 without claims */
 
 #endif

@@ -2,11 +2,10 @@
 #define BASE_CLOCK_H
 
 /*
- * clock - the only place that asks what time it is.
+ * clock - the only source of time.
  *
- * Waits, backoff and lag use the monotonic clock, which no administrator
- * turns; wall time is for people and for file times, never for order.  The
- * simulator puts its own table in `clock_source`.
+ * Waits, backoff and lag use the monotonic clock, which no administrator can set. Wall time is for
+ * people and for file times, never for order. The simulator replaces `clock_source`.
  */
 
 #include <stdint.h>
@@ -20,7 +19,7 @@ extern const struct clock_source *clock_source;
 
 uint64_t clock_ns(void);       /* monotonic */
 uint64_t clock_ms(void);       /* monotonic */
-uint64_t clock_awake_ms(void); /* likewise, and it goes on while the machine sleeps */
-uint64_t clock_wall_ns(void);  /* since the epoch */
+uint64_t clock_awake_ms(void); /* monotonic, and includes the time while the machine sleeps */
+uint64_t clock_wall_ns(void);  /* since 1970 */
 
 #endif

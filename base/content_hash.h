@@ -2,10 +2,10 @@
 #define BASE_CONTENT_HASH_H
 
 /*
- * content_hash - XXH3-128 of a file's bytes, as the journal, receipts and messages have it: the
- * highest byte first.
+ * content_hash - XXH3-128 of the bytes of a file, in the format of the journal, receipts and
+ * messages: big-endian.
  *
- * Add bytes with XXH3_128bits_update(), free it with XXH3_freeState().
+ * Add bytes with XXH3_128bits_update(), and free the state with XXH3_freeState().
  */
 
 #include "base/memory.h"
@@ -28,7 +28,7 @@ content_hash_new(void)
     return state;
 }
 
-/* What XXH3_128bits() or XXH3_128bits_digest() says. */
+/* `value` is the result of XXH3_128bits() or XXH3_128bits_digest(). */
 static inline void
 content_hash_write(uint8_t hash[CONTENT_HASH_BYTES], XXH128_hash_t value)
 {
@@ -38,7 +38,7 @@ content_hash_write(uint8_t hash[CONTENT_HASH_BYTES], XXH128_hash_t value)
     memcpy(hash, canonical.digest, CONTENT_HASH_BYTES);
 }
 
-/* Of all bytes that were added so far. */
+/* Compares the hash of the bytes so far. */
 static inline bool
 content_hash_is(const XXH3_state_t *state, const uint8_t wanted[CONTENT_HASH_BYTES])
 {

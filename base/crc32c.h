@@ -2,11 +2,10 @@
 #define BASE_CRC32C_H
 
 /*
- * crc32c - the Castagnoli checksum (RFC 3720, B.4), by the processor's own
- * instruction where it has one.
+ * crc32c - the Castagnoli checksum (RFC 3720, B.4), with the CPU instruction where available.
  *
- * It goes on from `seed`: crc32c(crc32c(0, a), b) is the checksum of a and b
- * in sequence.  A seed of one's own makes a family of checksums.
+ * crc32c(crc32c(0, a), b) is the checksum of a followed by b. The journal starts with a random
+ * number instead of 0, so that stale records have a wrong checksum.
  */
 
 #include <stddef.h>
@@ -14,7 +13,7 @@
 
 uint32_t crc32c(uint32_t seed, const void *bytes, size_t length);
 
-/* The same by table, on every processor; for the tests. */
+/* The implementation without the CPU instruction; public for the tests. */
 uint32_t crc32c_by_table(uint32_t seed, const void *bytes, size_t length);
 
 #endif

@@ -2,23 +2,24 @@
 #define BASE_CREDENTIALS_H
 
 /*
- * credentials - the keys in a file as the AWS tools have it:
+ * credentials - the keys in a credentials file of the AWS tools:
  *
  *     [default]
  *     aws_access_key_id = ...
  *     aws_secret_access_key = ...
- *     aws_session_token = ...             if they are good for a while only
+ *     aws_session_token = ...             only for temporary keys
  */
 
 #include <stdbool.h>
 
 struct credentials {
-    char *access_key, *secret_key, *session_token; /* the caller's; free them */
+    /* owned by the caller; end with credentials_forget() */
+    char *access_key, *secret_key, *session_token;
 };
 
-/* False, and none, unless the profile has both keys. */
+/* False, and all fields NULL, unless the profile has both keys. */
 bool credentials_read(const char *file, const char *profile, struct credentials *);
 void credentials_forget(struct credentials *);
-void secret_free(char *); /* and leave nothing of it in memory */
+void secret_free(char *); /* overwrites the memory first */
 
 #endif

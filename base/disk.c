@@ -13,12 +13,13 @@
 
 enum {
     COPY_CHUNK_BYTES = 64 << 10,
-    OPEN_TRIES = 64, /* openat2 says EAGAIN while somebody renames on the way */
+    /* openat2 fails with EAGAIN during a concurrent rename of a directory in the path */
+    OPEN_TRIES = 64,
 };
 
 /*
- * A kernel or a sandbox without openat2 is an error (ENOSYS), never a reason
- * to open without what it promises.
+ * Without openat2 (old kernel, sandbox), the call fails with ENOSYS. A fallback to openat() would
+ * lose the protection against symbolic links.
  */
 static int
 open_beneath(int dir, const char *path, int flags, mode_t mode)
@@ -46,7 +47,7 @@ real_openat(int dir, const char *path, int flags, mode_t mode)
     return open_beneath(dir, path, flags, mode);
 }
 
-/* By hand, where the kernel does not copy between these two files. */
+/* For two files between which the kernel cannot copy. */
 static ssize_t
 copy_by_hand(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
 {
@@ -94,13 +95,26 @@ real_writeout(int fd, off_t offset, off_t bytes, bool waits)
     const unsigned wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER;
     int failed = sync_file_range(fd, offset, bytes, SYNC_FILE_RANGE_WRITE | (waits ? wait : 0));
 
-    return failed && errno == ENOSYS ? 0 : failed; /* then a sync has more to do */
+    return failed && errno == ENOSYS ? 0 : failed; /* only a hint: a later sync writes the data */
 }
 
 static int
 real_statat(int dir, const char *name, struct stat *found)
 {
     return fstatat(dir, name, found, AT_SYMLINK_NOFOLLOW);
+}
+
+/* fchmod() fails for O_PATH descriptors. /proc also works for files without read permission. */
+static int
+real_chmod(int fd, mode_t mode)
+{
+    const int failed = fchmod(fd, mode);
+    char path[32];
+
+    if (!failed || errno != EBADF)
+        return failed;
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    return chmod(path, mode);
 }
 
 static int
@@ -127,8 +141,8 @@ real_list_end(void **stream)
 }
 
 /*
- * The stream reads through a description of its own, opened anew: with dup()
- * two listings of one directory would share, and move, a single position.
+ * The stream has its own open file description. With dup(), two listings of a directory would share
+ * a read position.
  */
 static DIR *
 open_stream(int dir)
@@ -187,7 +201,7 @@ const struct disk disk_real = {
     .renameat = renameat,
     .linkat = real_linkat,
     .unlinkat = unlinkat,
-    .chmod = fchmod,
+    .chmod = real_chmod,
     .utimens = futimens,
     .space = fstatvfs,
     .lock = real_lock,
@@ -208,7 +222,7 @@ disk_write_all(int fd, const void *from, size_t bytes, off_t offset)
         if (put < 0 && errno == EINTR)
             continue;
         if (put == 0)
-            errno = EIO; /* no progress and no reason */
+            errno = EIO; /* no progress and no errno */
         if (put <= 0)
             return -1;
         at += put;
@@ -218,7 +232,7 @@ disk_write_all(int fd, const void *from, size_t bytes, off_t offset)
     return 0;
 }
 
-/* Step over `bytes` that were written, and over what is empty. */
+/* Skip `bytes` written bytes, and empty parts. */
 static void
 advance(struct iovec **from, int *count, size_t bytes)
 {

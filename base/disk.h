@@ -2,18 +2,16 @@
 #define BASE_DISK_H
 
 /*
- * disk - the thin layer through which every file is touched.
+ * disk - the layer for all file access.
  *
- * `disk` points at a table of calls with the meaning, the return values and
- * the errno of the system calls they are named after.  Three tables exist or
- * will: the real one; one that counts the calls and fails or kills at the
- * chosen one (test builds, base/disk_fault.h); and the simulator's.  Nothing
- * else in the tree opens, writes, syncs or renames a file.
+ * `disk` points to a table of calls. Their meaning, results and errno are those of the system calls
+ * with the same names. Three tables exist: the real system calls, a table that counts calls and
+ * injects faults (test builds, base/disk_fault.h), and the table of the simulator. No other code
+ * opens, writes, syncs or renames files.
  *
- * openat() resolves beneath its directory: no ".." and no absolute path leads
- * out of it, and no symbolic link is followed (openat2 with RESOLVE_BENEATH and
- * RESOLVE_NO_SYMLINKS), unless dir is AT_FDCWD, which trusts its caller.
- * The other *at calls take a directory opened that way and a single name.
+ * openat() stays below its directory (openat2 with RESOLVE_BENEATH and RESOLVE_NO_SYMLINKS): "..",
+ * absolute paths and symbolic links cannot leave the directory. With AT_FDCWD, the path is trusted.
+ * The other *at calls take such a directory and a name without slashes.
  */
 
 #include <stdbool.h>
@@ -34,25 +32,25 @@ struct disk {
     ssize_t (*copy)(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
     int (*truncate)(int fd, off_t bytes);
     int (*allocate)(int fd, off_t offset, off_t bytes); /* fallocate, mode 0 */
-    /* Begin to bring these bytes to the disk, or wait until they are there; it makes nothing sure. */
+    /* Start to write these bytes to the disk, or wait for the end. Nothing becomes durable. */
     int (*writeout)(int fd, off_t offset, off_t bytes, bool waits);
     int (*datasync)(int fd);
     int (*sync)(int fd);
     int (*syncfs)(int fd);
     int (*stat)(int fd, struct stat *);
-    int (*statat)(int dir, const char *name, struct stat *); /* not through a link */
+    int (*statat)(int dir, const char *name, struct stat *); /* does not follow a symbolic link */
     int (*mkdirat)(int dir, const char *name, mode_t mode);
     int (*renameat)(int from_dir, const char *from, int to_dir, const char *to);
     int (*linkat)(int from_dir, const char *from, int to_dir, const char *to);
     int (*unlinkat)(int dir, const char *name, int flags);
-    int (*chmod)(int fd, mode_t mode);
+    int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);
     int (*space)(int fd, struct statvfs *);
-    int (*lock)(int fd, int how); /* flock, not waiting: LOCK_EX, LOCK_SH, LOCK_UN */
+    int (*lock)(int fd, int how); /* flock() without waiting: LOCK_EX, LOCK_SH, LOCK_UN */
     /*
-     * Names in an open directory, in no order, without "." and "..".  Returns 1
-     * and the next name, 0 at the end, -1 with errno.  Start with *stream NULL;
-     * it is freed at the end or by list_end.  The directory's fd stays yours.
+     * List the names in an open directory, unsorted, without "." and "..". Returns 1 and the next
+     * name, 0 at the end, -1 with errno. Start with *stream NULL. The end of the list or list_end()
+     * frees the stream. The caller keeps the directory's fd.
      */
     int (*list)(int dir, void **stream, const char **name, unsigned char *type);
     void (*list_end)(void **stream);
@@ -63,11 +61,10 @@ extern const struct disk disk_real;
 
 #ifdef KNARR_FAULT_POINTS
 /*
- * A test build notes which function asks for a sync: many of them differ in
- * nothing else, and each must be missed by itself when it is left out
+ * A test build records which function calls a sync, so that a test can leave out a single sync
  * (base/fault.h: site=).
  */
-#include <unistd.h> /* has functions of these names */
+#include <unistd.h> /* declares functions with these names */
 extern _Thread_local const char *disk_site;
 #define datasync(fd) datasync((disk_site = __func__, (fd)))
 #define sync(fd) sync((disk_site = __func__, (fd)))
@@ -75,14 +72,15 @@ extern _Thread_local const char *disk_site;
 #endif
 
 /*
- * Some file systems, above all those on networks, report that a rename failed which they
- * have done: what is not at its old name any more has moved.
+ * Rename, and check an error: some file systems, mostly network file systems, report EIO after a
+ * successful rename. The rename succeeded if the old name is gone and the new name exists.
  */
 int disk_rename(int from_dir, const char *from, int to_dir, const char *to);
 
-/* Everything or an error: loops over short reads and writes and EINTR. */
+/* Complete or failed: these functions continue after EINTR and after short reads and writes. */
 int disk_write_all(int fd, const void *from, size_t bytes, off_t offset);
-int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* uses up `from` */
-ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset); /* short only at the end */
+int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* changes `from` */
+/* short only at the end of the file */
+ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 
 #endif

@@ -20,7 +20,7 @@ is_stopped(const struct fault *fault)
     return true;
 }
 
-/* A sync that only says so: does a power cut tell the difference? */
+/* The caller sees a successful sync. The tests check that a power cut then loses data. */
 static bool
 is_skipped(const struct fault *fault)
 {
@@ -66,7 +66,7 @@ fault_openat(int dir, const char *path, int flags, mode_t mode)
     return ended(&fault, fd);
 }
 
-/* A close that fails has closed all the same, as Linux does it. */
+/* As on Linux, the file is closed even if close() fails. */
 static int
 fault_close(int fd)
 {
@@ -96,7 +96,7 @@ fault_pwrite(int fd, const void *from, size_t bytes, off_t offset)
     return ended_bytes(&fault, below->pwrite(fd, from, part_of(&fault, bytes), offset));
 }
 
-/* Half of the pieces, or half of the only one. */
+/* A short write has half of the parts, or half of a single part. */
 static ssize_t
 fault_pwritev(int fd, const struct iovec *from, int count, off_t offset)
 {
@@ -194,7 +194,7 @@ fault_mkdirat(int dir, const char *name, mode_t mode)
     return is_stopped(&fault) ? -1 : ended(&fault, below->mkdirat(dir, name, mode));
 }
 
-/* A path= means the name that is made. */
+/* path= matches the new name. */
 static int
 fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
 {

@@ -2,8 +2,8 @@
 #define BASE_DISK_FAULT_H
 
 /*
- * disk_fault - the table of disk calls that counts and fails as base/fault.h
- * is told.  Test builds only.
+ * disk_fault - a table of disk calls that counts calls and injects faults; base/fault.h has the
+ * rules. Only in test builds.
  */
 
 #include "base/fault.h"
@@ -33,20 +33,20 @@ struct fault {
 
 #ifdef KNARR_FAULT_POINTS
 
-/* Put the counting table in front of `disk`, or take it away. */
+/* Install or remove the counting table. The previous table executes the calls. */
 void disk_fault_put(void);
 void disk_fault_remove(void);
 
 /*
- * Count a call and say what is to happen at it.  Kills here if that is it and
- * not to happen after.  `fd` is the file, or the directory `name` is in.
+ * Count a call and return the fault for the call. A kill before the call happens here. `fd` is the
+ * file, or the directory of `name`.
  */
 struct fault fault_meet(enum fault_kind, int fd, const char *name);
 void fault_kill(void) __attribute__((noreturn));
 
 #endif
 
-/* Called by programs that know only this header. */
+/* For programs that include only this header. */
 static inline void
 disk_fault_install(void)
 {

@@ -33,7 +33,7 @@ static const struct {
 };
 
 struct rule {
-    char calls[NAMES_BYTES]; /* ",a,b,", empty for all that change something */
+    char calls[NAMES_BYTES]; /* ",a,b,"; empty: all calls that change data */
     char path[NAMES_BYTES];
     char site[NAMES_BYTES];
     unsigned long long when;
@@ -42,9 +42,9 @@ struct rule {
     unsigned long long matched, fired;
 };
 
-/* All of it is behind one lock: the n-th step is the n-th whoever takes it. */
+/* One lock for all threads: step n is the n-th step of the whole process. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static atomic_bool is_installed; /* asked by every thread */
+static atomic_bool is_installed; /* read by every thread without the lock */
 static struct rule rules[RULES_MAX];
 static size_t rule_count;
 _Thread_local const char *disk_site;
@@ -236,7 +236,7 @@ is_time(const struct rule *rule)
     return rule->is_sticky ? rule->matched >= rule->when : rule->matched == rule->when;
 }
 
-/* Once for each rule, for those who count what was met. */
+/* Print one line for each rule, so that a test can count the faults. */
 static void
 tell_fired(const struct rule *rule, const char *call)
 {
@@ -252,7 +252,7 @@ tell_fired(const struct rule *rule, const char *call)
         rule->is_sticky ? "+" : "", call, rule->matched);
 }
 
-/* With the lock held.  Every rule counts; the first whose time it is decides. */
+/* The caller has the lock. Every matching rule counts the call, and the first due rule decides. */
 static struct fault
 follow_rules(const char *call, bool is_changing, int fd, const char *name)
 {
@@ -303,7 +303,7 @@ write_counts(void)
         close(fd);
 }
 
-/* Counts first; pause() because the signal may reach another thread before this one. */
+/* Write the counts first. pause(), because the signal may reach another thread first. */
 void
 fault_kill(void)
 {
@@ -341,7 +341,7 @@ count_point(const char *name)
     points[i].count++;
 }
 
-/* A point cannot fail: there is nobody to return an error to. */
+/* A point can only kill or freeze: there is no caller for an error. */
 void
 fault_reach(const char *name)
 {
@@ -360,7 +360,7 @@ fault_starves(void)
     return is_installed && fault_meet(FAULT_MALLOC, -1, NULL).act == FAULT_FAIL;
 }
 
-/* With the lock held. */
+/* The caller has the lock. */
 static uint64_t
 count_of(const char *name)
 {
@@ -396,7 +396,7 @@ fault_count(const char *name)
     return count;
 }
 
-/* With the lock held. */
+/* The caller has the lock. */
 static void
 lay_plan(const char *text)
 {

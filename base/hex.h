@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Two digits for each byte, in lower case, and a NUL. */
+/* Write two lower-case digits for each byte, and a NUL. */
 static inline void
 hex_write(char *text, const uint8_t *bytes, size_t count)
 {

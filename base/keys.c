@@ -12,16 +12,16 @@
 #include <sys/mman.h>
 #include <uthash.h>
 
-enum { ACCOUNTS_MAX = 256 }; /* whose keys are kept; those of others are derived each time */
+enum { ACCOUNTS_MAX = 256 }; /* cached keys; keys of further accounts are derived for each use */
 
 struct account {
-    UT_hash_handle hh; /* by the root key's number and the name */
+    UT_hash_handle hh; /* by the number of the root key and the account */
     uint8_t key[KEY_BYTES];
     char name[];
 };
 
 struct keys {
-    uint8_t (*roots)[KEY_BYTES]; /* in a page of their own */
+    uint8_t (*roots)[KEY_BYTES]; /* in a separate page */
     uint64_t ids[ROOTS_MAX];
     unsigned count;
     enum key_provider provider;
@@ -32,7 +32,7 @@ struct keys {
 
 enum { PAGE_BYTES = 4096 };
 
-/* HKDF-SHA256 needs nothing but memory. */
+/* Memory is the only thing that HKDF-SHA256 can lack. */
 static void
 derive(const uint8_t root[KEY_BYTES], const char *salt, struct view info, uint8_t *key,
     size_t length)
@@ -81,7 +81,7 @@ keys_new(const uint8_t root[KEY_BYTES], enum key_provider provider)
 
     if (page == MAP_FAILED)
         memory_exhausted();
-    mlock(page, PAGE_BYTES); /* the system may not allow it */
+    mlock(page, PAGE_BYTES); /* may fail: the limit for locked memory can be 0 */
     madvise(page, PAGE_BYTES, MADV_DONTDUMP);
     keys->roots = page;
     keys_add_old(keys, root);
@@ -146,7 +146,7 @@ keys_account(const char *path)
     return path[1 + length] == '/' ? (struct view){ path + 1, length } : view_of("_system");
 }
 
-/* ---- of an account -------------------------------------------------------------------- */
+/* ---- account keys --------------------------------------------------------------------- */
 
 static void
 derive_account(const struct keys *keys, unsigned root, struct view account, uint8_t key[KEY_BYTES])

@@ -33,7 +33,7 @@ parse_key(const char *digits, uint8_t root[KEY_BYTES])
     return true;
 }
 
-/* Keys of 64 digits each, with white space around them; how many, or -1. */
+/* Parse keys of 64 digits, separated by white space. Returns the number of keys, or -1. */
 static int
 parse(const char *text, size_t length, uint8_t (*roots)[KEY_BYTES])
 {
@@ -58,7 +58,7 @@ read_open(int fd, const char *file, char *text, ssize_t *got, struct report *rep
     struct stat found;
 
     if (disk->stat(fd, &found) != 0)
-        return report_errno(report, errno, "cannot read the key file %.200s", file);
+        return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
     if (!S_ISREG(found.st_mode))
         return report_set(report, REFUSED, CAUSE_CONFIG, "the key file %.200s is no file", file);
     if (found.st_mode & OTHERS)
@@ -66,11 +66,11 @@ read_open(int fd, const char *file, char *text, ssize_t *got, struct report *rep
             "others could read the key file %.200s: say chmod 600", file);
     *got = disk_read_all(fd, text, FILE_BYTES_MAX, 0);
     if (*got < 0)
-        return report_errno(report, errno, "cannot read the key file %.200s", file);
+        return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
     return DONE;
 }
 
-/* At least one key, and at most so many. */
+/* Read 1 to `most` keys. */
 static enum outcome
 read_roots(const char *file, int most, uint8_t (*roots)[KEY_BYTES], int *count,
     struct report *report)
@@ -82,7 +82,7 @@ read_roots(const char *file, int most, uint8_t (*roots)[KEY_BYTES], int *count,
 
     *count = 0;
     if (fd < 0)
-        return report_errno(report, errno, "cannot read the key file %.200s", file);
+        return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
     outcome = read_open(fd, file, text, &got, report);
     disk->close(fd);
     if (outcome != DONE)
@@ -96,7 +96,7 @@ read_roots(const char *file, int most, uint8_t (*roots)[KEY_BYTES], int *count,
     return DONE;
 }
 
-/* ---- those that were in it before ------------------------------------------------------- */
+/* ---- retired keys ----------------------------------------------------------------------- */
 
 static enum outcome
 read_retired(const char *file, uint8_t (*roots)[KEY_BYTES], int *count, struct report *report)
@@ -145,14 +145,14 @@ write_roots(int fd, const char *file, uint8_t (*roots)[KEY_BYTES], int count, st
         }
     }
     if (disk_write_all(fd, text, length, 0) != 0 || disk->sync(fd) != 0)
-        outcome = report_errno(report, errno, "cannot write the key file %.200s", file);
+        outcome = report_errno_at(report, errno, file, "cannot write the key file %.200s", file);
     OPENSSL_cleanse(text, sizeof text);
     return outcome;
 }
 
 /*
- * Whole or not at all, and in the place of another one only if that is wanted; and worth
- * nothing if a power cut takes its name.
+ * Create the file atomically; without `replaces`, an existing file stays. The directory is synced
+ * as well: a key that a power cut removes would make all files unreadable.
  */
 static enum outcome
 write_in(int directory, const char *file, const char *name, uint8_t (*roots)[KEY_BYTES], int count,
@@ -164,7 +164,7 @@ write_in(int directory, const char *file, const char *name, uint8_t (*roots)[KEY
     enum outcome outcome = DONE;
 
     if (fd < 0) {
-        outcome = report_errno(report, errno, "cannot make the key file %.200s", file);
+        outcome = report_errno_at(report, errno, file, "cannot make the key file %.200s", file);
         free(draft);
         return outcome;
     }
@@ -173,11 +173,11 @@ write_in(int directory, const char *file, const char *name, uint8_t (*roots)[KEY
     if (outcome == DONE &&
         (replaces ? disk->renameat(directory, draft, directory, name)
                   : disk->linkat(directory, draft, directory, name)) != 0)
-        outcome = report_errno(report, errno, "cannot make the key file %.200s", file);
+        outcome = report_errno_at(report, errno, file, "cannot make the key file %.200s", file);
     disk->unlinkat(directory, draft, 0);
     free(draft);
     if (outcome == DONE && disk->sync(directory) != 0)
-        outcome = report_errno(report, errno, "cannot write the key file %.200s", file);
+        outcome = report_errno_at(report, errno, file, "cannot write the key file %.200s", file);
     return outcome;
 }
 
@@ -192,11 +192,11 @@ write_file(const char *file, uint8_t (*roots)[KEY_BYTES], int count, bool replac
     int directory = -1;
 
     if (disk->mkdirat(AT_FDCWD, above, S_IRWXU) != 0 && errno != EEXIST)
-        outcome = report_errno(report, errno, "cannot make the directory %.200s", above);
+        outcome = report_errno_at(report, errno, above, "cannot make the directory %.200s", above);
     if (outcome == DONE)
         directory = disk->openat(AT_FDCWD, above, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (outcome == DONE && directory < 0)
-        outcome = report_errno(report, errno, "cannot open the directory %.200s", above);
+        outcome = report_errno_at(report, errno, above, "cannot open the directory %.200s", above);
     if (outcome == DONE)
         outcome =
             write_in(directory, file, slash ? slash + 1 : file, roots, count, replaces, report);
@@ -225,7 +225,7 @@ keys_make(const char *file, struct report *report)
     return write_new(file, false, report);
 }
 
-/* First the old one is among the retired: a crash in between leaves it in both. */
+/* Retire the old key first. After a crash between the two steps, both files have the old key. */
 enum outcome
 keys_rotate(const char *file, struct report *report)
 {
@@ -236,7 +236,8 @@ keys_rotate(const char *file, struct report *report)
 
     if (outcome == DONE)
         outcome = read_retired(file, roots + 1, &old_count, report);
-    if (outcome == DONE && old_count >= ROOTS_MAX - 1) /* the new one is one of them, too */
+    /* ROOTS_MAX includes the new key */
+    if (outcome == DONE && old_count >= ROOTS_MAX - 1)
         outcome = report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%.200s has %d keys already: say `knarr key audit`, and remove it if none is needed",
             retired, old_count);

@@ -1,12 +1,10 @@
 /*
- * A line is built in one buffer on the stack and leaves by one write(2), so
- * lines of several threads never mix and a dying process loses none.  The
- * JSON form parses the pairs it has just printed: there is one way to say an
- * event, not two.
+ * A line is built in a buffer on the stack and written with a single write(2). So lines of several
+ * threads never mix, and a crash loses no line. The JSON format is made from the printed pairs, so
+ * callers have only one way to log an event.
  *
- * Text from outside comes in through log_quote and cannot end its value, start
- * another pair, or move the cursor of a terminal.  A raw control character in
- * the pairs themselves (a forgotten log_quote) is shown as '?'.
+ * log_quote escapes text from outside: such text cannot end its value, start another pair or
+ * control a terminal. If a caller forgets log_quote, control characters become '?'.
  */
 
 #include "base/log.h"
@@ -87,7 +85,7 @@ write_line(struct log_line *line)
         if (put_bytes < 0 && errno == EINTR)
             continue;
         if (put_bytes <= 0)
-            return; /* nobody is left to tell */
+            return; /* stderr is closed */
         at += put_bytes;
         line->length -= (size_t) put_bytes;
     }
@@ -106,7 +104,7 @@ begin_plain(struct log_line *line, const char *date, const char *level, const ch
 void
 log_event(enum log_level level, const char *event, const char *pairs, ...)
 {
-    const int kept = errno; /* saying something must not change what is being said */
+    const int kept = errno; /* callers may use errno after logging */
     char printed[LOG_PAIRS_BYTES];
     char date[STAMP_BYTES];
     struct log_line line;

@@ -2,18 +2,18 @@
 #define BASE_LOG_INTERNAL_H
 
 /*
- * log_internal - what the files that make a log line share.
+ * log_internal - the parts of a log line.
  */
 
 #include <stddef.h>
 
 enum {
     LOG_PAIRS_BYTES = 4096,
-    LOG_LINE_BYTES = 8 * LOG_PAIRS_BYTES, /* as JSON no pair is more than 6 times as long */
-    LOG_TAIL_BYTES = 2,                   /* kept free for "}\n" */
+    LOG_LINE_BYTES = 8 * LOG_PAIRS_BYTES, /* JSON makes a pair up to 6 times longer */
+    LOG_TAIL_BYTES = 2,                   /* reserved for "}\n" */
 };
 
-/* A line under construction; what does not fit is left out. */
+/* A line under construction. Text beyond the end is cut off. */
 struct log_line {
     char text[LOG_LINE_BYTES];
     size_t length;
@@ -22,11 +22,11 @@ struct log_line {
 void log_put(struct log_line *, const char *text, size_t length);
 void log_put_text(struct log_line *, const char *text);
 
-/* Everything of the object but its closing brace. */
+/* Write the object without its closing brace. */
 void log_begin_json(struct log_line *, const char *date, const char *level, const char *event);
 void log_put_json(struct log_line *, const char *pairs);
 
-/* Undo one escape of log_quote: returns the byte and moves behind it. */
+/* Decode a character of a log_quote value, and advance *at. */
 char log_unquote(const char **at);
 
 #endif

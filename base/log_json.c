@@ -1,6 +1,6 @@
 /*
- * The pairs of an event, already printed, as members of a JSON object: a value
- * that is a number stays one, every other becomes a string.
+ * The JSON form of the printed pairs of an event. Numbers stay numbers, and other values become
+ * strings.
  */
 
 #include "base/log_internal.h"
@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* One character inside a JSON string; returns how many bytes of `at` it was. */
+/* Write a character of a JSON string. Returns its length in `at`. */
 static size_t
 put_json_character(struct log_line *line, const char *at)
 {
@@ -36,7 +36,7 @@ put_json_character(struct log_line *line, const char *at)
     return length;
 }
 
-/* A value up to its closing quote, or to the next space; then what follows. */
+/* Write a value up to its closing quote or the next space. Returns the rest. */
 static const char *
 put_json_value(struct log_line *line, const char *at)
 {
@@ -59,7 +59,7 @@ put_json_value(struct log_line *line, const char *at)
     return at;
 }
 
-/* A number goes unquoted: digits, one minus in front, one point inside, no leading zero. */
+/* The length of a number for JSON: an optional minus, digits without leading zeros, a fraction. */
 static size_t
 number_length(const char *at)
 {

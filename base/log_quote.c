@@ -1,7 +1,6 @@
 /*
- * Text from outside as one quoted value, and back.  Escaped are the quote, the
- * backslash, every control character (the two-byte ones of Unicode too: some
- * terminals obey them) and every byte that is not UTF-8.
+ * Quoting of text from outside, and the reverse. The quote, the backslash, control characters and
+ * invalid UTF-8 are escaped. Control characters include U+0080 to U+009F: some terminals obey them.
  */
 
 #include "base/log.h"
@@ -23,7 +22,6 @@ hex_digit(char c)
     return found ? (int) (found - digits) : -1;
 }
 
-/* Undo one escape of log_quote; returns the byte and moves behind it. */
 char
 log_unquote(const char **at)
 {
@@ -49,7 +47,7 @@ is_control(const char *at)
     return first < 0x20 || first == 0x7f || (first == 0xc2 && (unsigned char) at[1] < 0xa0);
 }
 
-/* Print one character, or its escape, to `into`; returns the bytes of `at` it was. */
+/* Copy or escape a character. Returns its length in `at`. */
 static size_t
 quote_one(char into[8], const char *at)
 {

@@ -54,7 +54,7 @@ memory_large(size_t bytes)
     if (bytes < HUGE_PAGE_BYTES)
         return memory_resize(NULL, bytes);
     made = must(aligned_alloc(HUGE_PAGE_BYTES, pages * HUGE_PAGE_BYTES), bytes);
-    madvise(made, pages * HUGE_PAGE_BYTES, MADV_HUGEPAGE); /* without them it is only slower */
+    madvise(made, pages * HUGE_PAGE_BYTES, MADV_HUGEPAGE); /* only an optimisation */
     return made;
 }
 

@@ -2,26 +2,25 @@
 #define BASE_MEMORY_H
 
 /*
- * memory - allocation that succeeds or ends the program with a sentence.
+ * memory - allocation that succeeds or ends the program with a message.
  *
- * Running out of memory is survived by crashing safely and starting again
- * (the journal sees to that); pretending to carry on is not.  A size that
- * comes from outside is checked against a limit before it gets here.
+ * After a crash, the journal restores a safe state; code that continues without memory could not
+ * promise that. Check sizes from outside against a limit before an allocation.
  */
 
 #include <stddef.h>
 #include <stdnoreturn.h>
 
-noreturn void memory_exhausted(void); /* for what a library could not make */
+noreturn void memory_exhausted(void); /* for failed allocations in libraries */
 
 void *memory_new(size_t bytes);            /* zeroed */
 void *memory_resize(void *, size_t bytes); /* not zeroed */
 /*
- * Not zeroed, and to be filled as a whole: large memory is in huge pages where the system has them,
- * because a fault for every 4 KiB can cost more than to fill them.
+ * Memory that the caller fills completely; not zeroed. Large blocks use huge pages where the system
+ * has them: a page fault for every 4 KiB can cost more than the data.
  */
 void *memory_large(size_t bytes);
-void *memory_copy(const void *, size_t bytes); /* and a NUL behind it */
+void *memory_copy(const void *, size_t bytes); /* adds a NUL */
 char *memory_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

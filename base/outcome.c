@@ -1,5 +1,7 @@
 #include "base/outcome.h"
 
+#include "base/rights.h"
+
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -66,7 +68,7 @@ report_set(struct report *report, enum outcome outcome, enum cause cause, const 
     return outcome;
 }
 
-/* What a failed system call means to the one who asked for it. */
+/* The outcome and the cause for each errno. Other errors mean RETRY and CAUSE_IO. */
 static const struct {
     int error;
     enum outcome outcome;
@@ -90,12 +92,11 @@ static const struct {
     { ENFILE, RETRY, CAUSE_BUSY },
 };
 
-enum outcome
-report_errno(struct report *report, int error, const char *format, ...)
+static enum outcome
+explain(struct report *report, int error, const char *advice, const char *format, va_list args)
 {
     enum outcome outcome = RETRY;
     size_t used;
-    va_list args;
 
     report->cause = CAUSE_IO;
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
@@ -103,10 +104,36 @@ report_errno(struct report *report, int error, const char *format, ...)
             outcome = errors[i].outcome;
             report->cause = errors[i].cause;
         }
-    va_start(args, format);
     vsnprintf(report->text, sizeof report->text, format, args);
-    va_end(args);
     used = strlen(report->text);
     snprintf(report->text + used, sizeof report->text - used, ": %s", strerror(error));
+    used = strlen(report->text);
+    if (strlen(advice) < sizeof report->text - used) /* half a command could do harm */
+        strcpy(report->text + used, advice);
+    return outcome;
+}
+
+enum outcome
+report_errno(struct report *report, int error, const char *format, ...)
+{
+    enum outcome outcome;
+    va_list args;
+
+    va_start(args, format);
+    outcome = explain(report, error, "", format, args);
+    va_end(args);
+    return outcome;
+}
+
+enum outcome
+report_errno_at(struct report *report, int error, const char *path, const char *format, ...)
+{
+    const struct advice advice = rights_advice(error, path);
+    enum outcome outcome;
+    va_list args;
+
+    va_start(args, format);
+    outcome = explain(report, error, advice.text, format, args);
+    va_end(args);
     return outcome;
 }

@@ -2,22 +2,21 @@
 #define BASE_OUTCOME_H
 
 /*
- * outcome - how an operation ended, said as what the caller should do next.
+ * outcome - the result of an operation, as advice for the caller's next step.
  *
- * An outcome other than DONE comes with a report: a cause, which programs
- * compare, and one sentence, which people read.  The callee writes both once,
- * where the cause is known; callers pass them on and never reword them.
+ * Every outcome except DONE has a report: a cause for programs, and a sentence for people. The
+ * function that knows the cause writes the report. Callers pass the report on without changes.
  */
 
 #include <stdbool.h>
 
 enum outcome {
-    DONE,    /* it is so; forget it */
-    RETRY,   /* not now; the same request may succeed later */
-    REFUSED, /* never; somebody must change something first */
+    DONE,    /* success */
+    RETRY,   /* a temporary failure; the same request may succeed later */
+    REFUSED, /* a permanent failure; a user must change something first */
 };
 
-/* Every cause, its name in messages, and the API code and status it maps to. */
+/* Every cause; base/causes.def has the names in messages, the API codes and the HTTP statuses. */
 enum cause {
 #define CAUSE(NAME, name, code, status) CAUSE_##NAME,
 #include "base/causes.def"
@@ -36,18 +35,25 @@ const char *outcome_name(enum outcome);
 const char *cause_name(enum cause);              /* "not_found" */
 const char *cause_code(enum cause);              /* "NOT_FOUND" */
 int cause_status(enum cause);                    /* 404 */
-bool cause_find(const char *name, enum cause *); /* by cause_name */
+bool cause_find(const char *name, enum cause *); /* by the name from cause_name() */
 
-/* Write the report and return the outcome, so that failing is one statement. */
+/* Write the report and return `outcome`, so that a failure needs only one statement. */
 enum outcome report_set(struct report *, enum outcome, enum cause, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
 /*
- * The same for a failed system call: the cause and the outcome follow from
- * errno (ENOENT: not_found, REFUSED; ENOSPC, EIO, EMFILE, ...: RETRY), and the
- * sentence ends with what strerror says.  `what` names the act and its object.
+ * The same for a failed system call. errno determines the cause and the outcome (ENOENT: not_found,
+ * REFUSED; ENOSPC, EIO, EMFILE, ...: RETRY). strerror() completes the sentence. The format names
+ * the action and its object.
  */
 enum outcome report_errno(struct report *, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/*
+ * The same for a call with a path. If permissions are missing, the sentence also names the user and
+ * a command that repairs the permissions. base/rights.h describes `path`.
+ */
+enum outcome report_errno_at(struct report *, int error, const char *path, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 
 #endif

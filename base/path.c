@@ -62,7 +62,7 @@ path_next(struct view *rest, struct view *part)
 bool
 path_is_under(struct view path, struct view ancestor)
 {
-    size_t above = ancestor.length == 1 ? 0 : ancestor.length; /* the root ends with its '/' */
+    size_t above = ancestor.length == 1 ? 0 : ancestor.length; /* "/" already ends with a slash */
 
     return path.length > above + 1 && memcmp(path.at, ancestor.at, above) == 0 &&
         path.at[above] == '/';
@@ -89,6 +89,11 @@ static const struct {
     { ".encrypt_stage", false, ANYWHERE },
     { "backend_meta.json", false, AT_ROOT },
     { "_system", false, AT_ROOT },
+    /* Operating systems create these names on every disk. */
+    { "lost+found", false, AT_ROOT },
+    { "System Volume Information", false, AT_ROOT },
+    { ".Trash-", true, AT_ROOT },
+    { ".DS_Store", false, AT_ROOT },
 };
 
 static bool

@@ -5,25 +5,24 @@
 #include <pthread.h>
 
 /*
- * Where things are in a header.  Both layouts are equally long; integers are
- * big-endian, and what is not named is zero.
+ * Offsets in a header. Both layouts have equal length. Integers are big-endian, other bytes are 0.
  */
 enum {
     MAGIC = 0,    /* "OVE1" */
-    VERSION = 4,  /* the layout */
-    PROVIDER = 5, /* who keeps the root key, for information */
+    VERSION = 4,  /* the number of the layout */
+    PROVIDER = 5, /* the keeper of the root key, for information */
 
     /* SEAL_WHOLE */
-    WHOLE_LENGTHS = 6, /* of the next three */
+    WHOLE_LENGTHS = 6, /* lengths of the next three fields */
     WHOLE_WRAPPED = 12,
     WHOLE_WRAP_NONCE = 60,
     WHOLE_NONCE = 72,
 
     /* SEAL_SEGMENTS */
-    SEGMENT_LOG2 = 6, /* of the plain bytes in a segment */
+    SEGMENT_LOG2 = 6, /* log2 of the plain bytes in a segment */
     KEY_ID = 8,
-    PREFIX = 16,      /* of each nonce */
-    BOUND_BYTES = 24, /* of the header, to the wrapped key */
+    PREFIX = 16,      /* the first bytes of each nonce */
+    BOUND_BYTES = 24, /* header bytes that the wrapped key authenticates */
     WRAP_NONCE = 24,
     WRAPPED = 36,
 };
@@ -125,7 +124,7 @@ seal_size(enum seal_layout layout, uint64_t plain)
     return SEAL_HEADER + plain + tags * SEAL_TAG;
 }
 
-/* False: no number of segments makes up so many bytes. */
+/* False if no number of segments has exactly this size. */
 static bool
 size_in_segments(uint64_t segment, uint64_t sealed, uint64_t *plain)
 {
@@ -143,7 +142,7 @@ is_damaged(struct report *report, const char *what)
     return report_set(report, REFUSED, CAUSE_DAMAGED, "the sealed file is damaged: %s", what);
 }
 
-/* As much of them as there is.  OpenViking writes no others. */
+/* The header may be incomplete: compare only the available bytes. */
 static bool
 has_our_lengths(struct view header)
 {
@@ -153,7 +152,7 @@ has_our_lengths(struct view header)
                there < sizeof whole_lengths ? there : sizeof whole_lengths) == 0;
 }
 
-/* What a header says before its keys are looked at; `segment` is 0 for a whole one. */
+/* Read the fields before the keys. `segment` is 0 for SEAL_WHOLE. */
 static enum outcome
 read_layout(struct view header, enum seal_layout *layout, uint64_t *segment, struct report *report)
 {
@@ -262,7 +261,7 @@ seal_rewrap(struct keys *keys, const char *path, const struct seal_key *key, str
     seal_header(keys, path, key, random, header);
 }
 
-/* The root key that the header names. */
+/* Find the root key by the id in the header. */
 static enum outcome
 find_root(struct keys *keys, const uint8_t *at, unsigned *root, struct report *report)
 {
@@ -294,7 +293,7 @@ open_segments_key(struct keys *keys, struct view account, const uint8_t *at, str
     return is_right;
 }
 
-/* It does not say which root key it was: all are tried. */
+/* The header has no key id, so try all root keys. */
 static bool
 open_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct seal_key *key)
 {

@@ -2,11 +2,11 @@
 #define BASE_SEAL_INTERNAL_H
 
 /*
- * seal_internal - what these files share.
+ * seal_internal - shared functions of
  *
- *     seal.c            headers, sizes, keys
- *     seal_make.c   making one
- *     seal_open.c   opening one as it comes
+ *     seal.c        headers, sizes, keys
+ *     seal_make.c   encryption
+ *     seal_open.c   decryption
  */
 
 #include "base/seal.h"
@@ -19,14 +19,14 @@ enum {
     SEALED_SEGMENT = SEGMENT_BYTES + SEAL_TAG,
 };
 
-/* A new key, and the header that has it wrapped. */
+/* Create a random file key, and write the header with the wrapped key. */
 void seal_begin(struct keys *, const char *path, enum seal_layout, struct seal_key *,
     struct bytes *out);
-/* The header alone; `random` is the nonce for the key. */
+/* Write only the header. `random` is the nonce for the wrapped key. */
 void seal_header(struct keys *, const char *path, const struct seal_key *,
     const uint8_t random[NONCE_BYTES], struct bytes *out);
 
-/* AES-256-GCM with this key, for the whole or for segment `number`; of segments bound to `key->bound`. */
+/* AES-256-GCM for a whole file or for segment `number`. Segments also authenticate `key->bound`. */
 EVP_CIPHER_CTX *seal_cipher(const struct seal_key *, uint64_t number, bool is_last, bool seals);
 
 #endif

@@ -2,12 +2,12 @@
 
 struct sealing {
     struct seal_key key;
-    EVP_CIPHER_CTX *cipher; /* of the whole, or of the segment under way */
-    uint64_t number;        /* of that segment */
-    size_t used;            /* plain bytes in it */
+    EVP_CIPHER_CTX *cipher; /* only for SEAL_WHOLE */
+    uint64_t number;        /* of the next segment */
+    size_t used;            /* plain bytes in `held` */
     /*
-     * Nobody knows that a segment is the last one before the end: a full one waits for
-     * more.  Of a whole one nothing is held.
+     * The last segment has a different nonce, and only sealing_end() can tell which segment is the
+     * last. So a full segment waits here until more bytes follow. NULL for SEAL_WHOLE.
      */
     char *held;
 };
@@ -28,7 +28,7 @@ sealing_new(struct keys *keys, const char *path, enum seal_layout layout, struct
 static void
 update(EVP_CIPHER_CTX *cipher, struct view plain, struct bytes *out)
 {
-    /* The length is an int there. */
+    /* EVP_CipherUpdate takes an int as length. */
     while (plain.length > 0) {
         const size_t part = plain.length < INT32_MAX / 2 ? plain.length : INT32_MAX / 2;
         int length;

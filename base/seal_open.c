@@ -3,11 +3,11 @@
 struct opening {
     struct keys *keys;
     char *path;
-    struct seal_key key; /* once the header is there */
+    struct seal_key key; /* valid if has_key */
     bool has_key;
-    EVP_CIPHER_CTX *cipher; /* of a whole one */
+    EVP_CIPHER_CTX *cipher; /* only for SEAL_WHOLE */
     uint64_t number;        /* of the next segment */
-    /* What cannot be opened yet: the header, a tag perhaps, a segment that may be the last. */
+    /* Bytes that must wait: an incomplete header, a possible tag, or a possible last segment. */
     struct bytes held;
 };
 
@@ -60,7 +60,7 @@ open_header(struct opening *opening, struct report *report)
     return DONE;
 }
 
-/* All but what may be the tag. */
+/* Decrypt all bytes except the last 16, which may be the tag. */
 static void
 open_whole(struct opening *opening, struct bytes *out)
 {
@@ -88,7 +88,7 @@ open_segment(struct opening *opening, char *at, size_t length, bool is_last, str
     return outcome;
 }
 
-/* All that have something behind them. */
+/* Decrypt every segment with more bytes after the segment. */
 static enum outcome
 open_segments(struct opening *opening, struct bytes *out, struct report *report)
 {
@@ -140,7 +140,7 @@ opening_end(struct opening *opening, struct bytes *out, struct report *report)
         "the sealed file is damaged: its bytes are not what was written");
 }
 
-/* GCM encrypts in counter mode, and the first block of the content has number 2. */
+/* GCM encrypts in counter mode, and the content starts at counter 2. */
 void
 seal_open_some(const struct seal_key *key, uint64_t offset, void *bytes, size_t length)
 {

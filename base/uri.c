@@ -17,9 +17,9 @@ enum {
     SHORTENED_BYTES = NAME_BYTES_MAX - 1 - 2 * DIGEST_BYTES
 };
 
-/* A path being put together from the parts of a URI. */
+/* A path under construction. */
 struct building {
-    struct view uri; /* for sentences */
+    struct view uri; /* for messages */
     char *path;
     size_t length;
 };
@@ -33,7 +33,7 @@ is_one_of(struct view word, const char *const *words)
     return false;
 }
 
-/* The URI as a sentence may show it: printable, and not longer than the rest of the sentence. */
+/* The URI for a message: printable and shortened. */
 static const char *
 told(struct view uri, char into[TOLD_BYTES + 4])
 {
@@ -45,7 +45,7 @@ told(struct view uri, char into[TOLD_BYTES + 4])
         if ((unsigned char) into[i] < ' ' || into[i] == '\x7f')
             into[i] = '?';
     while (length < uri.length && length > 0 && ((unsigned char) uri.at[length] & 0xc0) == 0x80)
-        length--; /* not in the middle of a character */
+        length--; /* never cut a UTF-8 character */
     strcpy(into + length, length < uri.length ? "..." : "");
     return into;
 }
@@ -207,7 +207,7 @@ add_rest(struct building *self, struct view rest, struct view user, struct repor
 
 /* ---- variables -------------------------------------------------------------- */
 
-/* How many bytes of `rest` are in front of the first variable, which it has or has not. */
+/* The number of bytes before the first variable, or the whole length without variables. */
 static size_t
 before_variable(struct view rest)
 {
@@ -217,7 +217,7 @@ before_variable(struct view rest)
     return found ? (size_t) (found - rest.at) : rest.length;
 }
 
-/* The text of the variable that `rest` begins with, and step over that; 0: there is none such. */
+/* Write the date for the variable at the start of `rest`, and skip the variable. 0: unknown. */
 static size_t
 take_variable(struct view *rest, char into[CALENDAR_BYTES])
 {
@@ -231,7 +231,7 @@ take_variable(struct view *rest, char into[CALENDAR_BYTES])
     return calendar_text((struct view){ name, (size_t) (close - name) }, now, into);
 }
 
-/* The URI with dates in the place of its variables, in `into`. */
+/* Replace the variables of a URI with dates. The result is in `into`. */
 static enum outcome
 expand(struct view uri, struct view *expanded, char into[URI_BYTES_MAX], struct report *report)
 {
@@ -263,7 +263,7 @@ expand(struct view uri, struct view *expanded, char into[URI_BYTES_MAX], struct 
     return DONE;
 }
 
-/* What follows the scheme, with the slash in front of it. */
+/* Remove the scheme, but keep the slash before the first part. False without scheme and slash. */
 static bool
 strip_scheme(struct view *uri)
 {
@@ -298,7 +298,7 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
     return outcome;
 }
 
-/* ---- what may be done ---------------------------------------------------------- */
+/* ---- permissions ------------------------------------------------------------ */
 
 static bool
 has_escape(struct view uri)
@@ -359,6 +359,15 @@ uri_permits(enum uri_use use, struct view uri, struct view path, struct report *
     if (view_is(scope, "agent"))
         return permits_agent(uri, depth, third, use == URI_FILE, report);
     return DONE;
+}
+
+bool
+path_is_scope(struct view path)
+{
+    struct view rest = path, part;
+
+    return path_next(&rest, &part) &&
+        (!path_next(&rest, &part) || (is_one_of(part, scopes) && rest.length == 0));
 }
 
 bool

@@ -2,18 +2,17 @@
 #define BASE_URI_H
 
 /*
- * uri - the names clients use, turned into paths and back.
+ * uri - conversion between the URIs of clients and paths.
  *
  *     viking://resources/a.txt   or   /resources/a.txt      account "default"
  *                       ▼ uri_to_path      ▲ path_to_uri
  *              /default/resources/a.txt
  *
- * The first part is a scope: resources, user, agent or session; "~" stands for
- * user/{user}; "viking://" is the account's root.  A trailing slash is
- * tolerated.  {calendar:today} and its like (base/calendar.h) stand for a date,
- * anywhere.  A part longer than 255 bytes is shortened to as many whole UTF-8
- * characters as fit in 246 bytes, "_", and the first 8 hexadecimal digits of
- * the part's SHA-256.  Source: OpenViking v0.4.16, behaviour.
+ * The first part is a scope: resources, user, agent or session. "~" means user/{user}, and
+ * "viking://" is the root directory of the account. A slash at the end is ignored. Variables such
+ * as {calendar:today} (base/calendar.h) may be anywhere and become dates. A part longer than 255
+ * bytes is shortened: at most 246 bytes of whole UTF-8 characters, "_", and the first 8 hexadecimal
+ * digits of the SHA-256 of the part. Source: OpenViking v0.4.16, behaviour.
  */
 
 #include "base/outcome.h"
@@ -22,23 +21,26 @@
 enum { URI_BYTES_MAX = PATH_BYTES_MAX + 8 };
 
 /*
- * REFUSED with INVALID_PATH (malformed) or PERMISSION_DENIED (traversal,
- * internal names).  The path is legal and terminated.
+ * REFUSED with INVALID_PATH (malformed URI) or PERMISSION_DENIED (path traversal, internal name).
+ * The path is legal and ends with a NUL.
  */
 enum outcome uri_to_path(struct view uri, struct view account, struct view user,
     char path[PATH_BYTES_MAX + 1], struct report *);
 
-/* What a client wants to make of a URI, apart from looking at it. */
+/* The purpose of a request, except reading. */
 enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL };
 
 /*
- * May it?  `path` is what uri_to_path made of `uri`.  Nobody removes a scope,
- * writes a file where a scope or a user's directory is, or makes anything
- * below agent but in skills, endpoints, tools and payments.
+ * Check a request; `path` is the result of uri_to_path for `uri`. Clients cannot remove a scope, or
+ * write a file in place of a scope or of a user's directory. Below agent, clients can only create
+ * skills, endpoints, tools and payments, and files in these directories.
  */
 enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
 
-/* False where no client's URI leads: "/", an internal name, another scope. */
+/* True for the root of an account and for scopes: both always exist as directories. */
+bool path_is_scope(struct view path);
+
+/* False for paths without a URI: "/", internal names, unknown scopes. */
 bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-/* Bytes of the well-formed UTF-8 character that starts here; 0 if none does (RFC 3629). */
+/* The length of the well-formed UTF-8 character at `text`, or 0 (RFC 3629). */
 size_t utf8_length(const char *text);
 
 #endif

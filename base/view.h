@@ -2,8 +2,8 @@
 #define BASE_VIEW_H
 
 /*
- * view - somebody else's bytes: not owned, not terminated, good until the
- * call or the handler that was given it returns.  To keep them, copy them.
+ * view - a reference to bytes of another owner, without a NUL at the end. A view is valid until the
+ * called function or handler returns. Copy the bytes to keep them.
  */
 
 #include <stdbool.h>
@@ -34,7 +34,7 @@ view_is(struct view view, const char *text)
     return view_equal(view, view_of(text));
 }
 
-/* A terminated copy on the heap; free() it. */
+/* A copy on the heap with a NUL at the end. The caller frees the copy. */
 char *view_dup(struct view);
 
 /* printf("%.*s", VIEW(v)) */

@@ -1,69 +1,65 @@
 /*
- * Purpose.  Every write is promised here before it is made anywhere else, so
- * this file decides what survives.  It wants one sequential write and one
- * fdatasync for a group of records, and a reader that after any crash returns
- * every record of every group that was acknowledged, in order, or refuses.
+ * Purpose. Every change is recorded here before the change takes effect, so this log decides which
+ * changes survive. A group of records costs a single sequential write and a single fdatasync. After
+ * any crash, the reader returns every record of every acknowledged group, in order, or refuses.
  *
- * Layout.  A log is segment files named by number, 16 hexadecimal digits and
- * ".wal"; all numbers in them are little-endian.  A segment begins with a
- * header page of 4096 bytes, of which the first 512 are used:
+ * Layout. A log consists of segment files with numbers as names: 16 hexadecimal digits and ".wal".
+ * Integers are little-endian. A segment begins with a header page of 4096 bytes. The first 512
+ * bytes are in use:
  *
- *       0  8  "KNARRWAL"             32  8  number of the segment before, 0: none
- *       8  2  format version, 1      40  8  where that one ends
- *      10  2  flags (1: careless)    48  8  highest seq in all segments before
+ *       0  8  "KNARRWAL"             32  8  number of the previous segment, 0: none
+ *       8  2  format version, 1      40  8  the end of the previous segment
+ *      10  2  flags (1: careless)    48  8  highest seq in all earlier segments
  *      12  4  epoch                  56  4  salt
  *      16  8  number of segment     508  4  CRC-32C of 0..507
  *      24  8  bytes of segment
  *
- * Groups follow.  A group is what one commit wrote: it starts on a block of 512
- * bytes and ends on one, by a record of type 0 (filler) if need be, so that a
- * torn sector never harms the group before.  A record is aligned to 8 bytes:
+ * Groups follow. Each commit writes a group. A group starts and ends at a block boundary of 512
+ * bytes, so that a torn sector never damages the previous group. If necessary, a record of type 0
+ * (filler) completes the last block. Records are aligned to 8 bytes:
  *
- *       0  4  CRC-32C of the rest, padding included, going on from the salt
+ *       0  4  CRC-32C of the rest with padding; the start value is the salt
  *       4  2  "KW"                   24  8  seq
- *       6  1  format version, 1      32  4  block its group starts on
+ *       6  1  format version, 1      32  4  first block of the group
  *       7  1  type                   36  4  flags, reserved, 0
  *       8  4  length of data         40     data, then zeros to a multiple of 8
  *      12  4  epoch
  *      16  8  number of segment
  *
- * Valid.  A record is valid if and only if its marks, lengths, segment and
- * epoch are right, its checksum holds, and its group is the one of the record
- * before it or starts right here.  A segment is its longest run of valid
- * records from byte 4096; for all segments but the last that run must end
- * exactly where the next header page says.  In the last one, a valid record of
- * a later group behind the end of the run is damage; else what is there is a
- * torn tail.  Recycled segments are full of stale records, and a user may store
- * bytes that look like records: neither has the salt.
+ * Valid. A record is valid if and only if its marks, lengths, segment and epoch are right, its
+ * checksum matches, and its group is the group of the previous record or starts at this record. The
+ * content of a segment is the longest run of valid records from byte 4096 on. In every segment
+ * except the last, the run must end at the position in the next header page. In the last segment, a
+ * valid record of a later group after the end of the run means damage. Other bytes there are a torn
+ * tail. Recycled segments are full of stale records, and users may store bytes that look like
+ * records, but neither has the right salt.
  *
- * Order.  Spare: blocks, zeros, sync; name, directory sync (base/wal_segment.c).
- * Begin: header page, sync.  Commit: group, sync.  Nothing waits for more than
- * the step before it:
+ * Order. Spare: allocate blocks, write zeros, sync, rename, sync the directory
+ * (base/wal_segment.c). Begin: write the header page, sync. Commit: write the group, sync. Each
+ * step depends only on the previous step:
  *
- *      crash before, in      what opening finds
- *      spare's zeros         spare.new: removed
- *      spare's name          either name; a spare or spare.new
- *      header page           a blank page: a spare.  The segment before is the last
- *      first group           a begun segment without records
- *      any group, its sync   the group whole, a prefix of it, or nothing; it was never
- *                            acknowledged.  What is kept is made durable first
+ *      crash before or in    state at the next start
+ *      zeros of a spare      spare.new: removed
+ *      name of a spare       the old or the new name: spare.new or a spare
+ *      header page           a blank page: a spare. The previous segment is the last
+ *      first group           a segment without records
+ *      group or its sync     the whole group, its first records, or nothing. The group was never
+ *                            acknowledged. Remaining records become durable first
  *                            (base/wal_open.c)
- *      release               a prefix of the released segments is gone
+ *      release               the oldest released segments are gone
  *
- * Every open begins a new segment, whose header page says where the last one
- * ended, so a torn tail is never written over and never read again.  The same
- * line in the header page makes a failed sync safe: the kernel may have thrown
- * the dirty pages away and call them clean, so that file is left as it was
- * believed last; the group goes to a new segment from memory, and the old file's
- * unbelieved bytes are cut by the new header.  A clean stop appends an empty
- * group: then even the last record cannot be damaged without being noticed.
+ * Every start begins a new segment. Its header page records the end of the previous segment, so a
+ * torn tail is never overwritten and never read again. The same field makes a failed sync safe.
+ * After a failed sync, the kernel may have dropped the dirty pages and may report the pages as
+ * clean. So the old file stays as it is, the group goes from memory to a new segment, and the new
+ * header page cuts off the uncertain bytes. A clean stop appends an empty group, so that even
+ * damage to the last record is detected.
  *
- * Rejected.  A closing mark at the end of each segment: it would have to be
- * written to a file whose sync has just failed.  One file as a ring: no place to
- * go when a sync fails.  Checksums over whole groups: one bad sector would take
- * a group of many writes with it.  O_DIRECT: the page cache costs little at this
- * size, and file systems differ in what they demand.  sync_file_range: it does
- * not flush the drive's cache.
+ * Rejected. An end mark in each segment: after a failed sync, the mark would go to the same bad
+ * file. A single file as a ring: no other place after a failed sync. Checksums of whole groups: a
+ * bad sector would destroy a group of many writes. O_DIRECT: the page cache costs little at these
+ * sizes, and file systems have different requirements. sync_file_range: the call does not flush the
+ * cache of the drive.
  */
 
 #include "base/clock.h"
@@ -78,7 +74,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Nobody who stores a file can know it; it need not be a secret from who reads the disk. */
+/* Users who store files cannot predict the salt. Readers of the disk may know the salt. */
 static uint32_t
 new_salt(const struct wal *wal)
 {
@@ -87,7 +83,7 @@ new_salt(const struct wal *wal)
     return crc32c(0, seeds, sizeof seeds);
 }
 
-/* It never began: no header page will name it, and release removes it. */
+/* The segment never began: no header page will name the file, and wal_release removes the file. */
 static enum outcome
 give_up(struct wal *wal, const char *act, struct report *report)
 {
@@ -139,9 +135,9 @@ break_down(struct wal *wal, struct report *report)
 }
 
 /*
- * The next header page will vouch for what is in this one, so it must be
- * durable.  It is, unless careless; and then a sync that fails takes records
- * with it that are no longer in memory: nothing can be rewritten elsewhere.
+ * The next header page confirms the end of this segment, so the segment must be durable. Only
+ * careless mode still needs a sync. If the sync fails, the log is broken: the records are no longer
+ * in memory, so a new segment cannot get a copy.
  */
 static enum outcome
 end_segment(struct wal *wal, struct report *report)
@@ -157,7 +153,10 @@ end_segment(struct wal *wal, struct report *report)
     return DONE;
 }
 
-/* How many pending records from `from` go here: all, if they fit; else a new segment is better. */
+/*
+ * The number of pending records from `from` on for this segment. If some do not fit, the answer is
+ * 0, and all go to a new segment. Only an empty segment takes a part of the records.
+ */
 static size_t
 count_fitting(const struct wal *wal, size_t from)
 {
@@ -201,8 +200,8 @@ place_all(struct wal *wal, struct report *report)
 }
 
 /*
- * A new segment that cannot be had (no space) fails this group only: nothing
- * unbelieved was written.  A file that refused gets one successor.
+ * If a new segment cannot be created (no space), only this group fails, because nothing was
+ * written. After a failed write or sync, a second segment gets a try.
  */
 enum outcome
 wal_commit(struct wal *wal, struct report *report)
@@ -224,7 +223,7 @@ wal_commit(struct wal *wal, struct report *report)
             break_down(wal, report);
     }
     if (outcome != DONE && wal->placed > 0 && !wal->is_broken)
-        break_down(wal, report); /* its first records are there, and must not count */
+        break_down(wal, report); /* the log has the first records of a failed group */
     wal_forget_pending(wal);
     if (outcome != DONE)
         return RETRY;
@@ -256,7 +255,7 @@ wal_rotate(struct wal *wal, struct report *report)
     return end_segment(wal, report);
 }
 
-/* Oldest first, all but the last: the numbers and the epoch live on in it. */
+/* Oldest first. The last segment stays: its header page has the highest seq and the epoch. */
 static enum outcome
 release_chain(struct wal *wal, uint64_t before_segment, struct report *report)
 {
@@ -286,8 +285,8 @@ release_garbage(struct wal *wal, uint64_t before_segment, struct report *report)
 }
 
 /*
- * When even the last begun segment goes, the next one begins first.  By then
- * the older ones have made room for it.
+ * To release the last segment, begin the next segment first. The older segments have already made
+ * room for the new file.
  */
 enum outcome
 wal_release(struct wal *wal, uint64_t before_segment, struct report *report)
@@ -325,7 +324,7 @@ wal_disk_bytes(const struct wal *wal)
     return bytes_of(&wal->chain) + bytes_of(&wal->spares) + bytes_of(&wal->garbage) + preparing;
 }
 
-/* A clean stop is told from a crash by an empty group; if that fails it was none. */
+/* An empty group marks a clean stop. Without the mark, the next start assumes a crash. */
 static void
 mark_end(struct wal *wal)
 {

@@ -2,18 +2,17 @@
 #define BASE_WAL_H
 
 /*
- * wal - an append-only log of records in preallocated segment files, made
- * durable in groups.
+ * wal - an append-only log of records in preallocated segment files, with group commit.
  *
- *     append* ──▶ commit      one pwritev and one fdatasync for all of them
+ *     append* ──▶ commit      one pwritev and one fdatasync for all records
  *
- * A record is a type, a number that never goes down (seq), and up to
- * WAL_RECORD_MAX bytes.  What was committed is read back after a crash exactly
- * as it was given; what was not is cut off as a torn tail.  Damage in front of
- * records that are whole is never a torn tail: it is reported as DAMAGED.
+ * A record has a type, a number that never decreases (seq), and up to WAL_RECORD_MAX bytes. After a
+ * crash, wal_open returns every committed record unchanged and cuts off an unfinished commit at the
+ * end (a torn tail). Damage before whole records of later commits is never a torn tail: wal_open
+ * reports DAMAGED.
  *
- * The layout, what makes a record valid, and what happens after a crash at
- * each step are told at the top of base/wal.c.
+ * The top of base/wal.c describes the layout, the rules for valid records, and the recovery after a
+ * crash at each step.
  */
 
 #include "base/outcome.h"
@@ -26,37 +25,37 @@ enum { WAL_RECORD_MAX = 2 << 20, WAL_TYPES_MAX = 255 };
 struct wal;
 
 struct wal_args {
-    int directory;          /* open; stays the caller's; holds nothing but segments */
-    uint64_t segment_bytes; /* of new segments: zeroed and synced before use */
-    uint32_t epoch;         /* goes up with every start; records carry it */
-    bool is_careless;       /* durability "process": commit does not sync */
-    bool is_forgetful; /* files are removed, not used again: nobody is to read what was in them */
+    int directory;          /* open; owned by the caller; contains only segments */
+    uint64_t segment_bytes; /* of new segments, which are zeroed and synced before use */
+    uint32_t epoch;         /* increases with every start; part of each record */
+    bool is_careless;       /* durability "process": a commit does not sync */
+    bool is_forgetful;      /* remove files instead of reusing them: old contents must disappear */
 };
 
 struct wal_record {
-    uint8_t type; /* 1..255, the caller's */
+    uint8_t type; /* 1 to 255, defined by the caller */
     uint64_t seq;
     uint32_t epoch;
-    uint64_t segment; /* the number of the segment it is in */
+    uint64_t segment; /* the number of the record's segment */
     struct view data;
 };
 
-/* What opening found. */
+/* The result of wal_open and wal_check. */
 struct wal_found {
     uint64_t records;
     uint64_t first_segment, last_segment;
     uint64_t last_seq;
     uint32_t last_epoch;
-    uint64_t torn_bytes; /* cut off behind the last whole record */
+    uint64_t torn_bytes; /* cut off after the last whole record */
 };
 
 /*
- * Read every whole record, oldest first, through `each` (which may refuse; its
- * report is passed on), then be ready to append behind the last.  The data of
- * a record is good until `each` returns.  What is reported is durable.
+ * Pass every whole record to `each`, oldest first, then prepare for new records. If `each` refuses
+ * a record, wal_open fails with the same report. The data of a record is valid until `each`
+ * returns. After DONE, all these records are durable.
  *
- * An epoch that is not above the last one in the log is REFUSED as a conflict
- * before any record is read; found->last_epoch then says which that is.
+ * The epoch must be greater than the last epoch in the log. Otherwise, wal_open fails with REFUSED
+ * and CONFLICT before the first record, and found->last_epoch has the last epoch.
  */
 enum outcome wal_open(struct wal **, const struct wal_args *,
     enum outcome (*each)(void *context, const struct wal_record *, struct report *), void *context,
@@ -65,46 +64,46 @@ enum outcome wal_open(struct wal **, const struct wal_args *,
 void wal_close(struct wal **);
 
 /*
- * Read every record as wal_open does, and change nothing: DONE if it would open.
- * Not while somebody appends, whose unfinished commit might look like damage.
+ * Read every record like wal_open, but change nothing. DONE: wal_open would succeed. Never run
+ * wal_check while a server uses the log: an unfinished commit can look like damage.
  */
 enum outcome wal_check(int directory, struct wal_found *, struct report *);
 
 /*
- * Copy `header` and remember a reference to `body` (both may be empty; the
- * record's data is the two in sequence).  `body` must stay valid and unchanged
- * until the next wal_commit returns.  REFUSED if longer than WAL_RECORD_MAX.
+ * Add a record. Its data is `header` followed by `body`; both may be empty. `header` is copied.
+ * `body` must stay valid and unchanged until the next wal_commit returns. REFUSED: the data is too
+ * long.
  */
 enum outcome wal_append(struct wal *, uint8_t type, uint64_t seq, struct view header,
     struct view body, struct report *);
 
-/* Bytes appended and not yet committed. */
+/* The size of the records since the last commit. */
 uint64_t wal_pending_bytes(const struct wal *);
 
 /*
- * Make what was appended durable.  When the disk refuses, the write or the sync
- * is never believed again on that file: the same records are written to a new
- * segment and synced there; if that fails too the outcome is RETRY, nothing of
- * the group may be acknowledged, and the wal is broken: every later commit
- * fails at once with the same report.
+ * Make the new records durable.
  *
- * When a full segment finds no space for the next one, only this group fails
- * (RETRY, no_space), and nothing of it is there: the wal is not broken, and later
- * commits may succeed.  After any other failure the next open may find all of the
- * group, its first records, or none.  Here it is forgotten in any case.
+ * After a failed write or sync, the content of the file is uncertain. wal_commit then writes and
+ * syncs the same records in a new segment. If the second try fails, too, the result is RETRY and
+ * the log is broken: no record of the group may be acknowledged, and every later commit fails with
+ * the same report.
+ *
+ * If a full segment has no successor for lack of space, only this group fails (RETRY, no_space).
+ * The log then has no record of the group, and later commits may succeed. After any other failure,
+ * the next wal_open may find the whole group, its first records, or no record. In all cases,
+ * wal_commit forgets the group.
  */
 enum outcome wal_commit(struct wal *, struct report *);
 bool wal_is_broken(const struct wal *);
 
-uint64_t wal_segment(const struct wal *); /* the number records now go to */
-/* Records go to a new segment from here on; the old one is complete. */
+uint64_t wal_segment(const struct wal *); /* the number of the segment for new records */
+/* Complete the current segment; new records go to a new segment. */
 enum outcome wal_rotate(struct wal *, struct report *);
 /*
- * Segments with lower numbers are no longer needed: they are recycled or
- * removed, oldest first, each durably before the next.  last_seq and the epoch
- * are remembered by the segment that is left.
+ * Recycle or remove segments with lower numbers, oldest first. Each step is durable before the next
+ * step. The last segment stays and preserves last_seq and the epoch.
  */
 enum outcome wal_release(struct wal *, uint64_t before_segment, struct report *);
-uint64_t wal_disk_bytes(const struct wal *); /* all segments, the recycled ones too */
+uint64_t wal_disk_bytes(const struct wal *); /* all segments, including spares */
 
 #endif

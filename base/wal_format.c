@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Where things are in the header page (all little-endian). */
+/* Offsets in the header page; integers are little-endian. */
 enum {
     PAGE_MAGIC = 0,
     PAGE_VERSION = 8,
@@ -21,7 +21,7 @@ enum {
     PAGE_CRC = WAL_BLOCK_BYTES - 4,
 };
 
-/* Where things are in a record header. */
+/* Offsets in a record header. */
 enum {
     RECORD_CRC = 0,
     RECORD_MAGIC = 4,

@@ -1,10 +1,10 @@
 /*
- * A group: what was appended since the last commit, laid out and written.
+ * A group: layout and writing of the records since the last commit.
  *
- * The arena holds what is copied (record headers, the caller's headers, small
- * bodies), one record behind the other; large bodies are written from where
- * they are.  Where a record goes is part of its checksum, so both are made when
- * its place is known, and made again when the group has to go elsewhere.
+ * The arena contains the copied bytes, record after record: record headers, the caller's headers
+ * and small bodies. Large bodies stay in the caller's memory. The checksum of a record includes its
+ * position. So the header and the checksum are written when the position is known, and again if the
+ * group must move to another segment.
  */
 
 #include "base/crc32c.h"
@@ -19,7 +19,7 @@
 #include <string.h>
 
 enum {
-    BODY_COPIED_MAX = 1024, /* a piece of its own in pwritev costs more than copying this */
+    BODY_COPIED_MAX = 1024, /* copying up to this size costs less than another part for pwritev */
     ARENA_KEPT_MAX = 4 << 20,
 };
 
@@ -117,7 +117,7 @@ wal_forget_pending(struct wal *wal)
     }
 }
 
-/* Pieces that lie one behind the other in memory are one. */
+/* Merge parts that are adjacent in memory. */
 static void
 add_piece(struct wal *wal, const void *at, size_t bytes)
 {
@@ -147,7 +147,7 @@ seal(const struct wal *wal, char *record, size_t arena_length, struct view body,
     wal_record_seal(record, crc32c(crc, zeros, padding));
 }
 
-/* Where a record goes is in its checksum, so it is made here, at its place. */
+/* Write the header and the checksum, which include the position. */
 static void
 place_record(struct wal *wal, const struct wal_pending *pending)
 {
@@ -184,7 +184,7 @@ place_filler(struct wal *wal, size_t bytes)
     add_piece(wal, wal->filler, bytes);
 }
 
-/* The file refused.  What it holds beyond the last good position is never believed. */
+/* After a failed write or sync, bytes beyond the last good position are never trusted. */
 enum outcome
 wal_abandon(struct wal *wal, int error, const char *act, struct report *report)
 {
@@ -200,7 +200,6 @@ wal_abandon(struct wal *wal, int error, const char *act, struct report *report)
     return RETRY;
 }
 
-/* The pending records from..from+count-1; none make an empty group of one filler. */
 enum outcome
 wal_write_group(struct wal *wal, size_t from, size_t count, bool is_synced, struct report *report)
 {

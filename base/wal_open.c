@@ -1,24 +1,23 @@
 /*
- * Opening: which files are the log, in which order, and where each ends.
+ * Opening: find the segments of the log, their order, and the end of each segment.
  *
- *     file                        its header page       it is
- *     the highest that is begun   this segment          the last of the chain
- *     the one a header calls      this segment          of the chain
- *       previous                  anything else         damage
- *                                 (no such file)        the end of the chain if nothing
- *                                                       begun is below it, else damage
- *     between two of the chain    anything              a failed attempt: removed
- *     above the last              blank, no record      a spare
- *                                 blank, then a record  damage: its header page is lost
- *                                 bad, no record        torn while it was begun: a spare, if some
- *                                                       other is in the chain, or it is the first ever
+ *     file                        header page           result
+ *     highest begun segment       of this segment       the last segment of the chain
+ *     named as `previous` by      of this segment       a segment of the chain
+ *       a segment of the chain    anything else         damage
+ *                                 (missing file)        the chain starts after the gap if no
+ *                                                       begun segment is below, else damage
+ *     between two segments        anything              a failed attempt: removed
+ *     above the last segment      blank, no record      a spare
+ *                                 blank, then a record  damage: the header page is lost
+ *                                 bad, no record        torn during its start: a spare if the
+ *                                                       chain has a segment, or for number 1
  *                                 bad, else             damage
- *     spare.new                                         half made: removed
+ *     spare.new                                         incomplete: removed
  *
- * The last commit found is written over itself and synced before it is
- * reported.  A process that was killed between write and sync left it in the
- * page cache only, and after a sync that failed the cache may even hold, as
- * clean, what the disk refused; reading it back would prove nothing.
+ * The last commit is written again and synced before wal_open returns. After a crash between write
+ * and sync, the commit may be only in the page cache. After a failed sync, the cache may even
+ * contain, as clean pages, data that the disk refused. Reading the commit back would prove nothing.
  */
 
 #include "base/disk.h"
@@ -33,24 +32,24 @@
 
 enum { COPY_BYTES = 64 << 10 };
 
-/* A file seen at start. */
+/* A file in the directory at the start. */
 struct seen {
     struct wal_file file;
     enum wal_page_state state;
     struct wal_page page;
-    bool has_record; /* the first record's place holds the marks of one of this segment */
+    bool has_record; /* the first record position has the marks of a record of this segment */
     bool is_in_chain;
 };
 
 struct opening {
     struct wal *wal;
-    struct seen *seen; /* by number */
+    struct seen *seen; /* sorted by number */
     size_t count, room;
-    struct seen *last; /* of the chain; NULL: nothing was ever begun */
+    struct seen *last; /* of the chain; NULL: no segment has ever begun */
     wal_each *each;
     void *context;
     struct wal_found *found;
-    bool is_check; /* look only: nothing is removed, written or synced */
+    bool is_check; /* read only: remove, write and sync nothing */
 };
 
 enum outcome
@@ -138,7 +137,7 @@ look_around(struct opening *opening, struct report *report)
     if (outcome == DONE && more < 0)
         outcome = report_errno(report, errno, "cannot list the journal segments");
     disk->list_end(&stream);
-    /* Names that the last process did not sync. */
+    /* The last process may not have synced all names. */
     if (outcome == DONE && !opening->is_check && disk->sync(directory) < 0)
         outcome = report_errno(report, errno, "cannot sync the journal directory");
     if (opening->count > 0)
@@ -167,9 +166,8 @@ check_version(const struct seen *seen, struct report *report)
 }
 
 /*
- * The header page is synced before the first group is written.  So a page that
- * is half of what it was to be has nothing behind it that starts a group, while
- * the file has the size it was made with; and the segments before are all.
+ * The header page is synced before the first group. So after a half-written header page, the file
+ * has its full size but no start of a group, and the earlier segments are complete.
  */
 static bool
 is_torn_begin(const struct opening *opening, const struct seen *seen)
@@ -204,7 +202,10 @@ find_last(struct opening *opening, struct report *report)
             return wal_damaged(report, seen->file.number, 0,
                 "its header page cannot be read as one");
     }
-    /* With nothing in front of it, it may be all that is left of a log; but not the first of all. */
+    /*
+     * Without an earlier segment, the file may be the rest of a longer log. Only number 1 never had
+     * a predecessor.
+     */
     return !torn || opening->last || torn->file.number == 1
         ? DONE
         : wal_damaged(report, torn->file.number, 0, "its header page cannot be read as one");
@@ -224,7 +225,7 @@ check_below(struct opening *opening, uint64_t number, struct report *report)
     return DONE;
 }
 
-/* From the last back to the first, by what each header page says was before it. */
+/* From the last segment to the first, by the field `previous` of each header page. */
 static enum outcome
 follow_chain(struct opening *opening, struct report *report)
 {
@@ -282,7 +283,7 @@ rewrite(const struct wal_scan *scan, uint64_t from, uint64_t to, struct report *
     return DONE;
 }
 
-/* The header page and the last commit are written over themselves and synced; see above. */
+/* Write the header page and the last commit again, then sync: see the top of this file. */
 static enum outcome
 settle(const struct wal_scan *scan, struct report *report)
 {
@@ -360,7 +361,7 @@ read_chain(struct opening *opening, struct report *report)
     return outcome;
 }
 
-/* Failed attempts are removed, not reused: the disk may be bad under them. */
+/* Files of failed attempts are never reused: their part of the disk may be bad. */
 static enum outcome
 sort_out_rest(struct opening *opening, struct report *report)
 {
@@ -430,7 +431,7 @@ check_args(const struct wal_args *args, struct report *report)
         args->segment_bytes, WAL_PAGE_BYTES, 2 * WAL_PAGE_BYTES);
 }
 
-/* So that the first commit does not wait; if it cannot be done now, that one will say why. */
+/* Prepare a spare for the first commit. If this fails, the first commit reports the reason. */
 static void
 make_ready(struct wal *wal)
 {

@@ -1,11 +1,9 @@
 /*
- * Reading one segment from its first record to the last whole one, and judging
- * what is behind that.
+ * Read a segment up to the last whole record, and judge the bytes after that record.
  *
- * A sector that did not reach the disk can only belong to the commit under way
- * when the machine stopped: the one before was synced first.  So records found
- * whole behind a hole are no proof of damage while they belong to the commit
- * the hole is in; a record of a later commit is.
+ * Each commit is synced before the next commit. So a sector that did not reach the disk can only
+ * belong to the last commit. Whole records after a hole are no sign of damage if they belong to the
+ * same commit as the hole. A whole record of a later commit proves damage.
  */
 
 #include "base/disk.h"
@@ -18,19 +16,19 @@
 #include <string.h>
 
 enum {
-    PIECE_BYTES = 64 << 10, /* read at once, if no record needs more */
+    PIECE_BYTES = 64 << 10, /* size of a read, unless a record is longer */
     WINDOW_BYTES = WAL_RECORD_MAX + PIECE_BYTES,
     ZEROS_BYTES = 512,
 };
 
-/* The part of the file that is in memory. */
+/* The part of the file in memory. */
 struct window {
     int fd;
     uint64_t file_bytes;
     char *bytes;
     uint64_t start;
     size_t have;
-    int error; /* of the read that failed */
+    int error; /* errno of the failed read */
 };
 
 static int
@@ -50,7 +48,7 @@ window_fill(struct window *window, uint64_t offset, size_t bytes)
     return got < 0 ? -1 : 0;
 }
 
-/* `bytes` at `offset`, or NULL behind the end or when a read failed.  Never goes back. */
+/* Returns `bytes` at `offset`, or NULL at the end or after a failed read. Never goes back. */
 static const char *
 window_at(struct window *window, uint64_t offset, size_t bytes)
 {
@@ -59,7 +57,7 @@ window_at(struct window *window, uint64_t offset, size_t bytes)
     if (offset + bytes > window->start + window->have && window_fill(window, offset, bytes) < 0)
         return NULL;
     if (offset + bytes > window->start + window->have)
-        return NULL; /* the file got shorter under us */
+        return NULL; /* the file has become shorter */
     return window->bytes + (offset - window->start);
 }
 
@@ -67,10 +65,10 @@ struct found {
     struct wal_record record;
     size_t bytes;
     uint64_t group;
-    bool has_marks; /* a header of this segment, whole or not */
+    bool has_marks; /* the header belongs to this segment, even if the record is incomplete */
 };
 
-/* The record at `offset`, if it is whole and of this segment. */
+/* Read the record at `offset`. True for a whole record of this segment. */
 static bool
 record_at(const struct wal_scan *scan, struct window *window, uint64_t offset, struct found *found)
 {
@@ -92,7 +90,7 @@ record_at(const struct wal_scan *scan, struct window *window, uint64_t offset, s
     return true;
 }
 
-/* It goes on with the commit we are in, or starts one where one may start. */
+/* True if the record continues the current commit, or starts a commit at a block boundary. */
 static bool
 is_next(const struct wal_scan *scan, uint64_t offset, const struct found *found)
 {
@@ -133,7 +131,7 @@ scan_whole(struct wal_scan *scan, struct window *window, wal_each *each, void *c
     return DONE;
 }
 
-/* To what may begin a record: none does with zeros, and most of a new segment is nothing else. */
+/* Skip zeros quickly: no record begins with zeros, and most of a new segment is zeros. */
 static uint64_t
 skip_zeros(struct window *window, uint64_t at)
 {
@@ -146,7 +144,7 @@ skip_zeros(struct window *window, uint64_t at)
     return at;
 }
 
-/* Everything behind the last whole record: is it a torn commit, or are later ones there? */
+/* Decide whether the bytes after the last whole record are a torn commit or damage. */
 static enum outcome
 judge_tail(struct wal_scan *scan, struct window *window, struct report *report)
 {

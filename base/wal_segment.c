@@ -1,19 +1,16 @@
 /*
- * The files of a log and their directory.
+ * Segment files and their directory.
  *
- * A segment is ready for its first record only when its blocks are allocated
- * and written, its size is durable, and so is its name: then a commit changes
- * nothing but data, and fdatasync has no metadata to wait for (188 instead of
- * 534 microseconds on a journaling ext4).
+ * A new segment first gets its blocks, its final size and its name, all durable. Then a commit
+ * changes only data, and fdatasync need not write metadata (188 instead of 534 microseconds on ext4
+ * with a journal).
  *
- * Writing 64 MiB of zeros when a segment is full would hold up a commit for a
- * tenth of a second.  So a spare is zeroed in pieces between commits, twice as
- * fast as the current segment fills, and segments that are released become
- * spares as they are: what is stale in them carries another number and salt.
+ * Writing 64 MiB of zeros at the end of a segment would delay a commit by a tenth of a second. So a
+ * spare is zeroed in pieces between commits, twice as fast as the current segment fills. Released
+ * segments become spares without new zeros: their stale records have another number and salt.
  *
- * Every change of a name is followed by a sync of the directory before the
- * next one.  A crash thus never leaves a gap in front of a segment that is
- * still there.
+ * Each change of a name is followed by a sync of the directory before the next change. So a crash
+ * never leaves a gap before an existing segment.
  */
 
 #include "base/disk.h"
@@ -84,7 +81,7 @@ wal_file_remove(struct wal *wal, uint64_t number, struct report *report)
     return DONE;
 }
 
-/* Behind every spare and the current segment, if that has its file already. */
+/* Above the numbers of all spares, and of the current segment if the segment has begun. */
 static uint64_t
 next_spare_number(const struct wal *wal)
 {
@@ -124,7 +121,7 @@ wal_prepare_stop(struct wal *wal)
     wal->prepared_bytes = 0;
 }
 
-/* A file system without fallocate gets its blocks by the zeros alone. */
+/* On a file system without fallocate, writing the zeros allocates the blocks. */
 static enum outcome
 prepare_start(struct wal *wal, struct report *report)
 {
@@ -144,7 +141,8 @@ prepare_start(struct wal *wal, struct report *report)
 static enum outcome
 prepare_piece(struct wal *wal, struct report *report)
 {
-    static char zeros[PIECE_BYTES]; /* only read; not const, which would cost room in the program */
+    /* never written, but a const array would make the program file larger */
+    static char zeros[PIECE_BYTES];
     const uint64_t left = wal->args.segment_bytes - wal->prepared_bytes;
     const size_t piece = left < PIECE_BYTES ? (size_t) left : PIECE_BYTES;
 
@@ -154,7 +152,7 @@ prepare_piece(struct wal *wal, struct report *report)
     return DONE;
 }
 
-/* The spare is whole: make it and its name durable. */
+/* Make the complete spare and its name durable. */
 static enum outcome
 prepare_finish(struct wal *wal, struct report *report)
 {
@@ -174,8 +172,8 @@ prepare_finish(struct wal *wal, struct report *report)
 }
 
 /*
- * A few pieces, synced at once: a small sync now and then instead of a large one.
- * A spare that cannot be made is no failure yet; the segment's end will tell.
+ * Write and sync a few pieces: frequent small syncs instead of a large sync. A failure is only
+ * logged, because the spare is not needed before the end of the segment.
  */
 void
 wal_prepare_more(struct wal *wal)

@@ -1,10 +1,10 @@
 /*
- * Requests that are one message and end in one ANSWER.
+ * Requests with a single message and a single ANSWER.
  */
 
 #include "client/change.h"
 
-/* Defaults of a wish, so that nobody else has to ask whether there is one. */
+/* The options of a change. NULL becomes a struct with the defaults. */
 struct knarr_wish
 wish_of(const struct knarr_wish *wish)
 {
@@ -22,7 +22,7 @@ change_ended(struct knarr *self, struct envelope *envelope, struct ending *endin
     return result_answer(ending->result, self, envelope, &ending->report);
 }
 
-/* `id` is where the request keeps its number. */
+/* `id` points to the number in `message`. */
 static enum knarr_outcome
 request(struct knarr *self, struct message *message, uint64_t *id, struct knarr_result *result)
 {
@@ -156,6 +156,14 @@ knarr_sync_retry(struct knarr *self, const char *uri, struct knarr_result *resul
     };
 
     return request(self, &message, &message.retry_sync.id, result);
+}
+
+enum knarr_outcome
+knarr_prune(struct knarr *self, const char *backup, struct knarr_result *result)
+{
+    struct message message = { .tag = PRUNE, .prune = { .backup = view_of(backup) } };
+
+    return request(self, &message, &message.prune.id, result);
 }
 
 enum knarr_outcome

@@ -2,15 +2,14 @@
 #define CLIENT_CHANGE_H
 
 /*
- * change - what all changes have in common: what the caller wishes, and how
- * they end.
+ * change - shared by all changes: options and answers.
  */
 
 #include "client/result.h"
 
 struct knarr_wish wish_of(const struct knarr_wish *);
 
-/* The ANSWER to a change goes into the result; anything else is garbled. */
+/* Copy the ANSWER to the result. Any other message is a protocol error. */
 enum outcome change_ended(struct knarr *, struct envelope *, struct ending *);
 
 #endif

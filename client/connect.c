@@ -1,6 +1,5 @@
 /*
- * The beginning of a session: a socket, somebody at its other end, a greeting
- * and a welcome.
+ * The start of a session: a socket, a connection, GREET and WELCOME.
  */
 
 #include "client/session_internal.h"
@@ -9,19 +8,21 @@
 #include "client/context.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <unistd.h>
 
 enum {
     PROTOCOL = 1,
-    CONNECT_MS = 3000, /* for somebody to be there at all */
-    LINGER_MS = 500,   /* for a CANCEL still to leave */
-    AGAIN_MS = 20,     /* between two tries */
+    CONNECT_MS = 3000, /* for the connection, before the ZeroMQ handshake */
+    LINGER_MS = 500,   /* for sending a last CANCEL */
+    AGAIN_MS = 20,     /* between two attempts */
     CURVE_KEY_LENGTH = 40,
     /*
-     * Most answers come by then, and libzmq waits for them with the fewest
-     * system calls; but it does not look at the monitor meanwhile.
+     * Most answers arrive within this time. libzmq then waits with the fewest system calls, but
+     * ignores the monitor.
      */
     ANSWER_SOON_MS = 20,
 };
@@ -32,7 +33,7 @@ set_number(void *socket, int option, int value)
     zmq_setsockopt(socket, option, &value, sizeof value);
 }
 
-/* True unless there are keys, and they are none. */
+/* False for malformed keys. True without keys. */
 static bool
 take_keys(const struct knarr *self)
 {
@@ -52,12 +53,24 @@ take_keys(const struct knarr *self)
     return true;
 }
 
-/* Frames are bounded before libzmq allocates them; nothing is queued for nobody. */
+/* libzmq would try forever to open a socket without permission. */
+static enum outcome
+may_connect(const struct knarr *self, struct report *report)
+{
+    const char *path = self->endpoint + strlen("ipc://");
+
+    if (strncmp(self->endpoint, "ipc://", strlen("ipc://")) != 0 ||
+        faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0 || errno != EACCES)
+        return DONE;
+    return report_errno_at(report, EACCES, path, "cannot connect to %s", self->endpoint);
+}
+
+/* Limit the size of frames before libzmq allocates memory. Queue nothing without a connection. */
 static enum outcome
 dial(struct knarr *self, struct report *report)
 {
     const int64_t frame_bytes = CHUNK_BYTES_MAX;
-    static atomic_uint dialled; /* the last monitor's name may still be taken */
+    static atomic_uint dialled; /* the name of the last monitor may still be in use */
     void *context = context_zmq(self->context);
     char monitor[64];
 
@@ -85,8 +98,8 @@ dial(struct knarr *self, struct report *report)
 }
 
 /*
- * With ZMQ_IMMEDIATE a socket is writable once somebody is there and speaks
- * ZeroMQ.  One who is there and slow has the time of any other answer.
+ * With ZMQ_IMMEDIATE, a socket becomes writable after the ZeroMQ handshake. After the connection, a
+ * slow server has the full timeout for the handshake.
  */
 static enum outcome
 await_peer(struct knarr *self, struct report *report)
@@ -141,7 +154,7 @@ greet(struct knarr *self, struct report *report)
     struct envelope *envelope = NULL;
     enum outcome outcome = session_say(self, &message, NULL, report);
 
-    /* WELCOME has no number; a refused greeting is answered with number 0. */
+    /* WELCOME has no number. The answer to a refused greeting has number 0. */
     if (outcome == DONE)
         outcome = session_hear(self, (struct span){ 0, 1 }, &envelope, report);
     if (outcome == DONE)
@@ -153,9 +166,11 @@ greet(struct knarr *self, struct report *report)
 static enum outcome
 connect_once(struct knarr *self, struct report *report)
 {
-    enum outcome outcome = dial(self, report);
+    enum outcome outcome = may_connect(self, report);
 
     self->last_id = 1; /* the greeting */
+    if (outcome == DONE)
+        outcome = dial(self, report);
     if (outcome == DONE)
         outcome = await_peer(self, report);
     if (outcome == DONE)
@@ -165,7 +180,10 @@ connect_once(struct knarr *self, struct report *report)
     return outcome;
 }
 
-/* One that has taken leave may still be at its door, and the next one may take a while. */
+/*
+ * After a clean stop, the old server may still accept connections for a moment, and the next server
+ * may start slowly. So repeat the attempt until the timeout.
+ */
 enum outcome
 session_open(struct knarr *self, struct report *report)
 {

@@ -8,12 +8,12 @@
 #include <unistd.h>
 #include <zmq.h>
 
-enum { SOCKETS_MAX = 16384 }; /* three for each connection */
+enum { SOCKETS_MAX = 16384 }; /* three sockets for each connection */
 
 struct context {
     void *zmq;
     unsigned users;
-    pid_t pid; /* a child that was forked has no thread of it, and needs its own */
+    pid_t pid; /* after fork(), a child has no I/O thread and needs a new context */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -71,6 +71,6 @@ context_return(struct context **context)
     pthread_mutex_unlock(&lock);
     if (!is_last)
         return;
-    zmq_ctx_term(self->zmq); /* waits for what still has to leave */
+    zmq_ctx_term(self->zmq); /* waits until the last messages have left */
     free(self);
 }

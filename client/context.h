@@ -2,16 +2,16 @@
 #define CLIENT_CONTEXT_H
 
 /*
- * context - the ZeroMQ context that the connections of a process share.
+ * context - the ZeroMQ context, shared by all connections of a process.
  *
- * A context has an I/O thread of its own.  If every connection had one, 32 busy
- * connections would wake 32 threads for what one thread does in a few turns.
+ * Each context has an I/O thread. With a context for each connection, 32 busy connections would
+ * wake 32 threads, although a single thread is enough.
  */
 
 struct context;
 
-struct context *context_take(void); /* NULL: errno says why */
+struct context *context_take(void); /* NULL: errno has the reason */
 void *context_zmq(const struct context *);
-void context_return(struct context **); /* ends with the last that is returned */
+void context_return(struct context **); /* the last call frees the context */
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * What the policies say of a path: one EXPLAINED, then a FATE for each backup.
+ * The policies for a path: an EXPLAINED, then a FATE for each backup.
  */
 
 #include "client/pages.h"

@@ -1,9 +1,9 @@
 /*
- * get - bytes of a file, pulled by the client with a few READs in flight.
+ * get - download of a file with a few READs in flight.
  *
- * The first READ tells the file's size and version; the others ask for that
- * version only, so bytes of two versions are never mixed, and stop at its end.
- * Answers may come in any order; they are handed on in the order of the file.
+ * The first answer has the size and the version of the file. Later READs ask for the same version,
+ * so bytes of two versions are never mixed. Answers may arrive in any order; the caller receives
+ * the bytes in the order of the file.
  */
 
 #include "client/change.h"
@@ -12,7 +12,7 @@
 
 enum { IN_FLIGHT = 4 };
 
-struct ask { /* one READ, and its answer once it is there */
+struct ask { /* a READ, and later its answer */
     uint64_t id, offset, length;
     struct envelope *content;
 };
@@ -23,12 +23,12 @@ struct get {
     const char *uri;
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
     void *context;
-    uint64_t next, end; /* what remains to be asked for */
+    uint64_t next, end; /* the range without a READ */
     const struct knarr_need *need;
     uint64_t size, version;
-    bool is_known; /* the two above are */
+    bool is_known; /* size and version are known */
     struct ask asks[IN_FLIGHT];
-    size_t first, count; /* a ring: oldest, and how many */
+    size_t first, count; /* a ring buffer: the oldest entry, and the number of entries */
 };
 
 static struct ask *
@@ -67,12 +67,24 @@ send_ask(struct get *self)
             .min_seq = self->need->min_seq,
         },
     };
+    if (self->need->backup)
+        message = (struct message){
+            .tag = READ_COPY,
+            .read_copy = {
+                .id = ask->id,
+                .path = view_of(self->uri),
+                .backup = view_of(self->need->backup),
+                .offset = ask->offset,
+                .length = ask->length,
+                .version = self->version,
+            },
+        };
     self->next += ask->length;
     self->count++;
     return session_say(self->session, &message, NULL, &self->ending.report);
 }
 
-/* The first answer is sent alone, as nothing is known of the file before it. */
+/* The first READ travels alone, because the size and the version are still unknown. */
 static bool
 may_ask(const struct get *self)
 {
@@ -94,12 +106,13 @@ tell_source(struct knarr_result *result, const struct message_content *content)
     snprintf(result->source, sizeof result->source, "%.*s", VIEW(content->source));
     result->stale_ms = content->stale_ms;
     result->seq = content->seq;
+    result->version = content->version;
 }
 
 static enum outcome
 learn(struct get *self, const struct message_content *content, struct report *report)
 {
-    if (!self->is_known) {
+    if (!self->is_known && (!self->version || self->version == content->version)) {
         self->is_known = true;
         self->size = content->size;
         self->version = content->version;
@@ -113,7 +126,7 @@ learn(struct get *self, const struct message_content *content, struct report *re
         self->uri);
 }
 
-/* Exactly the bytes that were asked for, as far as the file reaches. */
+/* True for exactly the requested bytes, or fewer bytes at the end of the file. */
 static bool
 is_right(const struct ask *ask, const struct message_content *content, size_t length)
 {
@@ -206,7 +219,7 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_need *need, struct knarr_result *result)
 {
-    static const struct knarr_need as_configured = { KNARR_CONFIGURED, 0, 0 };
+    static const struct knarr_need as_configured = { .consistency = KNARR_CONFIGURED };
     struct get self = {
         .session = session,
         .ending = { .result = result },
@@ -214,6 +227,7 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
         .take = take,
         .context = context,
         .need = need ? need : &as_configured,
+        .version = need ? need->version : 0,
         .next = offset,
         .end = length > UINT64_MAX - offset ? UINT64_MAX : offset + length,
     };

@@ -1,5 +1,5 @@
 /*
- * A connection's beginning and end, and the question whether somebody is there.
+ * Opening and closing of a connection.
  */
 
 #include "client/result.h"

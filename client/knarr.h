@@ -2,22 +2,21 @@
 #define KNARR_H
 
 /*
- * libknarr - a client of knarr over ZeroMQ.
+ * libknarr - the client library of knarr, over ZeroMQ.
  *
  *     struct knarr_result result;
  *     struct knarr *knarr = knarr_open("ipc:///srv/data/.knarr/knarr.sock", NULL, &result);
  *     knarr_write(knarr, "viking://resources/a.txt", "hello", 5, NULL, &result);
  *     knarr_close(&knarr);
  *
- * A struct knarr is one connection, used by one thread.  Calls wait for their
- * answer, at most `timeout_ms` of it without a sign of life from the server.
- * A connection that was lost is made anew by the next call; what became of a
- * change that was under way is then not known: ask, or make it again.  A server
- * that stops in order leaves no such doubt, and a call waits for the next one.
+ * A struct knarr is a connection for a single thread. Calls wait for the answer, and fail after
+ * `timeout_ms` without a sign of life from the server. After a lost connection, the next call
+ * connects again. If a change was in progress, its result is then unknown: read the file, or repeat
+ * the change. A clean stop of the server causes no such doubt: the call waits for the next server.
  *
- * Every call returns KNARR_DONE, or what to do next, and then result->code and
- * result->reason say why; result->copies tells what each backup has.  A call
- * fills in the result without reading it: clear it after use.
+ * Every call returns KNARR_DONE, or advice for the next step. After a failure, result->code and
+ * result->reason explain the cause. result->copies has the state of a change on each backup. A call
+ * overwrites the result without reading its old content: clear the result after use.
  */
 
 #include <stdbool.h>
@@ -34,11 +33,11 @@ enum knarr_outcome { KNARR_DONE, KNARR_RETRY, KNARR_REFUSED };
 enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET };
 
 enum knarr_consistency {
-    KNARR_CONFIGURED, /* as the server's read_consistency says */
-    KNARR_FRESH,      /* whoever lacks nothing */
+    KNARR_CONFIGURED, /* according to the server's read_consistency */
+    KNARR_FRESH,      /* no source with a pending change of the file */
     KNARR_ANY,        /* any backup that serves reads, however old */
-    KNARR_NO_OLDER,   /* whoever lacks no change that is older than stale_ms */
-    KNARR_PRIMARY     /* no backup */
+    KNARR_NO_OLDER,   /* no source that lacks a change older than stale_ms */
+    KNARR_PRIMARY     /* only the primary */
 };
 
 #define KNARR_ACKS_CONFIGURED UINT64_MAX
@@ -47,20 +46,21 @@ enum knarr_consistency {
 
 struct knarr; /* a connection */
 
-struct knarr_identity { /* may be NULL, or hold NULLs: the server's defaults */
+struct knarr_identity { /* NULL, here or in a field: the default */
     const char *account;
     const char *user;
-    const char *client;  /* for the server's log */
-    uint64_t timeout_ms; /* silence after which the server counts as gone; 0: 30,000 */
-    /* For an encrypted connection, all three (CURVE, 40 characters of Z85): */
-    const char *server_key;              /* the server's, which is public */
-    const char *public_key, *secret_key; /* one's own, which the server knows */
+    const char *client;  /* for the log of the server */
+    uint64_t timeout_ms; /* silence until the server counts as lost; 0: 30,000 */
+    /* All three keys are necessary for an encrypted connection (CURVE, 40 characters of Z85): */
+    const char *server_key; /* the public key of the server */
+    /* the keys of the client; the server knows the public key */
+    const char *public_key, *secret_key;
 };
 
-struct knarr_copy { /* what one backup has of a change */
+struct knarr_copy { /* the state of a change on a backup */
     char *backup;
-    char *state;          /* acked, pending, failed or quarantined */
-    char *cause, *reason; /* of the last failure */
+    char *state;          /* acked, pending, failed, quarantined or excluded */
+    char *cause, *reason; /* of the last failure; for `excluded`, the reason is the rule */
 };
 
 struct knarr_result {
@@ -68,29 +68,44 @@ struct knarr_result {
     char cause[32];   /* "not_found" */
     char code[32];    /* "NOT_FOUND" */
     char reason[512]; /* for people */
-    uint64_t seq;     /* of the change; 0: the primary does not have it.  Of a read: knarr_get */
+    /* number of the change; 0: the primary does not have the change. After knarr_get: see there */
+    uint64_t seq;
     uint64_t size;
-    char hash[33]; /* xxh3-128 of the file, in hex; may be empty */
+    char hash[33]; /* XXH3-128 of the file in hexadecimal; may be empty */
     uint64_t required, acked;
     struct knarr_copy *copies;
     size_t copy_count;
-    char source[132];  /* of a read: who had it, "primary" or a backup's name */
-    uint64_t stale_ms; /* and how old a change may be that it lacks; KNARR_STALE_UNKNOWN */
+    char source[132]; /* of a read: "primary", or the name of a backup */
+    /* of a read: greatest age of a change that the source may lack; or KNARR_STALE_UNKNOWN */
+    uint64_t stale_ms;
+    uint64_t version; /* of a read: identifies the content for the next knarr_get */
 };
 
-struct knarr_wish { /* of a change; NULL means all defaults */
+struct knarr_wish { /* options of a change; NULL: all defaults */
     enum knarr_how how;
-    uint64_t offset;     /* KNARR_AT_OFFSET */
-    uint32_t mode;       /* 0: the default or what the file has */
-    uint64_t acks;       /* KNARR_ACKS_CONFIGURED */
-    bool wait;           /* until every backup that policy names has it */
-    uint64_t timeout_ms; /* of acks and wait; 0: as configured */
+    uint64_t offset;     /* for KNARR_AT_OFFSET */
+    uint32_t mode;       /* 0: the default, or the present mode */
+    uint64_t acks;       /* number of backups to wait for, or KNARR_ACKS_CONFIGURED */
+    bool wait;           /* wait for every backup that receives the file by its policies */
+    uint64_t timeout_ms; /* for acks and wait; 0: as configured */
+    /*
+     * For knarr_put: the old modification time of a restored file; 0: the present time. With an old
+     * time, acks, wait and timeout_ms are as configured.
+     */
+    uint64_t mtime_ns;
 };
 
-struct knarr_need { /* of a read; NULL means all defaults */
+struct knarr_need { /* options of a read; NULL: all defaults */
     enum knarr_consistency consistency;
-    uint64_t stale_ms; /* KNARR_NO_OLDER */
-    uint64_t min_seq;  /* the answer contains this change, a result's seq, whoever made it; or 0 */
+    uint64_t stale_ms; /* for KNARR_NO_OLDER */
+    /* the answer must contain this change, from any client: `seq` of a result; or 0 */
+    uint64_t min_seq;
+    /*
+     * Read from this backup, even if the primary does not have the file. The `uri` argument is then
+     * a path as in knarr_target. Or NULL.
+     */
+    const char *backup;
+    uint64_t version; /* read only this version: `version` of a result; 0: any */
 };
 
 struct knarr_entry {
@@ -104,7 +119,7 @@ struct knarr_entry {
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
     struct knarr_result *);
 void knarr_close(struct knarr **);
-/* The server's program and version, as it named itself. */
+/* The program and the version of the server. */
 const char *knarr_server(const struct knarr *);
 void knarr_result_clear(struct knarr_result *); /* frees the copies */
 
@@ -114,22 +129,22 @@ enum knarr_outcome knarr_write(struct knarr *, const char *uri, const void *byte
     const struct knarr_wish *, struct knarr_result *);
 
 /*
- * Stream: `more` fills up to `room` bytes and returns how many, 0 at the end,
- * -1 to give up (nothing is written).  size may be KNARR_SIZE_UNKNOWN.
+ * Upload a stream. `more` writes up to `room` bytes and returns their number, 0 at the end, or -1
+ * to cancel. After -1, the file is unchanged. `size` may be KNARR_SIZE_UNKNOWN.
  */
 enum knarr_outcome knarr_put(struct knarr *, const char *uri, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t room), void *context,
     const struct knarr_wish *, struct knarr_result *);
 
 /*
- * Stream bytes [offset, offset + length) through `take`, in order, which
- * returns false to give up.  If the file is replaced meanwhile the outcome is
- * RETRY with cause "conflict": bytes of two versions are never mixed.
+ * Download the bytes [offset, offset + length). `take` receives the bytes in order, and returns
+ * false to cancel. If the file is replaced during the call, the outcome is KNARR_RETRY with the
+ * cause "conflict": bytes of two versions are never mixed. To read a file with several calls, use
+ * the version of the first result for the later calls.
  *
- * The result tells who had the first bytes, as they were when the read began;
- * others may have gone on with the same version.  Its seq, where it is not 0, is
- * the last change that is surely in it: as a min_seq it makes sure that the next
- * read shows nothing older.
+ * The result describes the source of the first bytes, at the start of the read. Later bytes may
+ * come from other sources with the same version. result->seq, if not 0, is the last change that the
+ * content certainly includes. As min_seq of the next read, the number prevents an older answer.
  */
 enum knarr_outcome knarr_get(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
@@ -147,14 +162,20 @@ enum knarr_outcome knarr_chmod(struct knarr *, const char *uri, uint32_t mode,
     const struct knarr_wish *, struct knarr_result *);
 
 /*
- * Each entry through `found`, which returns false to stop, and may make other
- * calls on the connection meanwhile.  depth 1: ls; 0: no bound.
+ * Call `found` for each entry. `found` returns false to stop, and may make other calls on the
+ * connection. depth 1: only direct entries, like ls; 0: unlimited.
  */
 typedef bool knarr_found(void *context, const struct knarr_entry *);
 enum knarr_outcome knarr_stat(struct knarr *, const char *uri, knarr_found *, void *context,
     struct knarr_result *);
 enum knarr_outcome knarr_list(struct knarr *, const char *uri, uint64_t depth, bool hidden,
     knarr_found *, void *context, struct knarr_result *);
+/*
+ * List a directory on a backup; with `is_itself`, only the entry of the path. `path` and the `uri`
+ * of the entries are paths as in knarr_target. "/" lists the accounts.
+ */
+enum knarr_outcome knarr_list_copy(struct knarr *, const char *backup, const char *path,
+    bool is_itself, knarr_found *, void *context, struct knarr_result *);
 enum knarr_outcome knarr_glob(struct knarr *, const char *uri, const char *pattern, knarr_found *,
     void *context, struct knarr_result *);
 enum knarr_outcome knarr_grep(struct knarr *, const char *uri, const char *pattern,
@@ -168,70 +189,94 @@ struct knarr_lag {
     uint64_t promised; /* = applied + superseded + excluded + pending; since the start */
     uint64_t applied, superseded, failures, probe_ms, excluded;
     uint64_t read_hits, read_misses, read_failures, read_stale, read_rested;
+    uint64_t older; /* "filling": files that existed before; `pending` counts the remaining files */
+    uint64_t held;  /* files that the primary never had; neither served nor removed */
+    uint64_t missing;  /* files that disappeared from the primary without a request from a client */
+    uint64_t left_out; /* files older than the backup, excluded by "history": false */
 };
 
-/* Who answered the reads since the start: their sum is all that were made. */
+/* The number of reads since the start, by source. The sum includes every read. */
 struct knarr_tally {
     uint64_t cache, backup, primary, redirect, misses;
 };
 
 struct knarr_target {
     const char *uri, *path, *op, *backup, *reason;
-    const char *excluded; /* the rule by which the backup does not get the file, or "" */
+    const char *excluded; /* the rule that excludes the file from the backup, or "" */
     uint64_t latest_seq, size, acked_seq, failures;
     bool quarantined, in_sync;
 };
 
-/* Told in this order; each callback may be NULL.  uri NULL: no paths. */
+/* List the files that a backup has and the primary does not. `op` is "held" or "missing". */
+enum knarr_outcome knarr_extras(struct knarr *, const char *backup,
+    bool (*found)(void *context, const struct knarr_target *), void *context,
+    struct knarr_result *);
+/* Remove the held files from the backup. result->acked is the number of files. */
+enum knarr_outcome knarr_prune(struct knarr *, const char *backup, struct knarr_result *);
+
+/* The callbacks are called in this order, and may be NULL. `uri` NULL: no calls of `target`. */
 enum knarr_outcome knarr_status(struct knarr *, const char *uri,
     bool (*tally)(void *context, const struct knarr_tally *),
     bool (*lag)(void *context, const struct knarr_lag *),
     bool (*target)(void *context, const struct knarr_target *), void *context,
     struct knarr_result *);
 
-/* What the policies say of a path; texts are good until the callback returns. */
+/* The policies for a path. Texts are valid until the callback returns. */
 struct knarr_explained {
     const char *uri, *path;
-    const char *read;     /* who is asked by a read now, one after the other */
-    const char *redirect; /* the rule by which backups keep it instead of the primary, or "" */
+    const char *read;     /* the sources of a read at this moment, in order */
+    const char *redirect; /* the rule that redirects the file to backups, or "" */
     bool exists, is_directory;
     uint64_t size, required, timeout_ms;
 };
 
 struct knarr_fate {
-    const char *backup, *rule; /* that excludes it; "" and !gets: no write is for it */
+    /* `rule` excludes the file; "" and !gets: the backup receives no writes */
+    const char *backup, *rule;
     bool gets;
 };
 
-/* size UINT64_MAX: as it is. `explained` is told once, then a fate for each backup. */
+/* `size` UINT64_MAX: the present size. `explained` is called once, then `fate` for each backup. */
 enum knarr_outcome knarr_explain(struct knarr *, const char *uri, uint64_t size,
     bool (*explained)(void *context, const struct knarr_explained *),
     bool (*fate)(void *context, const struct knarr_fate *), void *context, struct knarr_result *);
 
-/* What the server found in its configuration; texts are good until the callback returns. */
+/* A result of a reload. Texts are valid until the callback returns. */
 struct knarr_finding {
-    const char *what;      /* changed; restart, problem: nothing was changed; warning */
+    /* changed, restart, problem or warning; after restart or problem, no setting has changed */
+    const char *what;
     const char *path;      /* "storage.agfs.backups.sync_type" */
-    const char *from, *to; /* "": it was not, or is not, there */
+    const char *from, *to; /* old and new value; "": missing */
     const char *text;      /* of a problem or a warning; else "" */
 };
 
-/* It reads its configuration again, and follows it, wholly or not at all. */
+/* The server reads the configuration again, and applies all changes or no change. */
 enum knarr_outcome knarr_reload(struct knarr *,
     bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *);
 
 /*
- * Files that are there go to where the policies have them by now; or, without
- * `begin`, only tell how far that is.  result->required: 1 while it goes on;
- * result->acked: how many were not in their places.  Refused, with permission_denied,
- * when it has ended but for directories that the server may not list.
+ * Let a backup use the current content of its place, even with another disk or with files of
+ * another server. No file is deleted. `forced`: accept even if redirected files in the old place
+ * are lost. The server also reloads the configuration.
+ */
+enum knarr_outcome knarr_accept(struct knarr *, const char *backup, bool forced,
+    struct knarr_result *);
+
+/*
+ * Move existing files to the places that the current policies name. Without `begin`, only report
+ * the progress. result->required is 1 during the work. result->acked is the number of misplaced
+ * files. KNARR_REFUSED with permission_denied: the work has ended, but some directories could not
+ * be listed.
  */
 enum knarr_outcome knarr_arrange(struct knarr *, bool begin, struct knarr_result *);
 
-/* result->acked: how many paths are being tried again. */
+/* Retry failed paths now. result->acked is the number of paths. */
 enum knarr_outcome knarr_sync_retry(struct knarr *, const char *uri, struct knarr_result *);
-/* seq 0: the latest of uri; uri NULL: everything so far; backup NULL: all. */
+/*
+ * Wait until backups have a change. seq 0: the latest change of `uri`; uri NULL: all changes so
+ * far; backup NULL: all backups.
+ */
 enum knarr_outcome knarr_sync_wait(struct knarr *, uint64_t seq, const char *uri,
     const char *backup, uint64_t timeout_ms, struct knarr_result *);
 

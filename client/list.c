@@ -1,5 +1,5 @@
 /*
- * What there is: stat, list, glob and grep.
+ * stat, list, glob and grep.
  */
 
 #include "client/pages.h"
@@ -73,6 +73,30 @@ knarr_list(struct knarr *session, const char *uri, uint64_t depth, bool hidden, 
 }
 
 enum knarr_outcome
+knarr_list_copy(struct knarr *session, const char *backup, const char *path, bool is_itself,
+    knarr_found *found, void *context, struct knarr_result *result)
+{
+    struct finder finder = { found, context };
+    struct pages pages = {
+        .session = session,
+        .request = {
+            .tag = LIST_COPY,
+            .list_copy = {
+                .path = view_of(path),
+                .backup = view_of(backup),
+                .limit = is_itself ? 0 : PAGE_ENTRIES,
+            },
+        },
+        .id = &pages.request.list_copy.id,
+        .after = &pages.request.list_copy.after,
+        .each = on_entry,
+        .context = &finder,
+    };
+
+    return pages_read(&pages, result);
+}
+
+enum knarr_outcome
 knarr_glob(struct knarr *session, const char *uri, const char *pattern, knarr_found *found,
     void *context, struct knarr_result *result)
 {
@@ -99,7 +123,7 @@ knarr_glob(struct knarr *session, const char *uri, const char *pattern, knarr_fo
 struct grepper {
     bool (*found)(void *context, const char *uri, uint64_t line, const char *text);
     void *context;
-    uint64_t left; /* matches still wanted */
+    uint64_t left; /* remaining matches */
 };
 
 static enum reading

@@ -34,7 +34,7 @@ read_body(struct pages *pages, const struct message_page *page, struct view body
     return reading == READ_ON && count != page->count ? READ_GARBLED : reading;
 }
 
-/* Where to go on: behind this page, and not at the same place again. */
+/* Continue after this page. A repeated position would cause an endless loop. */
 static enum reading
 turn(struct pages *pages, const struct message_page *page)
 {
@@ -69,7 +69,7 @@ next_page(struct pages *pages, struct ending *ending, bool *is_over)
     struct envelope *envelope = NULL;
     enum outcome outcome;
 
-    outcome = session_open(session, &ending->report); /* `each` may have lost it */
+    outcome = session_open(session, &ending->report); /* `each` may have lost the connection */
     if (outcome != DONE)
         return outcome;
     *pages->id = session_id(session);

@@ -2,11 +2,10 @@
 #define CLIENT_PAGES_H
 
 /*
- * pages - long answers, asked for page by page.
+ * pages - long answers, requested page by page.
  *
- * A request that is answered in pages says where to go on (`after`); each PAGE
- * says where the next begins.  Nothing is under way between two pages, so the
- * reader may take its time, stop, or ask for other things on the connection.
+ * The request contains a position (`after`), and each PAGE contains the position of the next page.
+ * No request is open between two pages, so the caller may take time, stop, or use the connection.
  */
 
 #include "client/result.h"
@@ -18,16 +17,16 @@ enum reading { READ_ON, READ_NO_MORE, READ_GARBLED };
 struct pages {
     struct knarr *session;
     struct message request;
-    uint64_t *id;       /* of the request, where it keeps it */
-    struct view *after; /* likewise; NULL if there is one page only */
+    uint64_t *id;       /* the number in `request` */
+    struct view *after; /* the position in `request`; NULL: the answer has a single page */
     enum reading (*each)(void *context, const struct message *);
     void *context;
-    char *place; /* what `after` views; pages_read's own */
+    char *place; /* the text of `after`, owned by pages_read */
 };
 
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 
-/* A terminated copy of each text while the caller looks; freed together. */
+/* Copies of texts for a callback, with a NUL at the end. texts_free() frees all copies. */
 enum { TEXTS_MAX = 8 };
 
 struct texts {

@@ -1,14 +1,14 @@
 /*
- * put - a file on its way to the server, never more of it than there is credit.
+ * put - upload of a file, limited by the server's credit.
  *
  *     WRITE(size, first bytes) ──▶
- *     DATA(offset) DATA DATA   ──▶      while bytes under way < credit
- *                              ◀── GO   the server took some: so many more
+ *     DATA(offset) DATA DATA   ──▶      while credit is left
+ *                              ◀── GO   more credit
  *     DATA(offset, last)       ──▶
  *                              ◀── ANSWER
  *
- * A file that fits in one chunk is the WRITE alone.  An ANSWER may come at any
- * time: the server has no room, or the path is refused; then sending stops.
+ * A small file fits into the WRITE. An ANSWER may arrive at any time, for example because of a full
+ * disk or a refused path. The upload then stops.
  */
 
 #include "client/change.h"
@@ -20,7 +20,7 @@
 struct source {
     ssize_t (*more)(void *context, void *into, size_t room);
     void *context;
-    uint64_t left; /* bytes still to come of a file whose size is known; else UINT64_MAX */
+    uint64_t left; /* remaining bytes of a known size; else UINT64_MAX */
     bool is_at_end;
 };
 
@@ -31,7 +31,7 @@ struct put {
     const char *uri;
     struct knarr_wish wish;
     uint64_t id;
-    uint64_t size; /* KNARR_SIZE_UNKNOWN until the end was seen */
+    uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
     uint64_t credit; /* bytes that may be sent now */
     bool has_begun, is_complete;
@@ -43,7 +43,7 @@ least(uint64_t a, uint64_t b)
     return (size_t) (a < b ? a : b);
 }
 
-/* The next bytes, as many as there is room for, or fewer at the end. */
+/* Read the next bytes from the source: `room` bytes, or fewer at the end. */
 static enum outcome
 fill(struct source *source, struct body *chunk, size_t room, struct report *report)
 {
@@ -73,6 +73,18 @@ fill(struct source *source, struct body *chunk, size_t room, struct report *repo
 static struct message
 first_message(const struct put *self)
 {
+    if (self->wish.mtime_ns > 0)
+        return (struct message){
+            .tag = PUT_BACK,
+            .put_back = {
+                .id = self->id,
+                .uri = view_of(self->uri),
+                .how = self->wish.how,
+                .size = self->size,
+                .mode = self->wish.mode,
+                .mtime_ns = self->wish.mtime_ns,
+            },
+        };
     return (struct message){
         .tag = WRITE,
         .write = {
@@ -98,7 +110,7 @@ next_message(const struct put *self)
     };
 }
 
-/* The bytes are at their end: is it the end that was promised? */
+/* At the end of the source, compare the number of bytes with the announced size. */
 static enum outcome
 check_end(struct put *self, uint64_t sent, struct report *report)
 {
@@ -155,7 +167,7 @@ on_answer(struct put *self, struct envelope *envelope)
     return change_ended(self->session, envelope, &self->ending);
 }
 
-/* Look for what the server says; wait for it when there is nothing left to do. */
+/* Receive a message from the server. Wait only if nothing can be sent. */
 static enum outcome
 listen(struct put *self)
 {
@@ -175,7 +187,7 @@ listen(struct put *self)
     return outcome;
 }
 
-/* The server keeps nothing of a write that was not completed. */
+/* The server then deletes the incomplete upload. */
 static void
 cancel(struct put *self)
 {

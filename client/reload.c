@@ -1,5 +1,5 @@
 /*
- * The server reads its configuration again, and says what it found.
+ * Reload of the configuration, with the results from the server.
  */
 
 #include "client/pages.h"
@@ -41,6 +41,29 @@ knarr_reload(struct knarr *session, bool (*found)(void *context, const struct kn
         .session = session,
         .request = { .tag = RELOAD },
         .id = &pages.request.reload.id,
+        .each = on_finding,
+        .context = &asker,
+    };
+
+    return pages_read(&pages, result);
+}
+
+static bool
+pass_over(void *context, const struct knarr_finding *finding)
+{
+    (void) context;
+    (void) finding;
+    return true;
+}
+
+enum knarr_outcome
+knarr_accept(struct knarr *session, const char *backup, bool forced, struct knarr_result *result)
+{
+    struct asker asker = { pass_over, NULL };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = ACCEPT, .accept = { .backup = view_of(backup), .forced = forced } },
+        .id = &pages.request.accept.id,
         .each = on_finding,
         .context = &asker,
     };

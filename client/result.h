@@ -2,26 +2,26 @@
 #define CLIENT_RESULT_H
 
 /*
- * result - reports and answers, turned into what the caller is given.
+ * result - conversion of reports and answers to struct knarr_result.
  */
 
 #include "client/session.h"
 
-/* Every call begins with this. */
+/* The first statement of every call. */
 void result_init(struct knarr_result *);
 
-/* The outcome and, unless DONE, the report. */
+/* Copy the outcome and, after a failure, the report. */
 enum knarr_outcome result_report(struct knarr_result *, enum outcome, const struct report *);
 
-/* What an ANSWER says, with its COPYs.  DONE, or the session was garbled. */
+/* Copy an ANSWER with its COPYs. Returns DONE, or REFUSED after a protocol error. */
 enum outcome result_answer(struct knarr_result *, struct knarr *, struct envelope *,
     struct report *);
 
-/* Room for a report, and a place to put the request's end. */
+/* The end of a request: the result, and a report for failures without an ANSWER. */
 struct ending {
     struct knarr_result *result;
     struct report report;
-    bool is_told; /* an ANSWER filled in the result; the report is not needed */
+    bool is_told; /* an ANSWER is in the result; `report` is not used */
 };
 
 /* The last statement of every call. */

@@ -6,12 +6,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PING_AFTER_MS = 2000 }; /* of silence, at most */
+enum { PING_AFTER_MS = 2000 }; /* longest silence before a PING */
 
-/* PINGs have numbers of their own, so that those of requests stay consecutive. */
+/* PINGs have separate numbers, so the numbers of requests stay consecutive. */
 static const uint64_t ping_bit = UINT64_C(1) << 63;
 
-/* What the wait for an answer knows: when the server was last heard and last asked. */
+/* The times of the last sign of life and of the last PING. */
 struct silence {
     uint64_t since_ms, pinged_ms;
 };
@@ -54,7 +54,8 @@ session_lost(struct knarr *self, const char *how, struct report *report)
         session_look_for_leave(self);
     session_close(self);
     return report_set(report, RETRY, CAUSE_NETWORK,
-        "%s %s; is the server running? Start it with 'openviking-server --config FILE'",
+        "%s %s; is the server running? Start it with 'sudo systemctl start knarr' or "
+        "'openviking-server --config FILE'",
         self->endpoint, how);
 }
 
@@ -66,7 +67,7 @@ shut_out(struct knarr *self, struct report *report)
         "%s does not know our key; it is to lie in the server's 'curve_dir'", self->endpoint);
 }
 
-/* A server whose keys are others than we think, or that has some, says no word. */
+/* A server closes the connection silently if a key is wrong or missing. */
 static const char *
 how_closed(const struct knarr *self)
 {
@@ -90,7 +91,7 @@ session_can_say(struct knarr *self)
     return ready_for(self) & ZMQ_POLLOUT;
 }
 
-/* Each event is a frame that begins with its number, and one with an address. */
+/* Each event has two frames: a frame with the number of the event, and an address. */
 void
 session_look(struct knarr *self)
 {
@@ -107,7 +108,7 @@ session_look(struct knarr *self)
     }
 }
 
-/* What came before the connection was lost is still there to be read: ask for it last. */
+/* Messages from before the loss of the connection are still readable, so test for the loss last. */
 enum outcome
 session_sleep(struct knarr *self, short events, uint64_t at_ms, struct report *report)
 {
@@ -146,14 +147,14 @@ session_sooner(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Often enough that a server with a short timeout may still take long over a request. */
+/* Even with a short timeout, several PINGs fit into the wait for a slow request. */
 static uint64_t
 ping_after_ms(const struct knarr *self)
 {
     return session_sooner(PING_AFTER_MS, self->timeout_ms / 3);
 }
 
-/* One step of waiting for a message, at the end of which it may be there. */
+/* A single wait for a message. The message may have arrived afterwards. */
 static enum outcome
 await_sign(struct knarr *self, struct silence *silence, struct report *report)
 {
@@ -174,7 +175,7 @@ await_sign(struct knarr *self, struct silence *silence, struct report *report)
     return session_sleep(self, ZMQ_POLLIN, session_sooner(gone_ms, ping_ms), report);
 }
 
-/* 0, or why not; the body stays the caller's. */
+/* Returns 0 or errno. The caller keeps the body. */
 static int
 offer(struct knarr *self, const struct message *message, const struct body *body)
 {
@@ -191,7 +192,7 @@ is_request(const struct message *message)
     return message->tag != GREET && message->tag != DATA && message->tag != CANCEL;
 }
 
-/* Who sends more bytes has not kept the first ones. */
+/* Store the last message for a repetition. DATA is never repeated, so its body is not kept. */
 static void
 remember(struct knarr *self, const struct message *message, const struct body *body)
 {
@@ -204,7 +205,7 @@ remember(struct knarr *self, const struct message *message, const struct body *b
         body_share(&self->said_body, body);
 }
 
-/* RETRY: the message did not leave. */
+/* RETRY: the message was not sent. */
 static enum outcome
 hand_over(struct knarr *self, const struct message *message, const struct body *body,
     struct report *report)
@@ -228,7 +229,7 @@ hand_over(struct knarr *self, const struct message *message, const struct body *
     return session_lost(self, "takes no more messages", report);
 }
 
-/* To the next server; the number of a request stays. */
+/* Send a request to the next server, with the same number. */
 static enum outcome
 say_anew(struct knarr *self, const struct message *message, const struct body *body,
     struct report *report)
@@ -254,7 +255,7 @@ session_say(struct knarr *self, const struct message *message, struct body *take
     return outcome;
 }
 
-/* The request a message answers; 0: none. */
+/* The number of the answered request; 0: none. */
 static uint64_t
 request_of(const struct message *message)
 {
@@ -285,7 +286,10 @@ session_look_for_leave(struct knarr *self)
     }
 }
 
-/* One that this server has not heard, if nothing else was asked of it.  Else: how we lost it. */
+/*
+ * Repeat a request that the server did not receive, if no other request is open. Otherwise, report
+ * the lost connection.
+ */
 static enum outcome
 ask_anew(struct knarr *self, struct span span, uint64_t heard, const char *how,
     struct report *report)
@@ -313,7 +317,7 @@ on_answered(struct knarr *self)
         body_clear(&self->said_body);
 }
 
-/* We were silent while more clients came than the server has room for. */
+/* The server has limited room for clients, and forgot this client during a silence. */
 static bool
 is_forgotten(const struct message *message)
 {
@@ -322,9 +326,8 @@ is_forgotten(const struct message *message)
 }
 
 /*
- * What to do with a message that has come: keep it if it was waited for; take
- * the answer to a PING as a sign of life; pass over what belongs to a request
- * that nobody waits for any more.
+ * Sort a received message. Keep an expected answer, accept the answer to a PING as a sign of life,
+ * and ignore answers to earlier requests.
  */
 static enum outcome
 sort(struct knarr *self, struct span span, struct silence *silence, struct envelope **envelope,

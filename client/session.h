@@ -2,73 +2,73 @@
 #define CLIENT_SESSION_H
 
 /*
- * session - one connection to a server: made, kept alive, noticed when lost.
+ * session - a connection to a server, with heartbeats.
  *
  *     closed ──session_open──▶ open ──lost, silent or garbled──▶ closed
  *              GREET WELCOME    │
  *                               └─ say, hear, say, hear, ...
  *
- * Whoever waits for an answer waits in session_hear.  After two seconds without
- * a sign of life it sends a PING; a server that is busy with the request
- * answers that, so a request may take as long as it takes.  Only messages that
- * were asked for count as signs of life.
+ * Every wait for an answer is in session_hear. After two seconds without a sign of life,
+ * session_hear sends a PING. Busy servers also answer PINGs, so a request may take any time. Only
+ * expected answers count as signs of life.
  *
- * A server that ends says which requests it has heard.  One that it has not is said again to the
- * next one, for which the client waits as long as for an answer: who asks notices only the time.
+ * Before a clean stop, the server reports the last received request. If the open request is newer,
+ * the client sends the request to the next server, and waits as long as for an answer. The caller
+ * notices only the delay.
  *
- * Nothing a server sends is believed: a message that is malformed, or that does
- * not answer what was asked, ends the session through session_garbled.
+ * Messages from the server are untrusted: a malformed or unexpected message ends the session in
+ * session_garbled.
  */
 
 #include "client/knarr.h"
 #include "transport/message.h"
 
 enum {
-    CHUNK_BYTES_MAX = 4 << 20, /* of a body; also what libzmq may allocate for a frame */
+    CHUNK_BYTES_MAX = 4 << 20, /* for a body; also the limit for frames in libzmq */
     COPIES_MAX = 64,           /* backups in an answer */
 };
 
 struct knarr {
     char *endpoint, *account, *user, *client;
-    char *server_key, *public_key, *secret_key; /* empty: not encrypted */
+    char *server_key, *public_key, *secret_key; /* empty: no encryption */
     uint64_t timeout_ms;
     struct context *context;
     void *socket;  /* a DEALER, or NULL while closed */
-    void *monitor; /* tells when the connection is made and lost */
+    void *monitor; /* reports new and lost connections */
     bool is_connected, is_lost, is_shut_out;
     uint64_t last_id;
     uint64_t last_ping;
-    uint64_t chunk_bytes, credit_bytes; /* as the server's WELCOME said, within bounds */
+    uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
     char server[128];
 
     uint64_t under_way;  /* requests without an answer */
-    struct message said; /* the last one, which holds texts of the caller, and its body */
+    struct message said; /* the last message with its body; contains views of the caller's texts */
     struct body said_body;
-    bool is_left; /* the server said that it ends */
+    bool is_left; /* the server has announced its stop */
 };
 
-/* A consecutive run of requests whose answers somebody waits for. */
+/* A consecutive range of requests with expected answers. */
 struct span {
     uint64_t first, last;
 };
 
-/* Connect and greet, unless that is done. */
+/* Connect and greet, unless the session is open. */
 enum outcome session_open(struct knarr *, struct report *);
 void session_close(struct knarr *);
 
-/* A number for the next request; never one that was used before. */
+/* A new number for the next request. */
 uint64_t session_id(struct knarr *);
 
 enum outcome session_say(struct knarr *, const struct message *, struct body *take_body,
     struct report *);
 
-/* Wait for the next message that belongs to one of the requests. */
+/* Wait for the next message for a request in the span. */
 enum outcome session_hear(struct knarr *, struct span, struct envelope **, struct report *);
 
-/* The same without waiting: DONE and NULL when there is nothing. */
+/* The same without waiting: DONE and NULL without a message. */
 enum outcome session_peek(struct knarr *, struct span, struct envelope **, struct report *);
 
-/* The server said something that cannot be right: close, and report what. */
+/* Close the session after a protocol error of the server. `what` describes the error. */
 enum outcome session_garbled(struct knarr *, const char *what, struct report *);
 
 #endif

@@ -1,6 +1,5 @@
 /*
- * How the backups are: who answers reads, a LAG for each, then what they have of
- * each path.
+ * The state of the backups: sources of reads, a LAG for each backup, then the state of each path.
  */
 
 #include "client/pages.h"
@@ -52,6 +51,10 @@ tell_lag(const struct observer *observer, const struct message_lag *m)
         .read_failures = m->read_failures,
         .read_stale = m->read_stale,
         .read_rested = m->read_rested,
+        .older = m->older,
+        .held = m->held,
+        .missing = m->missing,
+        .left_out = m->left_out,
     };
     bool is_wanted = !observer->lag || observer->lag(observer->context, &lag);
 
@@ -115,6 +118,27 @@ knarr_status(struct knarr *session, const char *uri,
         },
         .id = &pages.request.status.id,
         .after = &pages.request.status.after,
+        .each = on_status,
+        .context = &observer,
+    };
+
+    return pages_read(&pages, result);
+}
+
+enum knarr_outcome
+knarr_extras(struct knarr *session, const char *backup,
+    bool (*found)(void *context, const struct knarr_target *), void *context,
+    struct knarr_result *result)
+{
+    struct observer observer = { .target = found, .context = context };
+    struct pages pages = {
+        .session = session,
+        .request = {
+            .tag = EXTRAS,
+            .extras = { .backup = view_of(backup), .limit = PAGE_ENTRIES },
+        },
+        .id = &pages.request.extras.id,
+        .after = &pages.request.extras.after,
         .each = on_status,
         .context = &observer,
     };

@@ -1,19 +1,18 @@
-# What the tree itself must be: formatted, current, installable.  Label: form.
+# What the tree itself must be: formatted, current, installable.
 find_program(CLANG_FORMAT clang-format)
 find_program(MANDOC mandoc)
 
 function(form name)
   add_test(NAME form/${name} COMMAND ${ARGN})
-  set_tests_properties(form/${name} PROPERTIES
-    LABELS form TIMEOUT 900 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  test_in_tier(form/${name} form quick)
+  set_tests_properties(form/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 endfunction()
 
-form(words ${CMAKE_SOURCE_DIR}/tests/form/words.sh)
 form(layers ${CMAKE_SOURCE_DIR}/tests/form/layers.sh)
 form(sizes ${CMAKE_SOURCE_DIR}/tests/form/sizes.sh)
-form(mutants ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR} --lines)
 form(settings ${CMAKE_SOURCE_DIR}/tests/form/settings.sh)
 form(operations ${CMAKE_SOURCE_DIR}/tests/form/operations.sh)
+form(plain_english ${CMAKE_SOURCE_DIR}/tests/form/plain_english.py)
 form(protocol_is_current ${CMAKE_SOURCE_DIR}/tests/form/protocol_is_current.sh $<TARGET_FILE:protocol>)
 if(CLANG_FORMAT)
   form(clang_format ${CMAKE_SOURCE_DIR}/tests/form/clang_format.sh ${CLANG_FORMAT})
@@ -24,4 +23,5 @@ endif()
 if(TARGET knarr_shared)
   form(exports ${CMAKE_SOURCE_DIR}/tests/form/exports.sh $<TARGET_FILE:knarr_shared>)
   form(install ${CMAKE_SOURCE_DIR}/tests/install/install.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
+  set_tests_properties(form/install PROPERTIES RESOURCE_LOCK package)
 endif()

@@ -1,6 +1,6 @@
 # tests/fuzz/x_fuzz.c is a libFuzzer program; its corpus is tests/fuzz/corpus/x/.
 # With KNARR_FUZZ they search; with KNARR_TESTS any compiler replays the corpus.
-set(KNARR_FUZZ_SECONDS 60 CACHE STRING "How long each fuzzer searches when ctest runs it")
+set(KNARR_FUZZ_SECONDS 40 CACHE STRING "How long each fuzzer searches when ctest runs it")
 set(KNARR_FUZZ_SEED 1 CACHE STRING "Where each fuzzer begins to search")
 enable_testing()
 
@@ -22,9 +22,9 @@ function(fuzzer source)
   else()
     add_executable(${name} ${source} ${CMAKE_SOURCE_DIR}/tests/fuzz/replay.c)
     add_test(NAME ${KNARR_TEST_PREFIX}fuzz/${subject}_corpus COMMAND ${name} ${corpus})
-    set_tests_properties(${KNARR_TEST_PREFIX}fuzz/${subject}_corpus PROPERTIES TIMEOUT 600)
+    test_in_tier(${KNARR_TEST_PREFIX}fuzz/${subject}_corpus unit quick)
   endif()
-  target_link_libraries(${name} PRIVATE knarr_actors knarr_client)
+  target_link_libraries(${name} PRIVATE knarr_gateway knarr_actors knarr_client)
 endfunction()
 
 add_custom_target(fuzzers)

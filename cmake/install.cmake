@@ -6,7 +6,7 @@ include(GNUInstallDirs)
 set(unit_directory lib/systemd/system)
 set(sysusers_directory lib/sysusers.d)
 
-install(TARGETS knarrd knarr knarr-worker RUNTIME)
+install(TARGETS knarrd knarr knarr-worker knarr-gateway RUNTIME)
 install(FILES ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/openviking-server
               ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/openviking
         DESTINATION ${CMAKE_INSTALL_BINDIR})
@@ -43,14 +43,23 @@ install_filled(packaging/knarr.service.in ${unit_directory})
 install_filled(packaging/knarr-worker@.service.in ${unit_directory})
 install_filled(packaging/knarr.conf.in ${sysusers_directory})
 
+# Only a package knows whether somebody has changed the configuration.
+install(CODE "
+  if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
+    file(INSTALL \"${CMAKE_SOURCE_DIR}/packaging/ov.conf\" DESTINATION /etc/openviking)
+    file(MAKE_DIRECTORY \"\$ENV{DESTDIR}/etc/knarr\")
+  endif()
+")
+
 file(GLOB pages_1 docs/man/*.1)
 file(GLOB pages_5 docs/man/*.5)
 file(GLOB pages_8 docs/man/*.8)
 install(FILES ${pages_1} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages_5} DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
-install(FILES README.md LICENSE docs/OPERATIONS.md docs/PROTOCOL.md docs/examples/minimal.conf
+install(FILES README.md LICENSE docs/OPERATIONS.md docs/HTTP.md docs/PROTOCOL.md docs/examples/minimal.conf
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docs/monitoring DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
@@ -62,7 +71,9 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/packaging/postinst
-    ${CMAKE_SOURCE_DIR}/packaging/prerm ${CMAKE_SOURCE_DIR}/packaging/triggers)
+    ${CMAKE_SOURCE_DIR}/packaging/prerm ${CMAKE_SOURCE_DIR}/packaging/postrm
+    ${CMAKE_SOURCE_DIR}/packaging/conffiles ${CMAKE_SOURCE_DIR}/packaging/triggers)
 include(CPack)

@@ -10,23 +10,31 @@ packages_build="
     gcc libc6-dev cmake ninja-build pkg-config
     libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev
     libxxhash-dev libpcre2-dev libsqlite3-dev libpopt-dev libssl-dev libcurl4-openssl-dev
-    libexpat1-dev libzstd-dev uthash-dev
+    libexpat1-dev libzstd-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev
 "
 
-# The tests also drive clang (fuzzers), clang-format, a Python client, system
-# call injection, loop-mounted file systems, a kernel to kill, a clock
-# to turn, two S3-compatible services, and a .deb.
+# The quick tests: a formatter, Python clients, two S3-compatible services, and a .deb.
 packages_test="
-    g++ clang llvm clang-format libclang-rt-14-dev git binutils dpkg-dev file
-    python3 python3-zmq python3-msgpack python3-cryptography python3-yaml
-    strace e2fsprogs xfsprogs mount util-linux mandoc procps user-mode-linux libfaketime
+    clang-format git binutils dpkg-dev file
+    python3 python3-zmq python3-msgpack python3-cryptography
+    mount util-linux mandoc procps
     radosgw ceph-mon ceph-osd ceph-common
     swift-proxy swift-account swift-container swift-object memcached
+    bindfs exfat-fuse exfatprogs ntfs-3g
+"
+
+# The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
+# to kill, a clock to turn, promtool, a browser, clients of WebDAV.
+packages_long="
+    g++ clang llvm libclang-rt-14-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
+    prometheus chromium chromium-driver python3-selenium
+    rclone cadaver davfs2 litmus
 "
 
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
     python3 rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
+    nginx-light wrk
     radosgw ceph-mon ceph-osd ceph-common
 "
 

@@ -14,4 +14,9 @@ endfunction()
 
 program(knarrd openviking-server knarr_actors PkgConfig::POPT)
 program(knarr-worker "" knarr_actors PkgConfig::POPT)
+set(printing cli/knarr/extras.c cli/knarr/json.c cli/knarr/progress.c cli/knarr/text.c) # of `restore` and `prune`
+target_sources(knarrd PRIVATE ${printing})
 program(knarr openviking knarr_client knarr_conf PkgConfig::POPT)
+
+add_executable(knarr-gateway gateway/main.c)
+target_link_libraries(knarr-gateway PRIVATE knarr_gateway PkgConfig::POPT)

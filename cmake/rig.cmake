@@ -1,4 +1,4 @@
-# docker/rig: the whole of it in containers, regions apart from each other.  Label: rig.
+# docker/rig: the whole of it in containers, regions apart from each other.
 add_executable(wan docker/wan.c tests/services/links/link.c)
 target_link_libraries(wan PRIVATE knarr_base m)
 
@@ -6,4 +6,5 @@ if(NOT KNARR_STORIES OR KNARR_SANITIZE)
   return() # its images are built from the sources, however this build is
 endif()
 add_test(NAME ${KNARR_TEST_PREFIX}rig COMMAND ${CMAKE_SOURCE_DIR}/docker/rig --quick)
-set_tests_properties(${KNARR_TEST_PREFIX}rig PROPERTIES LABELS rig TIMEOUT 3600 PROCESSORS 2)
+test_in_tier(${KNARR_TEST_PREFIX}rig rig long)
+set_tests_properties(${KNARR_TEST_PREFIX}rig PROPERTIES PROCESSORS 2)

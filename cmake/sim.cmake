@@ -1,21 +1,19 @@
-# knarr-sim: the whole server in simulated worlds (tests/sim/, docs/SIMULATION.md).  How many
-# new ones are looked at, and for how long at least, comes from the environment of cmake:
-# KNARR_SIM_SEEDS, KNARR_SIM_SECONDS.
+# knarr-sim: the whole server in simulated worlds (tests/sim/, docs/SIMULATION.md).
 file(GLOB sources CONFIGURE_DEPENDS tests/sim/*.c)
 file(GLOB server CONFIGURE_DEPENDS cli/knarrd/*.c)
-# Its main() is ours, and so is the one thread that it starts.
-list(FILTER server EXCLUDE REGEX "/(main|patience)\\.c$")
+# Its main() is ours, and so are the thread and the processes that it starts.
+list(FILTER server EXCLUDE REGEX "/(main|patience|child)\\.c$")
 add_executable(knarr-sim ${sources} ${server} tests/stories/workload/plan.c)
 target_link_libraries(knarr-sim PRIVATE knarr_history knarr_actors PkgConfig::POPT)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load,--wrap=link_resumes) # tests/sim/parts.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=remote_reach) # tests/sim/command.c
+target_sources(knarr-sim PRIVATE ${printing})
 
-size_from_environment(KNARR_SIM_SEEDS 20000)
-size_from_environment(KNARR_SIM_SECONDS 600)
-
-function(simulation name)
+function(simulation name tier)
   set(test ${KNARR_TEST_PREFIX}sim/${name})
   add_test(NAME ${test} COMMAND ${ARGN})
-  set_tests_properties(${test} PROPERTIES LABELS sim TIMEOUT 3000 COST 1000) # it begins first
+  test_in_tier(${test} sim ${tier})
+  set_tests_properties(${test} PROPERTIES COST 1000) # begins first
 endfunction()
 
 set(tests ${CMAKE_SOURCE_DIR}/tests/sim)
@@ -24,13 +22,14 @@ set(plain ${CMAKE_SOURCE_DIR}/build/dev/bin/knarr-sim)
 if(NOT KNARR_TEST_PREFIX OR NOT EXISTS ${plain})
   set(plain)
 endif()
-simulation(same_again ${tests}/same_again.sh $<TARGET_FILE:knarr-sim> ${plain})
+simulation(same_again quick ${tests}/same_again.sh $<TARGET_FILE:knarr-sim> ${plain})
 if(KNARR_SANITIZE MATCHES thread)
   return() # a world has one
-elseif(KNARR_SANITIZE)
-  math(EXPR KNARR_SIM_SEEDS "${KNARR_SIM_SEEDS} / 300")
-  set(KNARR_SIM_SECONDS 0)
 endif()
-simulation(new_seeds ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> ${KNARR_SIM_SEEDS}
-  ${KNARR_SIM_SECONDS})
-simulation(known_seeds knarr-sim --file ${tests}/seeds.txt)
+simulation(known_seeds long knarr-sim --file ${tests}/seeds.txt)
+if(KNARR_SANITIZE)
+  simulation(new_seeds long ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 0 60)
+else()
+  simulation(new_seeds quick ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 0 1000)
+  simulation(more_new_seeds long ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 500000 2000)
+endif()

@@ -1,6 +1,7 @@
-# Whole-program tests: tests/stories/.  Their sizes come from the environment of
-# cmake: KNARR_SWEEP_KILLS, KNARR_SWEEP_CALLS, KNARR_STORE_KILLS, KNARR_POWER_CUTS, KNARR_UML_CUTS,
-# KNARR_SOAK_SECONDS, KNARR_MUTANTS, KNARR_STORY_SEED.
+# Whole-program tests: tests/stories/.  A story names its tier: quick or long (cmake/tests.cmake).
+# The size of a test is an option of its program, so a longer run needs no other build:
+#
+#     tests/stories/crash_sweep build/dev/bin --kills 10000 --seed 7
 add_executable(workload tests/stories/workload/main.c tests/stories/workload/plan.c
                tests/stories/workload/diary.c tests/stories/workload/asides.c
                tests/stories/workload/glance.c)
@@ -20,64 +21,87 @@ get_target_property(sources knarrd SOURCES)
 add_executable(knarrd_watched ${sources} tests/stories/watch/watch.c)
 target_link_libraries(knarrd_watched PRIVATE knarr_actors knarr_history PkgConfig::POPT)
 
-function(size_from_environment variable otherwise)
-  if(DEFINED ENV{${variable}})
-    set(${variable} $ENV{${variable}} PARENT_SCOPE)
-  else()
-    set(${variable} ${otherwise} PARENT_SCOPE)
-  endif()
-endfunction()
-
-size_from_environment(KNARR_SWEEP_KILLS 1000)
-size_from_environment(KNARR_SWEEP_CALLS 300)
-size_from_environment(KNARR_STORE_KILLS 100) # with a backup in each service
-size_from_environment(KNARR_POWER_CUTS 300)
-size_from_environment(KNARR_UML_CUTS 5)
-size_from_environment(KNARR_SOAK_SECONDS 40)
-size_from_environment(KNARR_MUTANTS 30) # others each day; 0: all
-size_from_environment(KNARR_STORY_SEED 1)
-
-# No story judges by time what is not promised by time, so any may run beside another; but what
-# keeps two cores busy by itself says so.  The longest times are at least four times what they
-# take on two cores that others use, too.
-function(story name labels seconds)
-  set(test ${KNARR_TEST_PREFIX}stories/${name})
-  add_test(NAME ${test} COMMAND ${ARGN})
-  set_tests_properties(${test} PROPERTIES
-    LABELS "story;${labels}" TIMEOUT ${seconds} SKIP_RETURN_CODE 77)
-  if(NOT labels STREQUAL "server")
-    set_tests_properties(${test} PROPERTIES PROCESSORS 2)
-  endif()
-endfunction()
-
 set(stories ${CMAKE_SOURCE_DIR}/tests/stories)
 set(programs ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-math(EXPR patience "1200 + 4 * ${KNARR_SOAK_SECONDS}")
-story(soak soak ${patience} ${stories}/soak ${programs}
-      --seconds ${KNARR_SOAK_SECONDS} --seed ${KNARR_STORY_SEED})
-story(commands server 1200 /usr/bin/python3 ${stories}/commands_story.py ${programs})
+
+# story(NAME TIER [PROGRAM ARGUMENTS...]): tests/stories/NAME_story.py, if no program is given.
+# No story judges by time what is not promised by time, so any may run beside another.
+function(story name tier)
+  set(test ${KNARR_TEST_PREFIX}stories/${name})
+  set(command ${ARGN})
+  if(NOT command) # Debian's interpreter, which has python3-zmq and python3-msgpack
+    set(command /usr/bin/python3 ${stories}/${name}_story.py ${programs})
+  endif()
+  add_test(NAME ${test} COMMAND ${command})
+  test_in_tier(${test} story ${tier})
+  set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 COST 100) # before the unit tests
+endfunction()
+
+# A story that keeps two processors busy by itself.
+function(busy_story name tier)
+  story(${name} ${tier} ${ARGN})
+  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES PROCESSORS 2)
+endfunction()
+
+story(commands quick)
+busy_story(soak long ${stories}/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
   return() # the others would say nothing more in a build with sanitizers
 endif()
-story(crash_sweep sweep 2400 ${stories}/crash_sweep ${programs}
-      --jobs 4 --kills ${KNARR_SWEEP_KILLS} --seed ${KNARR_STORY_SEED})
-story(call_sweep sweep 2400 ${stories}/crash_sweep ${programs}
-      --jobs 4 --modes calls --kills ${KNARR_SWEEP_CALLS} --seed ${KNARR_STORY_SEED})
-foreach(service ceph swift)
-  story(crash_sweep_${service} sweep 2400 ${stories}/crash_sweep ${programs}
-        --jobs 4 --store ${service} --kills ${KNARR_STORE_KILLS} --seed ${KNARR_STORY_SEED})
-endforeach()
-story(powercut power 2400 ${stories}/powercut ${programs}
-      --cuts ${KNARR_POWER_CUTS} --seed ${KNARR_STORY_SEED})
-story(each_sync_matters power 2400 ${stories}/each_sync_matters ${programs})
-if(NOT KNARR_SANITIZE) # whose shadow memory is more than a guest has room for
-  story(uml_cuts power 2400 ${stories}/uml_cuts ${programs}
-        --cuts ${KNARR_UML_CUTS} --seed ${KNARR_STORY_SEED})
-endif()
-if(CMAKE_GENERATOR STREQUAL "Ninja" AND NOT KNARR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-  string(TIMESTAMP day "%j" UTC)
-  story(mutants mutants 2400 ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR}
-        --sample ${KNARR_MUTANTS} --seed ${day})
-  story(simulated_mutants mutants 2400 ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR}
-        --only simulated: --jobs 1) # all of them: they are quick
-endif()
+
+story(start quick)
+story(places quick)
+story(replica quick)
+story(outage quick)
+story(redirect quick)
+story(read quick)
+story(reload quick)
+story(http quick)
+story(http_users quick)
+story(http_hostile quick)
+story(webdav quick)
+story(ovpack quick)
+story(http_clients long)
+story(monitoring quick)
+story(webdav_clients long)
+story(doctor quick)
+story(verify quick)
+story(restore quick)
+story(encryption quick)
+story(page long)
+story(hung long)
+story(remote long)
+story(policy long)
+story(redirect_map long)
+story(content long)
+story(interchange long)
+story(disk long)
+story(file_system long)
+story(clock long)
+story(pause long)
+story(arrange long)
+story(vault long)
+story(s3 long)
+story(s3_primary long)
+story(s3_answers long)
+story(crew long)
+story(curve long)
+story(kubernetes long)
+story(model long)
+story(hostile long)
+story(regions long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/services/regions_test.py ${programs})
+busy_story(many long)
+# The package in a machine of its own.  cpack writes into the build, as form/install does.
+story(service long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
+set_tests_properties(${KNARR_TEST_PREFIX}stories/service PROPERTIES RESOURCE_LOCK package)
+
+set(sweep ${stories}/crash_sweep ${programs} --jobs 4)
+busy_story(crash_sweep quick ${sweep} --kills 150)
+busy_story(crash_sweep_more long ${sweep} --kills 600 --seed 2)
+busy_story(call_sweep long ${sweep} --kills 300 --modes calls)
+busy_story(crash_sweep_ceph long ${sweep} --kills 100 --store ceph)
+busy_story(crash_sweep_swift long ${sweep} --kills 100 --store swift)
+busy_story(powercut long ${stories}/powercut ${programs} --cuts 300)
+busy_story(each_sync_matters long ${stories}/each_sync_matters ${programs})
+busy_story(uml_cuts long ${stories}/uml_cuts ${programs} --cuts 5)
+busy_story(mutants long ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR})

@@ -1,10 +1,25 @@
-# tests/<layer>/x_test.c is one program and one ctest entry, linked with its layer.
+# Every test belongs to one of two tiers, which are labels: ./check runs the quick tests, and
+# ./check --long then runs the long ones, too.  Unit tests are quick.  A story names its tier:
+# cmake/stories.cmake.  In a build with sanitizers every test is long.
+function(test_in_tier test kind tier)
+  if(KNARR_TEST_PREFIX)
+    set(tier long)
+  endif()
+  set(seconds_quick 900)
+  set(seconds_long 2400)
+  set_tests_properties(${test} PROPERTIES LABELS "${kind};${tier}" TIMEOUT ${seconds_${tier}})
+endfunction()
+
 set(KNARR_TEST_PREFIX "" CACHE STRING "In front of every test's name: which build it speaks for")
-set(KNARR_TEST_SECONDS 900 CACHE STRING "Longest time one unit test may take")
 set(KNARR_TEST_NAMES "_test$" CACHE STRING "Only those unit tests whose names match this")
 option(KNARR_STORIES "Also the tests that run whole programs, beside the soak and the commands" ON)
 
-foreach(layer base conf transport backends actors client)
+# These tests read files of the source tree, and a compiler cache may shorten __FILE__.
+set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_test.c
+  PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
+
+# tests/<layer>/x_test.c is one program and one ctest entry, linked with its layer.
+foreach(layer base conf transport backends actors client gateway)
   file(GLOB tests CONFIGURE_DEPENDS tests/${layer}/*_test.c)
   file(GLOB helpers CONFIGURE_DEPENDS tests/${layer}/support/*.c)
   set(beneath knarr_${layer})
@@ -35,16 +50,29 @@ foreach(layer base conf transport backends actors client)
       foreach(service ceph swift)
         add_test(NAME ${test}_${service}
                  COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with ${service} $<TARGET_FILE:${target}>)
-        set_tests_properties(${test}_${service} PROPERTIES TIMEOUT ${KNARR_TEST_SECONDS} LABELS unit)
+        test_in_tier(${test}_${service} unit quick)
+        set_tests_properties(${test}_${service} PROPERTIES COST 1000) # begins first
+        if(NOT KNARR_TEST_PREFIX) # in the long tier sanitizers see the whole random sequence
+          set_tests_properties(${test}_${service} PROPERTIES ENVIRONMENT KNARR_TEST_STEPS=15)
+        endif()
       endforeach()
       add_test(NAME ${test}_leased # as a worker has its place
                COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with ceph $<TARGET_FILE:${target}>)
-      set_tests_properties(${test}_leased PROPERTIES TIMEOUT ${KNARR_TEST_SECONDS} LABELS unit
-                           ENVIRONMENT KNARR_S3_LEASED=1)
+      test_in_tier(${test}_leased unit long)
+      set_tests_properties(${test}_leased PROPERTIES ENVIRONMENT KNARR_S3_LEASED=1)
+      continue()
+    endif()
+    if(name STREQUAL "local_disks_test") # disks that keep less of a file than others
+      foreach(file_system exfat ntfs)
+        add_test(NAME ${test}_${file_system} COMMAND ${CMAKE_SOURCE_DIR}/tests/services/disk
+                 ${file_system} run $<TARGET_FILE:${target}>)
+        test_in_tier(${test}_${file_system} unit quick)
+        set_tests_properties(${test}_${file_system} PROPERTIES SKIP_RETURN_CODE 77)
+      endforeach()
       continue()
     endif()
     add_test(NAME ${test} COMMAND ${target})
-    set_tests_properties(${test} PROPERTIES TIMEOUT ${KNARR_TEST_SECONDS} LABELS unit)
+    test_in_tier(${test} unit quick)
   endforeach()
 endforeach()
 
@@ -55,6 +83,4 @@ include(cmake/sim.cmake)
 include(cmake/rig.cmake)
 if(KNARR_STORIES)
   include(cmake/form.cmake)
-  include(cmake/server_stories.cmake)
-  include(cmake/router.cmake)
 endif()

@@ -1,5 +1,5 @@
 /*
- * storage.agfs.backups: how writes reach the backups, and when they count.
+ * storage.agfs.backups: the backups, and when a write counts as successful.
  */
 
 #include "conf/sections.h"
@@ -34,7 +34,7 @@ static const struct key backups_keys[] = {
 };
 static const struct object backups = OBJECT("storage.agfs.backups", backups_keys);
 
-/* A count that can never be reached would make every write fail. */
+/* With a count that can never be reached, every write would fail. */
 static void
 check_ack_count(struct reader *self, const struct spot *above)
 {

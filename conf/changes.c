@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* If they differ; takes all three texts. */
+/* Record a change if the texts differ. Frees or keeps all three texts. */
 static void
 note(struct conf_changes *changes, char *path, char *from, char *to, bool needs_restart)
 {
@@ -85,6 +85,12 @@ refill_text(const struct conf_backend *backend)
 }
 
 static char *
+history_text(const struct conf_backend *backend)
+{
+    return memory_print("%s", backend->has_history ? "true" : "false");
+}
+
+static char *
 encryption_text(const struct conf_backend *backend)
 {
     return memory_print("%s", backend->is_sealed ? "true" : "false");
@@ -101,17 +107,18 @@ operations_text(const struct conf_backend *backend)
 
 /* ---- the primary's bucket ------------------------------------------------------------- */
 
-/* Only whether it is the one that it was: it stands in logs and on screens. */
+/* Only show whether the secret has changed: the text appears in logs and on screens. */
 static void
-note_secret(struct conf_changes *changes, const char *key, const char *was, const char *is)
+note_secret(struct conf_changes *changes, const char *path, const char *was, const char *is,
+    bool needs_restart)
 {
     const char *other = was && is && strcmp(was, is) != 0 ? "(another)" : "(not shown)";
 
-    note(changes, memory_print("storage.agfs.s3.%s", key),
-        memory_print("%s", was ? "(not shown)" : ""), memory_print("%s", is ? other : ""), true);
+    note(changes, memory_print("%s", path), memory_print("%s", was ? "(not shown)" : ""),
+        memory_print("%s", is ? other : ""), needs_restart);
 }
 
-/* They may have a key of the customer's. */
+/* Headers are secret, because they may contain an encryption key. */
 static char *
 headers_text(const struct bucket *bucket)
 {
@@ -132,18 +139,42 @@ compare_buckets(struct conf_changes *changes, const struct bucket *was, const st
     char *was_headers = headers_text(was), *is_headers = headers_text(is);
 
     compare_object(changes, "storage.agfs.s3", &bucket_object, was, is);
-    note_secret(changes, "secret_key", was->secret_key, is->secret_key);
-    note_secret(changes, "session_token", was->session_token, is->session_token);
-    note_secret(changes, "headers", was_headers, is_headers);
+    note_secret(changes, "storage.agfs.s3.secret_key", was->secret_key, is->secret_key, true);
+    note_secret(changes, "storage.agfs.s3.session_token", was->session_token, is->session_token,
+        true);
+    note_secret(changes, "storage.agfs.s3.headers", was_headers, is_headers, true);
     free(was_headers);
     free(is_headers);
+}
+
+/* ---- HTTP ------------------------------------------------------------------------------- */
+
+static char *
+origins_text(const struct conf *conf)
+{
+    char *text = memory_print("%s", "");
+
+    for (char **origin = conf->http.origins; origin && *origin; origin++) {
+        char *longer = memory_print("%s%s%s", text, *text ? ", " : "", *origin);
+
+        free(text);
+        text = longer;
+    }
+    return text;
+}
+
+static void
+compare_http(struct conf_changes *changes, const struct conf *was, const struct conf *is)
+{
+    note_secret(changes, "server.root_api_key", was->http.root_key, is->http.root_key, false);
+    note(changes, memory_print("server.cors_origins"), origins_text(was), origins_text(is), false);
 }
 
 /* ---- policies ------------------------------------------------------------------------- */
 
 struct rules {
     const struct policies *all;
-    const struct conf *conf; /* of redirects, whose targets are told as well; or NULL */
+    const struct conf *conf; /* for redirects, whose text includes the targets; else NULL */
     char *text;
 };
 
@@ -168,7 +199,7 @@ add_rule(void *context, const struct policy *rule)
             conf->backups[conf->redirect_targets[rule->index].at[i]].name);
 }
 
-/* Long patterns are cut in the texts; so equal ones may stand for different rules. */
+/* The texts contain shortened patterns, so equal texts may stand for different rules. */
 static void
 compare_rules(struct conf_changes *changes, char *path, struct rules was, struct rules is)
 {
@@ -191,6 +222,7 @@ static const struct {
     { "place", place_text },
     { "max_bytes", max_bytes_text },
     { "refill", refill_text },
+    { "history", history_text },
     { "operations", operations_text },
     { "encryption.enabled", encryption_text },
 };
@@ -215,7 +247,7 @@ conf_find_backup(const struct conf *conf, const char *name)
     return NULL;
 }
 
-/* One that is in one of them only. */
+/* A backup that exists only in the old or only in the new configuration. */
 static void
 note_backup(struct conf_changes *changes, const struct conf_backend *backup, bool is_new)
 {
@@ -230,6 +262,7 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
 {
     *changes = (struct conf_changes){ 0 };
     compare_top(changes, was, is);
+    compare_http(changes, was, is);
     note(changes, memory_print("storage.agfs.backend"), kind_text(&was->primary),
         kind_text(&is->primary), true);
     if (was->primary.bucket && is->primary.bucket)

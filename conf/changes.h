@@ -2,20 +2,20 @@
 #define CONF_CHANGES_H
 
 /*
- * changes - what is different between two configurations, setting by setting.
+ * changes - the differences between two configurations, setting by setting.
  *
- * The tables by which a configuration is read (conf/schema.h) also say what to
- * compare, and which settings a running server cannot follow: those rows have
- * .needs_restart.  So a new setting is in here when it is in its table.
+ * The tables for reading a configuration (conf/schema.h) also control the comparison, so a new row
+ * is compared automatically. Rows with .needs_restart are settings that a running server cannot
+ * change.
  *
- * A backup is who has its name, wherever in the list it stands.
+ * A backup is identified by its name, not by its position in the list.
  */
 
 #include "conf/conf.h"
 
 struct conf_change {
     char *path;      /* "storage.agfs.backups.items['far'].operations" */
-    char *from, *to; /* as people read them; "" where there is none */
+    char *from, *to; /* as shown to users; "" if missing */
     bool needs_restart;
 };
 

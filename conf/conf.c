@@ -1,13 +1,15 @@
 /*
- * A configuration is read in this order, and each step goes on as far as the
- * one before it allows, so that all problems are found in one go:
+ * The steps for reading a configuration. After an error, reading continues as far as possible, so
+ * that all problems are reported together:
  *
- *     bytes ──▶ expand variables ──▶ parse JSON ──▶ read by tables ──▶ settle places
+ *     bytes ──▶ blank comments ──▶ expand variables ──▶ parse JSON ──▶ read by tables
+ *           ──▶ settle places
  */
 
 #include "conf/conf.h"
 
 #include "base/memory.h"
+#include "conf/comments.h"
 #include "conf/expand.h"
 #include "conf/find.h"
 #include "conf/locate.h"
@@ -23,7 +25,21 @@ backend_fini(struct conf_backend *backend)
     free(backend->name);
     free(backend->kind);
     free(backend->place);
+    location_fini(&backend->location);
     policies_free(&backend->excludes);
+}
+
+static void
+http_fini(struct conf_http *http)
+{
+    free(http->host);
+    free(http->public_url);
+    for (char **origin = http->origins; origin && *origin; origin++)
+        free(*origin);
+    free(http->origins);
+    if (http->root_key)
+        OPENSSL_cleanse(http->root_key, strlen(http->root_key));
+    free(http->root_key);
 }
 
 static void
@@ -65,22 +81,13 @@ conf_free(struct conf **self)
     free(conf->worker.server_key);
     free(conf->key_file);
     vault_fini(&conf->vault);
+    http_fini(&conf->http);
     keys_free(&conf->keys);
     free(conf);
     *self = NULL;
 }
 
-static unsigned
-line_at(struct view text, size_t offset)
-{
-    unsigned line = 1;
-
-    for (size_t i = 0; i < offset && i < text.length; i++)
-        line += text.at[i] == '\n';
-    return line;
-}
-
-/* The library's sentence without the text it stumbled over, which may be a secret. */
+/* The message of the JSON library without the quoted input, which may be a secret. */
 static void
 tell_syntax(struct reader *reader, const json_error_t *error)
 {
@@ -109,7 +116,7 @@ parse_json(struct reader *reader)
 }
 
 static void
-read_expanded(struct reader *reader)
+read_json(struct reader *reader)
 {
     json_t *json = parse_json(reader);
 
@@ -120,10 +127,25 @@ read_expanded(struct reader *reader)
 }
 
 static void
+read_plain(struct reader *reader, struct view text)
+{
+    size_t length = 0;
+    char *plain = comments_blank(reader, text, &length), *expanded = NULL;
+
+    if (plain)
+        expanded = expand(reader, (struct view){ plain, length }, &reader->text.length);
+    free(plain);
+    if (!expanded)
+        return;
+    reader->text.at = expanded;
+    read_json(reader);
+    free(expanded);
+}
+
+static void
 read_text(struct reader *reader, struct view text)
 {
     const char *nul = text.length ? memchr(text.at, '\0', text.length) : NULL;
-    char *expanded = NULL;
 
     if (text.length >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0)
         text = (struct view){ text.at + 3, text.length - 3 };
@@ -131,17 +153,12 @@ read_text(struct reader *reader, struct view text)
         complain_line(reader, 0, NULL, "it has %zu bytes; a configuration has at most %d",
             text.length, (int) CONF_BYTES_MAX);
     else if (nul)
-        complain_line(reader, line_at(text, (size_t) (nul - text.at)), NULL, "a NUL byte");
+        complain_line(reader, locate_offset(text, (size_t) (nul - text.at)), NULL, "a NUL byte");
     else
-        expanded = expand(reader, text, &reader->text.length);
-    if (!expanded)
-        return;
-    reader->text.at = expanded;
-    read_expanded(reader);
-    free(expanded);
+        read_plain(reader, text);
 }
 
-/* DONE or REFUSED; the configuration belongs to whom it is given, or to nobody. */
+/* DONE: the caller owns the configuration. REFUSED: the configuration is freed. */
 static enum outcome
 finish(struct reader *reader, const char *file, struct conf **into)
 {

@@ -4,28 +4,28 @@
 /*
  * conf - ov.conf, read strictly.
  *
- * The file is OpenViking's: JSON (a byte-order mark is tolerated), with $VAR
- * and ${VAR} expanded on the raw text.  Looked for in this order: the file
- * given, else $OPENVIKING_CONFIG_FILE, else ~/.openviking/ov.conf, else
- * /etc/openviking/ov.conf; a file that was named and does not exist is an
- * error, not a reason to look further.
+ * ov.conf is the configuration file of OpenViking: JSON, also with a byte-order mark. $VAR and
+ * ${VAR} are expanded in the raw text. The path is the given file, else $OPENVIKING_CONFIG_FILE,
+ * else ~/.openviking/ov.conf, else /etc/openviking/ov.conf. If a named file does not exist, reading
+ * fails without a search in the other places.
  *
- * Every problem is found in one go.  Each names the line, the JSON path, the
- * value found and the nearest value that would be right.
+ * All problems are reported together. Each problem has the line, the JSON path, the value and the
+ * nearest valid value.
  */
 
 #include "base/bucket.h"
 #include "base/keys.h"
 #include "base/outcome.h"
+#include "conf/places.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum { BACKUPS_MAX = 64 }; /* a set of backups is one 64-bit mask */
+enum { BACKUPS_MAX = 64 }; /* a set of backups is a 64-bit mask */
 
 struct conf_problem {
-    unsigned line; /* 1-based; 0 when the whole file is meant */
+    unsigned line; /* from 1; 0: the whole file */
     char *path;    /* "storage.agfs.backups.items[1].name"; "" for the file */
     char *text;    /* "'asynch' is not a sync type; did you mean 'async'?" */
 };
@@ -33,7 +33,7 @@ struct conf_problem {
 struct conf_problems {
     struct conf_problem *at;
     size_t count;
-    char *file; /* whose they are: as found, else as named, else "ov.conf" */
+    char *file; /* the path as found or as given, or "ov.conf" */
 };
 
 enum sync_type { SYNC_ASYNC, SYNC_SYNC };
@@ -41,21 +41,24 @@ enum durability { DURABILITY_POWER, DURABILITY_PROCESS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
 
 struct conf_backend {
-    struct bucket *bucket; /* s3 */
-    char *name;            /* "primary", or the backup's */
-    char *kind;            /* as a struct backend_kind is named: "local", "memory" */
-    char
-        *place; /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
-    uint64_t max_bytes; /* memory; 0 is unlimited */
-    enum refill refill; /* memory, after a restart */
-    bool receives;      /* has "write", or no operations at all */
+    struct bucket *bucket; /* only for s3 */
+    char *name;            /* "primary", or the name of the backup */
+    char *kind;            /* the name in struct backend_kind: "local", "memory" */
+    /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
+    char *place;
+    struct location location; /* local: the location of the directory */
+    uint64_t max_bytes;       /* memory: the limit; 0: unlimited */
+    enum refill refill;       /* memory: when files return after a restart */
+    bool receives;            /* has the operation "write", or no list of operations */
     bool serves_reads;
+    bool has_history; /* also receives files that are older than the backup */
     unsigned read_priority;
-    struct policies *excludes; /* files that a backup does not get, see conf/policy.h; or NULL */
-    bool is_sealed;            /* what it has is encrypted */
+    /* files that the backup does not receive, see conf/policy.h; or NULL */
+    struct policies *excludes;
+    bool is_sealed; /* files are encrypted */
 };
 
-/* Where a rule of storage.agfs.redirects sends its files: backups by index, in its order. */
+/* The targets of a rule in storage.agfs.redirects: indexes of backups, in the order of the rule. */
 struct conf_targets {
     uint64_t set;
     size_t count;
@@ -63,30 +66,42 @@ struct conf_targets {
 };
 
 /*
- * What storage.agfs.knarr may hold, with the defaults: one row a setting, in
- * conf/settings.def, from which docs/OPERATIONS.md takes its table.
+ * The numbers in storage.agfs.knarr. conf/settings.def has a row for each setting, and
+ * docs/OPERATIONS.md has the same table.
  */
 struct conf_settings {
 #define SETTING(type, name, initial, least, most, unit, doc) type name;
 #include "conf/settings.def"
 };
 
-/* encryption.vault: HashiCorp Vault has the root key, encrypted with a key that never leaves it. */
+/* encryption.vault: HashiCorp Vault keeps the encrypted root key, and the key to decrypt it. */
 struct conf_vault {
     char *address, *token;
-    char *mount_point;   /* of its transit engine */
-    char *root_key_name; /* the engine's key that the root key is encrypted with */
+    char *mount_point;   /* of the transit engine */
+    char *root_key_name; /* the key in the transit engine that encrypts the root key */
     char *kv_mount_point;
-    uint64_t kv_version;          /* of that engine: 1 or 2 */
-    char *encrypted_root_key_key; /* the secret there that has the root key */
+    uint64_t kv_version;          /* of the KV engine: 1 or 2 */
+    char *encrypted_root_key_key; /* the name of the secret with the root key */
 };
 
-/* Where a worker finds its server; see conf_load_worker(). */
+/* server: the HTTP API of knarr-gateway. */
+enum auth { AUTH_DEV, AUTH_KEY, AUTH_TRUSTED };
+struct conf_http {
+    bool is_on; /* storage.agfs.knarr.http */
+    char *host;
+    uint64_t port; /* 0: any free port */
+    enum auth auth;
+    char *root_key;   /* or NULL */
+    char *public_url; /* the URL for clients, or NULL */
+    char **origins;   /* of web pages with access, "*" for all; ends with NULL. NULL: the default */
+};
+
+/* The connection of a worker to its server; see conf_load_worker(). */
 struct conf_worker {
     char *server;            /* "tcp://knarr.example.com:1935" */
-    char *key, *server_key;  /* absolute: files of its own keys, and of the server's; or NULL */
-    bool compresses;         /* what both say */
-    uint64_t bandwidth_mbit; /* that either of them uses at most; 0: any */
+    char *key, *server_key;  /* absolute paths of the worker's key and the server's key; or NULL */
+    bool compresses;         /* in both directions */
+    uint64_t bandwidth_mbit; /* limit for each direction; 0: unlimited */
 };
 
 struct conf {
@@ -94,38 +109,39 @@ struct conf {
     char *workspace; /* absolute */
     char *default_account, *default_user;
     char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */
-    char *curve_dir; /* absolute: keys of encrypted connections; or NULL */
-    char *worker_endpoint, *worker_curve_dir; /* likewise, for workers that have backups */
-    struct conf_worker worker;                /* of a worker's own configuration */
+    char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */
+    char *worker_endpoint, *worker_curve_dir; /* the same for workers */
+    struct conf_worker worker;                /* only in the configuration of a worker */
+    struct conf_http http;
 
-    bool
-        encrypts; /* files are sealed, on the primary and wherever a backup does not say otherwise */
-    enum key_provider key_provider; /* who keeps the root key */
-    char *key_file;                 /* absolute; KEY_LOCAL */
-    struct conf_vault vault;        /* KEY_VAULT */
+    /* encrypt files on the primary, and on backups without an `encryption` setting */
+    bool encrypts;
+    enum key_provider key_provider; /* the keeper of the root key */
+    char *key_file;                 /* absolute; for KEY_LOCAL */
+    struct conf_vault vault;        /* for KEY_VAULT */
     uint64_t key_id;                /* of the root key, or 0 */
-    struct keys *keys; /* NULL: it does not encrypt, or they are not there yet, or not fetched */
-    bool allows_plain; /* a file that should be sealed and is not is taken as it is */
-    bool seals_whole;  /* also large files are sealed as OpenViking does it */
-    uint64_t segments_from; /* bytes; else those of this size and more are not */
+    struct keys *keys;              /* NULL: no encryption, or no key yet, or a key in Vault */
+    bool allows_plain;      /* accept unencrypted files where encrypted files are expected */
+    bool seals_whole;       /* use OpenViking's layout also for large files */
+    uint64_t segments_from; /* otherwise, files from this size on (bytes) use SEAL_SEGMENTS */
 
     struct conf_backend primary;
     struct conf_backend *backups;
     size_t backup_count;
-    struct policies *redirects; /* files that are kept on backups instead of the primary; or NULL */
-    struct conf_targets *redirect_targets; /* one for each of its rules */
+    struct policies *redirects; /* files that go to backups instead of the primary; or NULL */
+    struct conf_targets *redirect_targets; /* for each rule */
 
     enum sync_type sync_type;
-    uint64_t write_ack_count;      /* UINT64_MAX: all eligible */
-    uint64_t write_ack_timeout_ms; /* 0: for ever */
-    uint64_t write_concurrency;    /* to one backup at once; 0: unlimited */
+    uint64_t write_ack_count;      /* UINT64_MAX: all eligible backups */
+    uint64_t write_ack_timeout_ms; /* 0: unlimited */
+    uint64_t write_concurrency;    /* to a backup at the same time; 0: unlimited */
     uint64_t retry_interval_ms;
     uint64_t retry_backoff_base_ms;
     uint64_t retry_max_retries_per_round;
     uint64_t retry_quarantine_after_failures;
 
-    uint64_t
-        read_stale_ms; /* backups may lack changes that are no older; 0: none; UINT64_MAX: any */
+    /* reads may use backups that lack changes up to this age; 0: none; UINT64_MAX: any */
+    uint64_t read_stale_ms;
     enum durability durability;
     int log_level; /* enum log_level */
     bool log_json;
@@ -133,28 +149,28 @@ struct conf {
 };
 
 /*
- * Find, read and check.  `named` is what --config gave, or NULL.  On REFUSED
- * the problems say all that is wrong (and *conf is NULL); on DONE there may
- * still be problems that are only warnings (text begins with "warning: ").
+ * Find, read and check the configuration. `named` is the value of --config, or NULL. REFUSED: the
+ * problems contain all errors, and *conf is NULL. After DONE, the problems may contain warnings;
+ * their text begins with "warning: ".
  */
 enum outcome conf_load(struct conf **, const char *named, struct conf_problems *);
 
 /*
- * The configuration of a knarr-worker: `worker`, and as its only backup the place that it has.
+ * The configuration of a knarr-worker: `worker`, and the worker's place as the only backup.
  *
  *     { "server": "tcp://knarr.example.com:1935", "key": "far", "server_key": "home",
  *       "backup": { "name": "far", "backend": "local", "local": { "local_dir": "/srv/knarr" } } }
  */
 enum outcome conf_load_worker(struct conf **, const char *named, struct conf_problems *);
 
-/* The same on bytes in memory: for tests, the fuzzer and doctor. */
+/* Parse a configuration in memory: for tests, the fuzzer and doctor. */
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,
     struct conf_problems *);
 
 void conf_free(struct conf **);
 void conf_problems_free(struct conf_problems *);
 
-/* One problem as people see it: "ov.conf:12: storage.agfs.backend: ...". */
+/* A problem as a line for users: "ov.conf:12: storage.agfs.backend: ...". */
 char *conf_problem_line(const struct conf_problem *, const char *file);
 
 #endif

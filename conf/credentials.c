@@ -1,6 +1,7 @@
 /*
- * Credentials as the AWS tools find them: $AWS_ACCESS_KEY_ID and its fellows, else the profile
- * $AWS_PROFILE of ~/.aws/credentials.  That file is read by whoever needs them, because others renew them.
+ * Credentials as in the AWS tools: $AWS_ACCESS_KEY_ID and related variables, or the profile
+ * $AWS_PROFILE in ~/.aws/credentials. For the file, only the path is stored. The keys are read
+ * before their use, because other programs renew the keys.
  */
 #include "conf/stores.h"
 

@@ -1,5 +1,5 @@
 /*
- * encryption: whether files are sealed, and who keeps the root key.
+ * encryption: whether files are encrypted, and who keeps the root key.
  */
 
 #include "base/memory.h"
@@ -19,7 +19,7 @@ read_local(struct reader *self, json_t *json, const struct spot *spot, void *tar
     read_object(self, json, spot, &local, target);
 }
 
-/* Not in the table as a text: it would be shown when it changes. */
+/* The table would show the token in messages about changes. */
 static void
 read_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
 {
@@ -62,7 +62,7 @@ static const struct key encryption_keys[] = {
 };
 static const struct object encryption = OBJECT("encryption", encryption_keys);
 
-/* Read where it is named, so that it is wrong in the same way as everything else here. */
+/* Read the key file now, to report its errors together with the errors in ov.conf. */
 static void
 read_key(struct reader *self, const struct spot *spot)
 {
@@ -71,17 +71,21 @@ read_key(struct reader *self, const struct spot *spot)
 
     if (keys_read(conf->key_file, &conf->keys, &report) == DONE)
         conf->key_id = keys_id(conf->keys, 0);
-    else if (report.cause != CAUSE_NOT_FOUND) /* a start makes one */
+    else if (report.cause != CAUSE_NOT_FOUND) /* the first start creates the file */
         complain(self, spot, "%s", report.text);
 }
 
-/* Also if nothing is to be encrypted any more, and some files still are. */
+/*
+ * The key is also necessary after encryption was turned off with legacy_plaintext: some files may
+ * still be encrypted.
+ */
 void
 settle_key(struct reader *self)
 {
     const struct spot spot = { NULL, "encryption", 0 }, local_spot = { &spot, "local", 0 };
     const struct spot file_spot = { &local_spot, "key_file", 0 };
-    char *given = self->conf->key_file, *absolute = *given ? places_absolute(given) : NULL;
+    char *given = self->conf->key_file,
+         *absolute = *given ? places_given(self->conf->file, given) : NULL;
     struct shown shown;
 
     self->conf->key_file = absolute;
@@ -97,7 +101,7 @@ settle_key(struct reader *self)
     free(given);
 }
 
-/* What is in Vault is fetched when it is needed: a client reads this file, too. */
+/* Check only the settings. Clients also read this file, so only the server fetches the key. */
 static void
 check_vault(struct reader *self, const struct spot *above)
 {
@@ -132,7 +136,7 @@ read_encryption(struct reader *self, json_t *json)
             "volcengine_kms is not supported yet in this version; 'local' and 'vault' are");
 }
 
-/* Another key in the same place. */
+/* Detects a new key in the same file. */
 static const struct key id_keys[] = {
     { ROW_NUMBER("key", conf, key_id, 0, 0, UINT64_MAX, NULL), .needs_restart = true },
 };

@@ -16,7 +16,7 @@ settle_ipc(struct reader *reader, const struct spot *spot, char *take_path)
     if (strlen(take_path) > SOCKET_PATH_MAX)
         complain(reader, spot,
             "the socket's path %s is %zu bytes long, and a socket's path has at most %d; set a "
-            "shorter one, for instance 'ipc:///run/knarr.sock'",
+            "shorter one, for instance 'ipc:///run/knarr/knarr.sock'",
             take_path, strlen(take_path), (int) SOCKET_PATH_MAX);
     else
         endpoint = memory_print("ipc://%s", take_path);
@@ -36,7 +36,7 @@ given_ipc(struct reader *reader, const struct spot *spot, const char *given)
             show_text(given, &shown));
         return NULL;
     }
-    absolute = places_absolute(path);
+    absolute = places_given(reader->conf->file, path);
     if (absolute)
         return settle_ipc(reader, spot, absolute);
     complain(reader, spot, "%s: nobody of that name has a home here", show_text(given, &shown));
@@ -62,7 +62,7 @@ is_loopback(const char *host)
     return inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
 }
 
-/* A name cannot be bound to, an address can. */
+/* Sockets are bound to addresses, not to names. */
 static const char *
 address_of(const char *host)
 {
@@ -71,7 +71,7 @@ address_of(const char *host)
     return strcmp(host, "*") == 0 ? "0.0.0.0" : host;
 }
 
-/* "[::]" is one of IPv6. */
+/* IPv6 addresses have brackets: "[::]". */
 static bool
 is_address(const char *host)
 {

@@ -2,22 +2,22 @@
 #define CONF_ENDPOINT_H
 
 /*
- * endpoint - where the server listens, for clients or for workers: "ipc:///path" or
+ * endpoint - the address of the server for clients or workers: "ipc:///path" or
  * "tcp://127.0.0.1:1934".
  *
- * A socket's path has at most 107 bytes.  Without keys tcp is for the loopback only.
+ * The path of a socket has at most 107 bytes. Without keys, tcp is limited to the loopback address.
  */
 
 #include "conf/problems.h"
 
 struct endpoint_terms {
-    const char *socket;   /* below the workspace, where none is given */
-    const char *keys_key; /* what their directory is called in the configuration */
-    const char *keys;     /* as given, or NULL */
-    const char *port;     /* the usual one */
+    const char *socket;   /* the default path, below the workspace */
+    const char *keys_key; /* the name of the setting for the directory of keys */
+    const char *keys;     /* the value of this setting, or NULL */
+    const char *port;     /* the usual port, for messages */
 };
 
-/* What was given, or the default (given NULL); NULL after a complaint. */
+/* Returns the checked endpoint, or the default for `given` NULL. NULL after a complaint. */
 char *endpoint_settle(struct reader *, const struct spot *, const char *given,
     const struct endpoint_terms *);
 

@@ -9,7 +9,7 @@ enum { NAME_MAX_BYTES = 128 };
 
 struct expansion {
     struct reader *reader;
-    const char *at, *end; /* what is left */
+    const char *at, *end; /* the rest of the text */
     char *into;
     size_t length, room;
     unsigned line;
@@ -22,7 +22,7 @@ is_name_byte(char byte)
     return isalnum((unsigned char) byte) || byte == '_';
 }
 
-/* The reference ahead: its bytes, and the name in it. False if it is only a '$'. */
+/* Parse the reference at this position, and its name. False for a '$' without a name. */
 static bool
 see_reference(const struct expansion *self, struct view *reference, struct view *name)
 {
@@ -73,7 +73,7 @@ is_one_value(const char *value)
     return parsed != NULL;
 }
 
-/* Its line breaks become blanks, so that the lines below keep their numbers. */
+/* Replace line breaks in the value by blanks, so that later lines keep their numbers. */
 static bool
 put_value(struct expansion *self, const char *value)
 {
@@ -87,7 +87,7 @@ put_value(struct expansion *self, const char *value)
     return true;
 }
 
-/* What stands for the variable: its value, or something harmless after a complaint. */
+/* The value of the variable, or a harmless value after a complaint. */
 static const char *
 checked_value(struct expansion *self, struct view reference, const char *value)
 {
@@ -122,7 +122,7 @@ put_variable(struct expansion *self, struct view reference, struct view name)
     return put(self, reference);
 }
 
-/* One byte, or inside a string an escape with the byte that follows it. */
+/* Copy a byte, or in a string a backslash with the next byte. */
 static bool
 put_byte(struct expansion *self)
 {

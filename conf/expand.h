@@ -2,20 +2,19 @@
 #define CONF_EXPAND_H
 
 /*
- * expand - $NAME and ${NAME} in the raw text, from the environment.
+ * expand - $NAME and ${NAME} in the raw text, with values from the environment.
  *
- * Inside a JSON string the value is put in as it is, so it may not hold what
- * would end or bend the string: a quote, a backslash, a control byte.  Outside
- * it must be one whole JSON value.  Anything else is a complaint: a variable
- * cannot add a key or close an object unnoticed.  A variable that is not set
- * stays as it is written, with a warning.  Lines stay lines.
+ * In a JSON string, a value must not contain quotes, backslashes or control characters. Outside of
+ * strings, a value must be a complete JSON value. So a variable cannot add a key or close an object
+ * unnoticed. References to unset variables stay unchanged, with a warning. Line numbers stay the
+ * same.
  */
 
 #include "conf/problems.h"
 
 enum { CONF_BYTES_MAX = 1 << 20 };
 
-/* On the heap and terminated; *length is set.  NULL after a complaint that it grew too large. */
+/* Returns text on the heap with a NUL at the end, and *length. NULL: the result is too large. */
 char *expand(struct reader *, struct view text, size_t *length);
 
 #endif

@@ -1,11 +1,11 @@
 /*
  *     pattern      = ["(?i)"] alternatives
  *     alternatives = sequence { "|" sequence }
- *     sequence     = { atom [ "?" ] } [ "$" ]         the "$" only where nothing encloses it
+ *     sequence     = { atom [ "?" ] } [ "$" ]         "$" only outside of groups
  *     atom         = literal | "\" sign | set | "(" [ "?:" ] alternatives ")"
  *
- * Each part becomes the list of all texts that it matches; a sequence is the
- * product of its parts.  The lists are bounded, so is the depth.
+ * Each part of a pattern becomes a list of all matching texts. The list of a sequence is the
+ * product of the lists of its parts. The length of lists and the depth of groups are limited.
  */
 #include "conf/extensions.h"
 
@@ -67,7 +67,7 @@ has(const struct extensions *list, const char *text)
     return false;
 }
 
-/* What either matches, in `into`. */
+/* Add alternatives to `into`, without duplicates. */
 static void
 unite(struct parsing *self, struct extensions *into, struct extensions *take)
 {
@@ -82,7 +82,7 @@ unite(struct parsing *self, struct extensions *into, struct extensions *take)
         fail(self, self->at, "makes it more than 1024 extensions");
 }
 
-/* One behind the other, in `into`. */
+/* Append each text of `take` to each text of `into`. */
 static void
 multiply(struct parsing *self, struct extensions *into, struct extensions *take)
 {
@@ -119,7 +119,7 @@ add_letter(struct extensions *list, unsigned char letter)
 
 static void parse_alternatives(struct parsing *, struct extensions *);
 
-/* A byte that stands for itself. */
+/* True for bytes without a special meaning. */
 static bool
 is_literal(unsigned char byte)
 {
@@ -140,7 +140,7 @@ parse_escape(struct parsing *self, unsigned char *letter)
     return true;
 }
 
-/* One end of a range. */
+/* A single byte in a set, or an end of a range. */
 static bool
 parse_member(struct parsing *self, unsigned char *letter)
 {
@@ -271,9 +271,9 @@ parse_alternatives(struct parsing *self, struct extensions *list)
     }
 }
 
-/* ---- the whole -------------------------------------------------------------------------- */
+/* ---- extensions ------------------------------------------------------------------------- */
 
-/* The dot in front of it is no part of an extension, and there is none in it. */
+/* Remove a leading dot. Other dots are errors, because an extension never contains a dot. */
 static void
 settle(struct parsing *self, struct extensions *list)
 {

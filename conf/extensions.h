@@ -2,41 +2,40 @@
 #define CONF_EXTENSIONS_H
 
 /*
- * extensions - the file extensions that a pattern of a FileExtensionPolicy means.
+ * extensions - the file extensions that match a pattern of a FileExtensionPolicy.
  *
- * The extension of a file is what stands behind the last '.' of its name:
- * "gz" for "x.tar.gz".  A name without one, ".profile" and "x." have none.
- * A pattern has to match the whole of it, in either case of ASCII letters.
+ * The extension of a file is the text after the last '.' of its name: "gz" for "x.tar.gz".
+ * ".profile", "x." and names without a dot have no extension. A pattern must match the whole
+ * extension. The case of ASCII letters has no effect.
  *
- * Only patterns that mean a list are taken:
+ * A pattern must have a finite list of matches:
  *
  *     (pdf|ppt|zip)     jpe?g     mp[34]     \.docx?$     (?i)html?
  *
- * literals, groups, alternatives, '?' and sets; a "\." in front and a "$"
- * behind say nothing new.  Then whether two rules meet, and whether one takes
- * a file, is looked up and not guessed; for all other regular expressions it
- * could not be decided, so they are refused.
+ * Literals, groups, alternatives, '?' and sets are allowed. "\." at the start and "$" at the end
+ * have no effect. With these lists, overlaps between rules can be computed exactly. With other
+ * regular expressions, an exact answer would be impossible, so they are refused.
  */
 
 #include "base/view.h"
 
-enum { EXTENSIONS_MAX = 1024 }; /* that one pattern may mean */
+enum { EXTENSIONS_MAX = 1024 }; /* for each pattern */
 
 struct extensions {
-    char **at; /* ASCII letters are small */
+    char **at; /* with ASCII letters in lower case */
     size_t count;
 };
 
 struct pattern_flaw {
-    size_t place; /* 1-based: the byte of the pattern */
+    size_t place; /* the position in the pattern, from 1 */
     char why[128];
 };
 
-/* False: the flaw says why not, and nothing is kept. */
+/* False: `flaw` has the reason, and the list is empty. */
 bool extensions_parse(const char *pattern, struct extensions *, struct pattern_flaw *);
 void extensions_free(struct extensions *);
 
-/* Of the file at a path; empty if it has none. */
+/* The extension of a file; empty if the name has no extension. */
 struct view extension_of(struct view path);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/rights.h"
 #include "conf/expand.h"
 #include "conf/places.h"
 
@@ -95,7 +96,10 @@ read_file(struct reader *reader, const char *file, size_t *length)
     char *bytes;
 
     if (fd < 0) {
-        complain_line(reader, 0, NULL, "cannot be opened: %s", strerror(errno));
+        const int error = errno;
+
+        complain_line(reader, 0, NULL, "cannot be opened: %s%s", strerror(error),
+            rights_advice(error, file).text);
         return NULL;
     }
     bytes = read_open_file(reader, fd, length);

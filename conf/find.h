@@ -2,15 +2,15 @@
 #define CONF_FIND_H
 
 /*
- * find - which file is the configuration, and its bytes.
+ * find - the path and the content of the configuration file.
  */
 
 #include "conf/problems.h"
 
-/* The first that counts, on the heap; NULL after a complaint. `named` may be NULL. */
+/* The path on the heap, or NULL after a complaint. `named` may be NULL. */
 char *find_file(struct reader *, const char *named);
 
-/* At most 1 MiB, on the heap; NULL after a complaint. */
+/* The content on the heap, at most 1 MiB, or NULL after a complaint. */
 char *read_file(struct reader *, const char *file, size_t *length);
 
 #endif

@@ -2,15 +2,16 @@
 #define CONF_GUESS_H
 
 /*
- * guess - what somebody meant who wrote something slightly different.
+ * guess - suggestions for misspelt words.
  *
  *     struct guess guess = guess_begin("asynch");
  *     guess_try(&guess, "sync");
  *     guess_try(&guess, "async");
  *     guess_phrase(&guess)        "; did you mean 'async'?", or ""
  *
- * By the number of letters to add, drop, change or swap with their neighbour
- * (optimal string alignment), whatever their case; a third of the word at most.
+ * The distance is the number of letters to add, remove, change, or swap with a neighbour (optimal
+ * string alignment), without regard to case. The limit is a third of the word, or two letters for
+ * short words.
  */
 
 #include <stddef.h>

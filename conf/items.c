@@ -1,5 +1,5 @@
 /*
- * storage.agfs.backups.items[]: one backup each.
+ * storage.agfs.backups.items[]: the list of backups.
  */
 
 #include "base/memory.h"
@@ -11,7 +11,8 @@ enum { NAME_BYTES = 128 };
 
 struct item {
     char *name, *backend;
-    struct conf_backend *backup; /* what it becomes */
+    bool has_history;
+    struct conf_backend *backup; /* the result */
 };
 
 /* ---- operations ----------------------------------------------------------------- */
@@ -121,6 +122,7 @@ read_sealing(struct reader *self, json_t *json, const struct spot *spot, void *t
 static const struct key item_keys[] = {
     { ROW_TEXT("name", item, name, NULL) },
     { ROW_TEXT("backend", item, backend, NULL) },
+    { ROW_FLAG("history", item, has_history, true) },
     { ROW_SEEN("local", KEY_OBJECT) },
     { ROW_SEEN("localfs", KEY_OBJECT) },
     { ROW_SEEN("memory", KEY_OBJECT) },
@@ -161,7 +163,7 @@ require(struct reader *self, json_t *json, const struct spot *spot, const char *
         complain(self, &(struct spot){ spot, key, 0 }, "missing: every backup needs one");
 }
 
-/* The keys of its workers are in files that are called NAME and NAME..2 (roster.h). */
+/* The key files of a backup's workers are named NAME and NAME..2 (roster.h). */
 static void
 check_remote_name(struct reader *self, const struct spot *item_spot, const char *name)
 {
@@ -179,6 +181,7 @@ read_item(struct reader *self, json_t *json, const struct spot *spot, void *unus
     (void) unused;
     set_defaults(&item_object, &item);
     read_object(self, json, spot, &item_object, &item);
+    item.backup->has_history = item.has_history;
     if (json_is_object(json)) {
         require(self, json, spot, "name");
         require(self, json, spot, "backend");

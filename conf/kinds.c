@@ -3,8 +3,9 @@
 #include "conf/guess.h"
 
 static const struct key local_keys[] = {
-    { ROW_TEXT("local_dir", parameters, local_dir, NULL) }, /* the guide's name for it */
-    { ROW_TEXT("workspace", parameters, workspace, NULL) }, /* newer OpenViking's */
+    { ROW_TEXT("local_dir", parameters, local_dir, NULL) }, /* the name in OpenViking's guide */
+    /* the name in newer versions of OpenViking */
+    { ROW_TEXT("workspace", parameters, workspace, NULL) },
 };
 static const struct object local = OBJECT("a local backup", local_keys);
 

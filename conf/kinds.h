@@ -2,13 +2,13 @@
 #define CONF_KINDS_H
 
 /*
- * kinds - what a backup's "backend" may say, and the parameters of each.
+ * kinds - the values of "backend" in a backup, and the parameters of each kind.
  */
 
 #include "conf/stores.h"
 
 struct parameters {
-    char *local_dir, *workspace; /* local: two names for one thing; NULL if not given */
+    char *local_dir, *workspace; /* local: two names for the same setting; NULL if not given */
     char *place;                 /* flaky, in test builds */
     uint64_t max_bytes;          /* memory */
     enum refill refill;
@@ -16,18 +16,18 @@ struct parameters {
 };
 
 struct kind {
-    const char *name;                /* what the configuration says */
-    const char *kind;                /* what the backend calls itself; NULL: not there yet */
-    const struct object *parameters; /* NULL: has none */
+    const char *name;                /* the name in the configuration */
+    const char *kind;                /* the name of the backend; NULL: not supported yet */
+    const struct object *parameters; /* NULL: not supported yet */
 };
 
 extern const struct kind kinds[];
 extern const size_t kind_count;
 
-/* NULL after a complaint, if there is no such kind, or not yet. */
+/* NULL after a complaint about an unknown or unsupported kind. */
 const struct kind *kind_find(struct reader *, const struct spot *, const char *name);
 
-/* Fills in the backup's kind, place and parameters from its object, which is `json`. */
+/* Set the kind, the place and the parameters of a backup. `json` is the object of the backup. */
 void parameters_settle(struct reader *, json_t *json, const struct spot *, const struct kind *,
     struct conf_backend *);
 

@@ -14,7 +14,7 @@ skip_blank(struct scan *self)
         self->line += *self->at == '\n';
 }
 
-/* Blank, then this byte if it is there. */
+/* Skip blanks, then skip `byte`. False if another byte follows. */
 static bool
 accept(struct scan *self, char byte)
 {
@@ -25,7 +25,7 @@ accept(struct scan *self, char byte)
     return true;
 }
 
-/* The token with its quotes. */
+/* Returns the string with its quotes. */
 static struct view
 scan_string(struct scan *self)
 {
@@ -83,7 +83,7 @@ key_is(struct view token, const char *key)
     return is_same;
 }
 
-/* Go to one part of the value ahead; the line is that of its key or itself. */
+/* Go to the value of a key. `line` becomes the line of the key. */
 static bool
 enter_member(struct scan *self, const char *key, unsigned *line)
 {
@@ -120,7 +120,7 @@ enter_element(struct scan *self, size_t index, unsigned *line)
     return false;
 }
 
-/* False once a part was not there; the line stays that of the last that was. */
+/* False if a part does not exist. `line` is then the line of the last existing part. */
 static bool
 enter(struct scan *self, const struct spot *spot, unsigned *line)
 {
@@ -144,6 +144,16 @@ locate_line(struct view text, const struct spot *spot)
 
     if (text.length > 0)
         enter(&scan, spot, &line);
+    return line;
+}
+
+unsigned
+locate_offset(struct view text, size_t offset)
+{
+    unsigned line = 1;
+
+    for (size_t i = 0; i < offset && i < text.length; i++)
+        line += text.at[i] == '\n';
     return line;
 }
 

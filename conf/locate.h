@@ -2,21 +2,24 @@
 #define CONF_LOCATE_H
 
 /*
- * locate - on which line of the text a part of the JSON stands.
+ * locate - the line of a JSON value in the text.
  *
- * The JSON library does not keep places, so the text is walked again when
- * something has to be told.  It must be valid JSON: it has been parsed before.
+ * The JSON library does not store positions, so each message scans the text again. The text must be
+ * valid JSON.
  */
 
 #include "conf/problems.h"
 
 /*
- * 1-based: of the key, or of the element of a list; where the spot is not
- * there, of the deepest part above it that is.
+ * The line of a key or of a list element, from 1. If the spot does not exist, the line of the
+ * nearest existing parent.
  */
 unsigned locate_line(struct view text, const struct spot *);
 
-/* Every key that an object holds a second time is a complaint. */
+/* The line of a byte in any text. */
+unsigned locate_offset(struct view text, size_t offset);
+
+/* Complain about each duplicate key in an object. */
 void locate_duplicates(struct reader *);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * storage.agfs.knarr: our own settings.  The numbers are rows of
- * conf/settings.def; the words, the endpoint and read_consistency are here.
+ * storage.agfs.knarr: settings that OpenViking does not have. conf/settings.def has the numbers.
+ * This file has the words, the endpoints and read_consistency.
  */
 
 #include "base/memory.h"
@@ -49,13 +49,14 @@ read_consistency(struct reader *self, json_t *value, const struct spot *spot, vo
             show_value(value, &shown));
 }
 
-/* ---- all -------------------------------------------------------------------------- */
+/* ---- settings ----------------------------------------------------------------------- */
 
 static const struct key own_keys[] = {
     { ROW_TEXT("endpoint", conf, endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("curve_dir", conf, curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
+    { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
     { ROW_WORD("durability", conf, durability, durability_words), .needs_restart = true },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
@@ -71,7 +72,7 @@ static const struct key own_keys[] = {
 };
 static const struct object own = OBJECT("storage.agfs.knarr", own_keys);
 
-/* A directory of keys, and what listens with them. */
+/* Check an endpoint and its directory of keys. */
 static void
 settle_listener(struct reader *self, const struct spot *parent, const char *endpoint_key,
     char **endpoint, char **keys, const struct endpoint_terms *terms)
@@ -84,7 +85,7 @@ settle_listener(struct reader *self, const struct spot *parent, const char *endp
     free(given);
     if (!directory)
         return;
-    *keys = places_absolute(directory);
+    *keys = places_given(self->conf->file, directory);
     if (!*keys)
         complain(self, &spot, "%s: nobody of that name has a home here",
             show_text(directory, &shown));
@@ -121,7 +122,7 @@ read_own_settings(struct reader *self, json_t *json, const struct spot *spot)
                 conf->worker_curve_dir, "1935" });
 }
 
-/* How old a copy may be is the one setting that is no row of its own. */
+/* read_consistency has its own function and no typed row, so the comparison needs this row. */
 static const struct key staleness_keys[] = {
     { ROW_NUMBER("read_consistency.max_staleness_ms", conf, read_stale_ms, 0, 0, UINT64_MAX,
         "ms") },

@@ -1,5 +1,5 @@
 /*
- * Where a backup lives and how, from the parameters of its kind.
+ * The place and the parameters of a backup.
  */
 
 #include "base/memory.h"
@@ -16,48 +16,54 @@ static const char *const relations[] = {
 };
 
 static bool
-is_apart(struct reader *self, const struct spot *spot, const char *place, const char *other,
-    const char *whose)
+is_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backup,
+    const char *other, const struct location *location, const char *whose)
 {
-    enum relation relation = places_relation(place, other);
+    enum relation relation = location_compare(&backup->location, location);
 
     if (relation != APART)
-        complain(self, spot, "%s %s %s, the place of %s", place, relations[relation], other, whose);
+        complain(self, spot, "%s %s %s, the place of %s", backup->place, relations[relation], other,
+            whose);
     return relation == APART;
 }
 
 static bool
-is_apart_from_backup(struct reader *self, const struct spot *spot, const char *place,
+is_apart_from_backup(struct reader *self, const struct spot *spot, const struct conf_backend *one,
     const struct conf_backend *backup)
 {
     struct shown shown;
     char *whose;
     bool is_so;
 
-    if (!backup->place || strcmp(backup->kind, "local") != 0)
+    if (!backup->location.name)
         return true;
     whose = memory_print("backup %s", show_text(backup->name, &shown));
-    is_so = is_apart(self, spot, place, backup->place, whose);
+    is_so = is_apart(self, spot, one, backup->place, &backup->location, whose);
     free(whose);
     return is_so;
 }
 
-/* One clash is enough: what contains the primary most likely contains the journal too. */
+/* Report only the first overlap: a directory around the primary often contains the journal, too. */
 static void
-check_place(struct reader *self, const struct spot *spot, const char *place)
+check_place(struct reader *self, const struct spot *spot, struct conf_backend *backup)
 {
     const struct conf *conf = self->conf;
     char *own = places_below(conf->workspace, ".knarr");
-    bool go_on = strcmp(conf->primary.kind, "local") != 0 ||
-        is_apart(self, spot, place, conf->primary.place, "the primary");
+    struct location journal;
+    bool go_on;
 
-    go_on = go_on && is_apart(self, spot, place, own, "the journal");
+    location_find(&journal, own, conf->workspace);
+    location_find(&backup->location, backup->place, conf->workspace);
+    go_on = strcmp(conf->primary.kind, "local") != 0 ||
+        is_apart(self, spot, backup, conf->primary.place, &conf->primary.location, "the primary");
+    go_on = go_on && is_apart(self, spot, backup, own, &journal, "the journal");
     for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++)
-        go_on = is_apart_from_backup(self, spot, place, &conf->backups[i]);
+        go_on = is_apart_from_backup(self, spot, backup, &conf->backups[i]);
+    location_fini(&journal);
     free(own);
 }
 
-/* The two names for it agree, or there is only one. */
+/* local_dir and workspace are names of the same setting, so their values must be equal. */
 static const char *
 given_directory(struct reader *self, const struct spot *spot, const struct parameters *parameters)
 {
@@ -83,7 +89,7 @@ settle_local(struct reader *self, const struct spot *item_spot, const struct spo
     if (!given)
         backup->place = places_below(self->conf->workspace, beside);
     else if (*given)
-        backup->place = places_absolute(given);
+        backup->place = places_given(self->conf->file, given);
     free(beside);
     if (given && !*given)
         complain(self, &key, "the directory is empty");
@@ -95,7 +101,7 @@ settle_local(struct reader *self, const struct spot *item_spot, const struct spo
     else if (strlen(backup->place) >= PATH_BYTES_MAX)
         complain(self, &key, "the directory's path is too long");
     else
-        check_place(self, given ? &key : item_spot, backup->place);
+        check_place(self, given ? &key : item_spot, backup);
 }
 
 /* ---- parameters ------------------------------------------------------------------- */
@@ -109,7 +115,7 @@ kind_named(const char *name)
     return NULL;
 }
 
-/* Parameters under another kind's name would be passed over: say so. */
+/* Parameters of another kind have no effect, so warn about them. */
 static void
 check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
     const struct kind *kind, const char *used)

@@ -2,37 +2,76 @@
 #define CONF_PLACES_H
 
 /*
- * places - whether two directories are, or hold, one another.
+ * places - overlaps between directories.
  *
- * A backup that writes into its primary's directory, or another's, would
- * replicate into itself or be overwritten.  Names do not tell: there are
- * symbolic links, "..", relative paths and bind mounts, and a directory may
- * not be there yet.  So the longest existing part of each path is resolved,
- * and three things are compared:
+ * A backup inside the directory of the primary or of another backup would copy itself or be
+ * overwritten. A comparison of the given paths is not enough: there are symbolic links, "..",
+ * relative paths and bind mounts, and a directory may not exist yet. So two properties are
+ * compared:
  *
- *     the resolved names                                (links, "..", relative)
- *     device and inode of one with each ancestor of the other    (bind mounts)
- *     where in its file system the mount table says each is (mounted subtrees)
+ *     the names without symbolic links
+ *     the positions in the file systems, according to the mount table
  *
- * The last two are for paths on different mounts.
+ * Every command reads the configuration, and must not hang if a backup is on a dead NFS server. So
+ * links are followed only on the file systems of "/" and of the workspace, which the server always
+ * needs. Other file systems are not accessed.
  */
 
 #include <stdbool.h>
+#include <stddef.h>
 
-enum relation { APART, SAME, INSIDE, AROUND }; /* the first is ... the second */
+struct location {
+    char *name;    /* without symbolic links */
+    char *mounted; /* "/8:1/data/viking": the device, and the path in its file system */
+};
 
-enum relation places_relation(const char *a, const char *b);
+/* `home` is the workspace, or another directory on a file system that responds. */
+void location_find(struct location *, const char *path, const char *home);
+void location_fini(struct location *);
 
-/* A path without links, ".", ".." or empty parts, as far as it exists; on the heap. */
-char *places_resolve(const char *path);
+enum relation { APART, SAME, INSIDE, AROUND }; /* INSIDE: the first is inside the second */
+
+enum relation location_compare(const struct location *, const struct location *);
 
 /*
- * An absolute path from one that a configuration gives: "~" and "~user" are
- * home directories, anything relative is below the working directory.  NULL if
- * there is no such home; on the heap.
+ * The absolute path for a path in a configuration, on the heap. "~" and "~user" are home
+ * directories. Relative paths start at the working directory. NULL if the home directory does not
+ * exist.
  */
 char *places_absolute(const char *path);
 
+/*
+ * The same for a path in the configuration `file`. In the configuration of the system service, "~"
+ * and relative paths start at the directory of the service. So clients find the server, whatever
+ * their user and working directory.
+ */
+char *places_given(const char *file, const char *path);
+
 char *places_below(const char *directory, const char *path); /* "/data", "a/b": "/data/a/b" */
+
+/* ---- mounts.c: the mount table ---------------------------------------------------- */
+
+struct mount {
+    char *device; /* "8:1" */
+    char *root;   /* the mounted directory of the file system */
+    char *point;  /* the mount point */
+};
+
+struct mounts {
+    struct mount *at;
+    size_t count;
+};
+
+void mounts_read(struct mounts *);
+/* The mount of a path without links. NULL: the path is in a chroot that is no mount point. */
+const struct mount *mounts_find(const struct mounts *, const char *path);
+void mounts_free(struct mounts *);
+
+/*
+ * A path without links, ".", ".." and empty parts, on the heap. Missing directories stay in the
+ * path. Links are followed only on the file systems of "/" and `home`. `home` must not contain
+ * links.
+ */
+char *mounts_resolve(const struct mounts *, const char *path, const char *home);
 
 #endif

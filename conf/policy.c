@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <uthash.h>
 
-struct row { /* an extension, and the first rule that takes it */
+struct row { /* an extension, and the first rule with this extension */
     UT_hash_handle hh;
     size_t rule;
     char extension[];
@@ -21,7 +21,7 @@ struct policies {
     struct policy *rules;
     size_t count;
     struct row *rows;
-    struct limit *limits; /* in the order of the rules, each smaller than all before it */
+    struct limit *limits; /* in the order of the rules, with decreasing sizes */
     size_t limit_count;
 };
 
@@ -52,7 +52,7 @@ policies_add_extensions(struct policies *self, const struct extensions *list)
     }
 }
 
-/* Behind one that takes smaller files already, it would never be the first. */
+/* After an equal or smaller limit, this limit can never match first. */
 void
 policies_add_limit(struct policies *self, uint64_t max_bytes)
 {
@@ -152,7 +152,7 @@ policies_equal(const struct policies *a, const struct policies *b)
     return true;
 }
 
-/* ---- what rules distinguish ------------------------------------------------------------- */
+/* ---- extensions and limits -------------------------------------------------------------- */
 
 size_t
 policies_extension_count(const struct policies *self)

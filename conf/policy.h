@@ -2,16 +2,14 @@
 #define CONF_POLICY_H
 
 /*
- * policy - rules about files, in the order in which they are written: the
- * first that takes a file decides.
+ * policy - ordered rules for files. The first matching rule decides.
  *
- *     FileExtensionPolicy   takes a file by its extension, see conf/extensions.h
- *     FileOverSizePolicy    takes a file of more bytes than so many MiB
+ *     FileExtensionPolicy   matches extensions, see conf/extensions.h
+ *     FileOverSizePolicy    matches files above a size in MiB
  *
- * A list of rules is compiled once: a table says which is the first rule for
- * an extension, and of the sizes only those are kept that can be the first.
- * So a file costs one look into the table, however many rules there are.
- * Directories are never taken; callers do not ask for them.
+ * Lists are compiled once: a hash table has the first rule for each extension, and limits that can
+ * never match first are dropped. So a match costs a single lookup, however many rules exist. Rules
+ * never match directories; callers only ask for files.
  */
 
 #include "conf/extensions.h"
@@ -20,27 +18,27 @@
 #include <stdint.h>
 
 struct policy {
-    size_t index; /* in its list, from 0 */
+    size_t index; /* position in the list, from 0 */
     char *text;   /* "excludes[0]: FileOverSizePolicy 50 MiB" */
 };
 
-struct policies; /* NULL: a list without rules */
+struct policies; /* NULL: an empty list */
 
-/* The next rule of a list, which is made if there is none yet; then what it takes. */
+/* Add a rule, and create the list if necessary. Then add the extensions or the limit. */
 void policies_begin(struct policies **, size_t index, char *take_text);
 void policies_add_extensions(struct policies *, const struct extensions *);
 void policies_add_limit(struct policies *, uint64_t max_bytes);
 void policies_free(struct policies **);
 
-/* The first rule that takes a file of that name and size, or NULL. */
+/* The first rule that matches a file with this path and size, or NULL. */
 const struct policy *policies_match(const struct policies *, struct view path, uint64_t size);
 
 void policies_each_rule(const struct policies *, void (*each)(void *context, const struct policy *),
     void *context);
-/* They take the same files by the same rules. */
+/* True if both lists match the same files with the same rules. */
 bool policies_equal(const struct policies *, const struct policies *);
 
-/* All that rules distinguish: extensions, and the largest sizes not taken. */
+/* All extensions and limits in the rules. Files that differ in neither match the same rule. */
 size_t policies_extension_count(const struct policies *);
 void policies_each_extension(const struct policies *,
     void (*each)(void *context, const char *extension), void *context);

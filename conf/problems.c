@@ -116,7 +116,7 @@ spot_line(const struct reader *self, const struct spot *spot)
     return line;
 }
 
-/* Looking for the line is what costs, so not for problems that are only counted. */
+/* Finding the line is slow, so skip this step for problems that are only counted. */
 static unsigned
 line_of(struct reader *self, const struct spot *spot)
 {

@@ -1,12 +1,10 @@
 /*
- * storage.agfs.redirects: read strictly, and compared with what the targets
- * exclude.
+ * storage.agfs.redirects: read the rules, and compare the rules with the excludes of the targets.
  *
- * Rules distinguish files by two things only: the extension, of which finitely
- * many are named, and the size, by finitely many limits.  So a file for every
- * extension (and one without any) and a size for every span between two limits
- * stand for all files that there can be, and asking what becomes of each of
- * them decides whether a target excludes what would be redirected to it.
+ * Rules distinguish files only by extension and size, and contain a finite number of extensions and
+ * limits. So a finite set of sample files represents all possible files: every named extension and
+ * no extension, each with a size from every range between two limits. If a target excludes a
+ * redirected file, the same happens to one of the samples.
  */
 #include "base/memory.h"
 #include "conf/guess.h"
@@ -20,14 +18,14 @@ struct comparing {
     const struct spot *spot; /* of the redirects */
     json_t *json;
     const struct policies *redirects;
-    struct conf_targets *targets; /* of each rule */
-    size_t backup;                /* the target */
+    struct conf_targets *targets; /* for each rule */
+    size_t backup;                /* the current target */
     uint64_t *sizes;
     size_t size_count;
-    uint64_t told[4]; /* a bit a rule */
+    uint64_t told[4]; /* a bit for each reported rule */
 };
 
-/* "line 14, storage.agfs.backups.items[1].excludes[0]"; or of "operations" as such. */
+/* "line 14, storage.agfs.backups.items[1].excludes[0]"; `index` NULL: the line of the list. */
 static char *
 line_in_backup(const struct comparing *c, size_t backup, const char *key, const size_t *index)
 {
@@ -37,7 +35,7 @@ line_in_backup(const struct comparing *c, size_t backup, const char *key, const 
     return spot_line(c->reader, index ? &(struct spot){ &list, NULL, *index } : &list);
 }
 
-/* The place of a name among a redirect's targets; false if it is none of them. */
+/* The position of a name in the targets of a redirect; false if the name is missing. */
 static bool
 find_target(json_t *redirect, const char *name, size_t *place)
 {
@@ -114,7 +112,7 @@ compare_with(struct comparing *c, size_t backup)
     c->backup = backup;
     c->size_count = 0;
     memset(c->told, 0, sizeof c->told);
-    add_size(c, UINT64_MAX); /* 0 bytes */
+    add_size(c, UINT64_MAX); /* adds the size 0 */
     policies_each_limit(c->redirects, add_size, c);
     policies_each_limit(excludes, add_size, c);
     compare_extension(c, "");
@@ -139,7 +137,7 @@ check_receives(struct comparing *c, const struct spot *spot, size_t backup)
     return false;
 }
 
-/* What is redirected is nowhere else. */
+/* The primary has no copy of redirected files. */
 static void
 check_keeps(struct comparing *c, const struct spot *spot, size_t backup)
 {
@@ -198,7 +196,7 @@ check_targets(struct reader *self, json_t *rule, const struct spot *spot, void *
     json_t *list = json_object_get(rule, "target");
 
     if (!json_is_object(rule) || (list && !json_is_null(list) && !json_is_array(list)))
-        return; /* that was told */
+        return; /* already reported */
     if (json_array_size(list) == 0)
         complain(self, &list_spot, "redirect policy target must not be empty");
     else

@@ -5,6 +5,9 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#define SERVICE_CONF "/etc/openviking/ov.conf"
+#define SERVICE_DIRECTORY "/var/lib/knarr"
+
 static char *
 home_of(struct view user)
 {
@@ -18,7 +21,7 @@ home_of(struct view user)
     return entry ? memory_print("%s", entry->pw_dir) : NULL;
 }
 
-/* Without "." and empty parts; ".." is for the file system to say. */
+/* Remove "." and empty parts. Only the file system can resolve "..". */
 static char *
 tidy(const char *path)
 {
@@ -49,6 +52,19 @@ has_parent_part(const char *path)
     return false;
 }
 
+/* `base` is the start of the path: the working directory or a home directory. */
+static char *
+without_parents(const char *path, const char *base)
+{
+    struct location location;
+    char *name;
+
+    location_find(&location, path, base);
+    name = memory_copy(location.name, strlen(location.name));
+    location_fini(&location);
+    return name;
+}
+
 char *
 places_absolute(const char *path)
 {
@@ -62,10 +78,24 @@ places_absolute(const char *path)
     if (!base)
         return NULL;
     joined = memory_print("%s/%s", base, path[0] == '~' ? path + 1 + user : path);
-    tidied = has_parent_part(joined) ? places_resolve(joined) : tidy(joined);
+    tidied = has_parent_part(joined) ? without_parents(joined, base) : tidy(joined);
     free(base);
     free(joined);
     return tidied;
+}
+
+char *
+places_given(const char *file, const char *path)
+{
+    const bool is_home = path[0] == '~' && (path[1] == '/' || path[1] == '\0');
+    char *below, *absolute;
+
+    if (strcmp(file, SERVICE_CONF) != 0 || path[0] == '/' || (path[0] == '~' && !is_home))
+        return places_absolute(path);
+    below = memory_print(SERVICE_DIRECTORY "/%s", path + is_home);
+    absolute = places_absolute(below);
+    free(below);
+    return absolute;
 }
 
 char *
@@ -74,23 +104,28 @@ places_below(const char *directory, const char *path)
     return memory_print("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, path);
 }
 
-/* A path being walked, part by part, as the kernel would. */
+/* A path that is resolved part by part, as in the kernel. */
 struct walk {
-    char *at;   /* resolved; no links in it */
-    char *rest; /* what is still to be walked; "" or "/..." */
+    const struct mounts *mounts;
+    const struct mount *root, *home; /* the file systems on which links are followed */
+    char *at;                        /* the resolved part, without links */
+    char *rest;                      /* the remaining part: "" or "/..." */
     unsigned links;
 };
 
 enum { LINKS_MAX = 40, TARGET_BYTES_MAX = 4096 };
 
-/* The part just appended is a link: go back, and walk its target first. */
+/* If the new last part is a link, remove the part and continue with the target of the link. */
 static void
 follow(struct walk *self, size_t length_before)
 {
+    const struct mount *mount = mounts_find(self->mounts, self->at);
     char target[TARGET_BYTES_MAX];
-    ssize_t length = readlink(self->at, target, sizeof target);
+    ssize_t length = -1;
     char *rest;
 
+    if (mount == self->root || mount == self->home)
+        length = readlink(self->at, target, sizeof target);
     if (length < 0 || ++self->links > LINKS_MAX)
         return;
     self->at[target[0] == '/' ? 0 : length_before] = '\0';
@@ -120,9 +155,15 @@ walk_part(struct walk *self, struct view part)
 }
 
 char *
-places_resolve(const char *path)
+mounts_resolve(const struct mounts *mounts, const char *path, const char *home)
 {
-    struct walk walk = { memory_copy("", 0), memory_copy(path, strlen(path)), 0 };
+    struct walk walk = {
+        .mounts = mounts,
+        .root = mounts_find(mounts, "/"),
+        .home = mounts_find(mounts, home),
+        .at = memory_copy("", 0),
+        .rest = memory_copy(path, strlen(path)),
+    };
     struct view part;
 
     for (;;) {

@@ -1,5 +1,6 @@
 #include "conf/roster.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/view.h"
@@ -7,7 +8,7 @@
 #include <czmq.h>
 #include <fcntl.h>
 
-/* What czmq takes for a secret, it lets nobody in with. */
+/* czmq never accepts the keys of files with this ending. */
 static bool
 is_secret(struct view file)
 {
@@ -17,31 +18,14 @@ is_secret(struct view file)
         view_is((struct view){ file.at + file.length - end.length, end.length }, end.at);
 }
 
-/* Whose key the file has; empty if no worker's. */
+/* The backup for a key file; empty for the key of the server. */
 static struct view
 backup_of(const char *file)
 {
     const char *number = strstr(file, "..");
     const struct view name = { file, number ? (size_t) (number - file) : strlen(file) };
 
-    return view_is(name, "server") || is_secret(view_of(file)) ? view_of("") : name;
-}
-
-static void
-add(struct roster *self, char *file, struct view backup)
-{
-    zcert_t *found = zcert_load(file);
-    struct roster_key *key;
-
-    if (!found) {
-        free(file);
-        return;
-    }
-    self->keys = memory_resize(self->keys, (self->count + 1) * sizeof *self->keys);
-    key = &self->keys[self->count++];
-    *key = (struct roster_key){ .file = file, .backup = view_dup(backup) };
-    snprintf(key->text, sizeof key->text, "%s", zcert_public_txt(found));
-    zcert_destroy(&found);
+    return view_is(name, "server") ? view_of("") : name;
 }
 
 static int
@@ -51,26 +35,120 @@ by_file(const void *one, const void *other)
         ((const struct roster_key *) other)->file);
 }
 
-void
-roster_read(struct roster *self, const char *directory, const char *backup)
+static const struct roster_key *
+find(const struct roster *self, char *file)
+{
+    const struct roster_key wanted = { .file = file };
+
+    return self->count == 0
+        ? NULL
+        : bsearch(&wanted, self->keys, self->count, sizeof *self->keys, by_file);
+}
+
+/*
+ * File systems store times in steps of some milliseconds. A file that changed shortly before the
+ * last read may have changed again in the same step, so the file is read again.
+ */
+static bool
+is_unchanged(const struct roster_key *key, const struct stat *found)
+{
+    return key && key->inode == found->st_ino && key->changed.tv_sec == found->st_ctim.tv_sec &&
+        key->changed.tv_nsec == found->st_ctim.tv_nsec && key->changed.tv_sec + 1 < key->read_s;
+}
+
+/* False for a file without a key. */
+static bool
+load(struct roster_key *key)
+{
+    zcert_t *found = zcert_load(key->file);
+
+    if (found)
+        snprintf(key->text, sizeof key->text, "%s", zcert_public_txt(found));
+    zcert_destroy(&found);
+    return *key->text;
+}
+
+static void
+add(struct roster *self, const struct roster *before, char *file, struct view backup)
+{
+    struct roster_key key = { .file = file, .read_s = (time_t) (clock_wall_ns() / 1000000000) };
+    const struct roster_key *known = find(before, file);
+    struct stat found;
+    bool is_key;
+
+    is_key = disk->statat(AT_FDCWD, file, &found) == 0 && S_ISREG(found.st_mode);
+    if (is_key && is_unchanged(known, &found))
+        snprintf(key.text, sizeof key.text, "%s", known->text);
+    else
+        is_key = is_key && load(&key);
+    if (!is_key) {
+        free(file);
+        return;
+    }
+    key.is_new = !known || !streq(known->text, key.text);
+    key.changed = found.st_ctim;
+    key.inode = found.st_ino;
+    key.backup = view_dup(backup);
+    self->keys = memory_resize(self->keys, (self->count + 1) * sizeof *self->keys);
+    self->keys[self->count++] = key;
+}
+
+typedef bool chosen(struct view backup, const char *wanted);
+
+static void
+read_again(struct roster *self, const char *directory, chosen *is_chosen, const char *wanted)
 {
     const int there = disk->openat(AT_FDCWD, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct roster before = *self;
     void *stream = NULL;
     unsigned char type;
     const char *name;
 
     *self = (struct roster){ 0 };
-    if (there < 0)
-        return;
-    while (disk->list(there, &stream, &name, &type) == 1) {
-        const struct view whose = backup_of(name);
-
-        if (whose.length > 0 && (!backup || view_is(whose, backup)))
-            add(self, memory_print("%s/%s", directory, name), whose);
-    }
-    disk->close(there);
+    while (there >= 0 && disk->list(there, &stream, &name, &type) == 1)
+        if (!is_secret(view_of(name)) && is_chosen(backup_of(name), wanted))
+            add(self, &before, memory_print("%s/%s", directory, name), backup_of(name));
+    if (there >= 0)
+        disk->close(there);
     if (self->count > 0)
         qsort(self->keys, self->count, sizeof *self->keys, by_file);
+    roster_clear(&before);
+}
+
+static bool
+is_any(struct view backup, const char *wanted)
+{
+    (void) backup;
+    (void) wanted;
+    return true;
+}
+
+static bool
+is_of(struct view backup, const char *wanted)
+{
+    return backup.length > 0 && (!wanted || view_is(backup, wanted));
+}
+
+void
+roster_refresh(struct roster *self, const char *directory)
+{
+    read_again(self, directory, is_any, NULL);
+}
+
+void
+roster_read(struct roster *self, const char *directory, const char *backup)
+{
+    *self = (struct roster){ 0 };
+    read_again(self, directory, is_of, backup);
+}
+
+const struct roster_key *
+roster_twin(const struct roster *self, size_t key)
+{
+    for (size_t i = 0; i < key; i++)
+        if (streq(self->keys[i].text, self->keys[key].text))
+            return &self->keys[i];
+    return NULL;
 }
 
 bool

@@ -2,32 +2,50 @@
 #define CONF_ROSTER_H
 
 /*
- * roster - which worker may have which backup: whoever has the secret of a key that is there for it.
+ * roster - the public keys of workers, and the backup for each key.
  *
- * The directory storage.agfs.knarr.worker_curve_dir has a certificate of czmq's for each key:
+ * The directory storage.agfs.knarr.worker_curve_dir has a czmq certificate for each key. A worker
+ * with the secret part of the key gets access to the backup:
  *
- *     server, server_secret      the server's own
- *     eu-west                    of a worker that may have the backup eu-west
- *     eu-west..2, eu-west..3     of others that may, too; no remote backup has ".." in its name
+ *     server, server_secret      the keys of the server
+ *     eu-west                    the key of a worker for the backup eu-west
+ *     eu-west..2, eu-west..3     further keys for eu-west; no remote backup has ".." in its name
  *
- * Files may be put there and removed by hand.
+ * Administrators add and remove files by hand, and editors leave copies such as "eu-west~". Two
+ * files may have the same key.
  */
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
+#include <time.h>
 
 struct roster_key {
-    char *file; /* its path */
+    char *file; /* the path */
     char *backup;
     char text[41]; /* the public key, in Z85 */
+    bool is_new;   /* since the last refresh */
+
+    /* State of the file at the last read. */
+    struct timespec changed;
+    ino_t inode;
+    time_t read_s;
 };
 
 struct roster {
-    struct roster_key *keys; /* by file */
+    struct roster_key *keys; /* sorted by file */
     size_t count;
 };
 
-/* Of one backup, or if that is NULL of all; none if the directory cannot be read. */
+/*
+ * Read all keys in the directory, also the key of the server (its backup is ""). Unchanged files
+ * are not read again. The first call needs a zeroed roster.
+ */
+void roster_refresh(struct roster *, const char *directory);
+/* An earlier file with the same key, or NULL. */
+const struct roster_key *roster_twin(const struct roster *, size_t key);
+
+/* Read the keys for a backup; NULL: for all backups. Empty if the directory is unreadable. */
 void roster_read(struct roster *, const char *directory, const char *backup);
 bool roster_has(const struct roster *, const char *text);
 void roster_clear(struct roster *);

@@ -7,7 +7,7 @@
 
 enum {
     RULES_MAX = 256,            /* in a list */
-    LIST_EXTENSIONS_MAX = 4096, /* in all its rules */
+    LIST_EXTENSIONS_MAX = 4096, /* in all rules of a list */
     MIB = 1 << 20,
 };
 
@@ -160,7 +160,7 @@ read_excludes(struct reader *self, json_t *item, const struct spot *item_spot,
     size_t index;
 
     if (!json_is_array(list))
-        return; /* that was told, or there are none */
+        return; /* no list, or already reported */
     read_rules(self, list, &spot, "excludes", &backup->excludes);
     json_array_foreach(list, index, rule)
     {

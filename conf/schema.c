@@ -65,7 +65,7 @@ set_defaults(const struct object *object, void *target)
     }
 }
 
-/* ---- one value -------------------------------------------------------------- */
+/* ---- values ------------------------------------------------------------------ */
 
 static void
 wrong_type(struct reader *self, const json_t *value, const struct spot *spot, const char *wanted)

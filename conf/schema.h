@@ -2,12 +2,12 @@
 #define CONF_SCHEMA_H
 
 /*
- * schema - what an object of the configuration may hold: one table per object,
- * one row per key, and one function that reads an object by its table.
+ * schema - a table for each object of the configuration, with a row for each key, and a function
+ * that reads an object by its table.
  *
- * A row says the key's type, where the value goes in the struct that is being
- * filled, its default, and what is right.  The defaults are set first, so a
- * key that is absent (or null, where null is allowed) leaves its default.
+ * A row contains the type of the key, the position of the value in the target struct, the default,
+ * and the valid range. Defaults are set first, so a missing key keeps its default, and so does null
+ * where null is allowed.
  */
 
 #include "conf/problems.h"
@@ -19,12 +19,12 @@ enum key_type {
     KEY_TEXT,   /* into a char *, on the heap */
     KEY_NUMBER, /* into a uint64_t */
     KEY_FLAG,   /* into a bool */
-    KEY_WORD,   /* its place among the words, into an enum, an int or a bool */
-    KEY_READ,   /* by a function of its own */
-    KEY_OBJECT, /* must be one; read elsewhere or not at all */
-    KEY_LIST,   /* the same */
-    KEY_ANY,    /* OpenViking's, and nothing that concerns us */
-    KEY_UNUSED, /* known, has no effect, and that is told */
+    KEY_WORD,   /* the index in `words`, into an enum, an int or a bool */
+    KEY_READ,   /* with the function `read` */
+    KEY_OBJECT, /* an object, read elsewhere or not at all */
+    KEY_LIST,   /* a list, read elsewhere or not at all */
+    KEY_ANY,    /* for other parts of OpenViking, not checked */
+    KEY_UNUSED, /* known but without effect; causes a warning */
 };
 
 enum { NOWHERE = -1 };
@@ -34,20 +34,20 @@ struct key {
     enum key_type type;
     bool may_be_null;
     long into;    /* offset, or NOWHERE */
-    size_t bytes; /* of the enum, int or bool that a KEY_WORD goes into */
+    size_t bytes; /* for KEY_WORD: size of the enum, int or bool */
     uint64_t initial, least, most;
     const char *unit;
     const char *text; /* KEY_TEXT: the default; KEY_UNUSED: why it has no effect */
     const char *const *words;
     void (*read)(struct reader *, json_t *, const struct spot *, void *target);
-    bool needs_restart; /* a running server cannot follow a change of it */
+    bool needs_restart; /* a running server cannot change the setting */
 };
 
 struct object {
-    const char *what; /* "a backup": for sentences */
+    const char *what; /* for messages: "a backup" */
     const struct key *keys;
     size_t count;
-    bool is_open; /* OpenViking may know more keys than we do: a warning is enough */
+    bool is_open; /* OpenViking may have more keys, so an unknown key causes only a warning */
 };
 
 #define OBJECT(what, keys)                               \
@@ -55,7 +55,7 @@ struct object {
         what, keys, sizeof(keys) / sizeof *(keys), false \
     }
 
-/* The inside of a row: { ROW_FLAG("enabled", encryption, is_enabled, false), .may_be_null = true } */
+/* For rows: { ROW_FLAG("enabled", encryption, is_enabled, false), .may_be_null = true } */
 #define ROW_AT(type, field) \
     .into = (long) offsetof(struct type, field), .bytes = sizeof(((struct type *) 0)->field)
 #define ROW_TEXT(key, type_, field, initially) \
@@ -69,14 +69,14 @@ struct object {
     .name = key, .type = KEY_WORD, ROW_AT(type_, field), .words = words_
 #define ROW_READ(key, function) .name = key, .type = KEY_READ, .into = NOWHERE, .read = function
 #define ROW_UNUSED(key, why) .name = key, .type = KEY_UNUSED, .into = NOWHERE, .text = why
-/* Only looked at: KEY_ANY, KEY_OBJECT, KEY_LIST, or a type whose value goes nowhere. */
+/* A value that is not stored: KEY_ANY, KEY_OBJECT, KEY_LIST, or a type that is only checked. */
 #define ROW_SEEN(key, type_) .name = key, .type = type_, .into = NOWHERE
 
 void read_object(struct reader *, json_t *, const struct spot *, const struct object *,
     void *target);
 void set_defaults(const struct object *, void *target);
 
-/* The value of a list's row, element by element; a complaint if it is no list. */
+/* Call `each` for the elements of a list; complain if `json` is no list. */
 void read_list(struct reader *, json_t *, const struct spot *,
     void (*each)(struct reader *, json_t *, const struct spot *, void *target), void *target);
 

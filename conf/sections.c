@@ -84,6 +84,7 @@ static void
 settle_primary_place(struct reader *self, const struct spot *workspace_spot)
 {
     struct conf *conf = self->conf;
+    struct location journal;
     char *own;
 
     if (strcmp(conf->primary.kind, "memory") == 0) {
@@ -92,9 +93,12 @@ settle_primary_place(struct reader *self, const struct spot *workspace_spot)
     }
     conf->primary.place = places_below(conf->workspace, "viking");
     own = places_below(conf->workspace, ".knarr");
-    if (places_relation(conf->primary.place, own) != APART)
+    location_find(&conf->primary.location, conf->primary.place, conf->workspace);
+    location_find(&journal, own, conf->workspace);
+    if (location_compare(&conf->primary.location, &journal) != APART)
         complain(self, workspace_spot, "%s, the place of the primary, and %s lead into one another",
             conf->primary.place, own);
+    location_fini(&journal);
     free(own);
 }
 
@@ -148,7 +152,8 @@ static void
 settle_workspace(struct reader *self, const struct spot *storage_spot)
 {
     struct spot spot = { storage_spot, "workspace", 0 };
-    char *given = self->conf->workspace, *absolute = *given ? places_absolute(given) : NULL;
+    char *given = self->conf->workspace,
+         *absolute = *given ? places_given(self->conf->file, given) : NULL;
     struct shown shown;
 
     if (!*given)
@@ -163,15 +168,15 @@ settle_workspace(struct reader *self, const struct spot *storage_spot)
     self->conf->workspace = absolute ? absolute : memory_print("/");
 }
 
-/* ---- the whole ------------------------------------------------------------------------- */
+/* ---- ov.conf --------------------------------------------------------------------------- */
 
 static const struct key top_keys[] = {
     { ROW_TEXT("default_account", conf, default_account, "default") },
     { ROW_TEXT("default_user", conf, default_user, "default") },
     { ROW_SEEN("storage", KEY_OBJECT) },
     { ROW_SEEN("encryption", KEY_OBJECT) },
-    { ROW_READ("server", read_server) },
-    /* OpenViking's own, none of which is storage of files. */
+    { ROW_SEEN("server", KEY_OBJECT) },
+    /* Settings for other parts of OpenViking. */
     { ROW_SEEN("embedding", KEY_ANY) },
     { ROW_SEEN("vlm", KEY_ANY) },
     { ROW_SEEN("query_planner", KEY_ANY) },
@@ -205,11 +210,12 @@ void
 compare_top(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
     compare_object(changes, "", &top, was, is);
+    compare_server(changes, was, is);
     compare_encryption(changes, was, is);
     compare_object(changes, "storage", &storage, was, is);
 }
 
-/* The names that clients will have when they give none must be ones that lead somewhere. */
+/* Clients without an account or user get these names, so both must be valid in a URI. */
 static void
 check_identity(struct reader *self, const char *key, const char *account, const char *user)
 {
@@ -233,6 +239,7 @@ read_top(struct reader *self, json_t *json)
     set_defaults(&top, conf);
     set_defaults(&storage, conf);
     read_object(self, json, NULL, &top, conf);
+    read_server(self, object_in(json, "server"), &(struct spot){ NULL, "server", 0 });
     read_encryption(self, object_in(json, "encryption"));
     check_identity(self, "default_account", conf->default_account, "default");
     check_identity(self, "default_user", "default", conf->default_user);

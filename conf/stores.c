@@ -12,7 +12,7 @@ enum { MIB = 1 << 20, GIB = 1 << 30, HEADERS_MAX = 8 };
 
 static const char *const marker_words[] = { "none", "empty", "nonempty", NULL };
 
-/* A secret is not in the table as a text: it would be shown. */
+/* The table would show the secret in messages. */
 static void
 read_secret(struct reader *self, json_t *json, const struct spot *spot, char **into)
 {
@@ -34,7 +34,7 @@ read_session_token(struct reader *self, json_t *json, const struct spot *spot, v
     read_secret(self, json, spot, &((struct store_parameters *) target)->session_token);
 }
 
-/* What we say ourselves cannot be said otherwise. */
+/* knarr sets these headers itself, so a configuration cannot change them. */
 static bool
 is_header_ours(const char *name)
 {
@@ -94,12 +94,12 @@ static const struct key store_keys[] = {
     { ROW_FLAG("disable_batch_delete", store_parameters, disable_batch_delete, false) },
     { ROW_TEXT("normalize_encoding_chars", store_parameters, normalize_encoding_chars, "?#%+@") },
     { ROW_FLAG("auto_detect_content_type", store_parameters, auto_detect_content_type, false) },
-    /* OpenViking's caches: nothing here is read twice. */
+    /* Caches of OpenViking, without effect here. */
     { ROW_SEEN("cache_enabled", KEY_FLAG) },
     { ROW_SEEN("cache_max_size", KEY_NUMBER), .most = UINT32_MAX },
     { ROW_SEEN("cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
     { ROW_SEEN("stat_cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
-    /* Ours. */
+    /* Settings that OpenViking does not have. */
     { ROW_READ("session_token", read_session_token) },
     { ROW_TEXT("ca_file", store_parameters, ca_file, NULL) },
     { ROW_READ("headers", read_headers) },
@@ -110,7 +110,7 @@ static const struct key store_keys[] = {
 };
 const struct object store_object = OBJECT("an S3-compatible store", store_keys);
 
-/* The primary stays open over a reload. */
+/* The primary stays open during a reload, so changes need a restart. */
 static const struct key bucket_keys[] = {
     { ROW_TEXT("bucket", bucket, name, NULL), .needs_restart = true },
     { ROW_TEXT("region", bucket, region, NULL), .needs_restart = true },
@@ -130,7 +130,7 @@ static const struct key bucket_keys[] = {
 };
 const struct object bucket_object = OBJECT("a bucket", bucket_keys);
 
-/* ---- what it makes of them ----------------------------------------------------------------- */
+/* ---- checks and results --------------------------------------------------------------------- */
 
 static char *
 server_of(const struct store_parameters *given)
@@ -193,16 +193,17 @@ check_given(struct reader *self, const struct spot *spot, struct store_parameter
     else if (strpbrk(given->bucket, "/?#% "))
         complain(self, &(struct spot){ spot, "bucket", 0 }, "that is no name of a bucket");
     if (!given->access_key && !given->secret_key)
-        credentials_find(given); /* else a file may have some, or the machine a role */
+        /* from the environment, or later from a file or the role of this machine */
+        credentials_find(given);
     if (!given->access_key != !given->secret_key)
         complain(self, &(struct spot){ spot, given->access_key ? "secret_key" : "access_key", 0 },
             "missing: both keys are needed, or none to use those of the AWS tools");
     check_escaped(self, spot, given->normalize_encoding_chars);
 }
 
-/* ---- apart from the others ------------------------------------------------------------------ */
+/* ---- overlaps -------------------------------------------------------------------------------- */
 
-/* The same with either scheme, and with its port where that is the usual one. */
+/* The server without the scheme and without a standard port. */
 static struct view
 host_of(const char *server)
 {
@@ -233,7 +234,7 @@ leads_into(const char *prefix, const char *other)
         (strncmp(prefix, other, length) == 0 && (!prefix[length] || prefix[length] == '/'));
 }
 
-/* Who has the place of another inside his own would take its files for left-over ones. */
+/* With nested places, the outer backend would treat the inner files as leftovers. */
 static bool
 is_apart(struct reader *self, const struct spot *above, const struct conf_backend *backend,
     const struct conf_backend *other, const char *whose)
@@ -255,7 +256,7 @@ is_apart(struct reader *self, const struct spot *above, const struct conf_backen
     return !into && !out_of;
 }
 
-/* The primary comes first, and each backup is the last one by now. */
+/* The primary is read first. The current backup is always the last in the list. */
 static void
 check_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backend)
 {

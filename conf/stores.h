@@ -2,8 +2,8 @@
 #define CONF_STORES_H
 
 /*
- * stores - the parameters of an S3-compatible object store: of the primary in storage.agfs.s3, of
- * a backup in its "s3".
+ * stores - the parameters of an S3-compatible object store: storage.agfs.s3 for the primary, "s3"
+ * for a backup.
  */
 
 #include "conf/schema.h"
@@ -18,19 +18,16 @@ struct store_parameters {
     uint64_t part_bytes, connections, connect_ms, stall_ms;
 };
 
-extern const struct object store_object; /* reads into a struct store_parameters */
+extern const struct object store_object; /* for struct store_parameters */
 
-/* The same in a struct bucket, to compare two of them; but for what is not to be told. */
+/* The same settings in struct bucket, for the comparison of two buckets. Without secrets. */
 extern const struct object bucket_object;
 
-/* The backend's bucket and place; takes all that the parameters have. */
+/* Set the bucket and the place of the backend. Takes ownership of all parameters. */
 void settle_store(struct reader *, const struct spot *, struct store_parameters *,
     struct conf_backend *);
 
-/*
- * conf/credentials.c: where no keys are given, those that the AWS tools would use: of the
- * environment, else those that a credentials file has by then.
- */
+/* conf/credentials.c: find credentials in the environment or in a file, like the AWS tools. */
 void credentials_find(struct store_parameters *);
 
 #endif

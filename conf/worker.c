@@ -1,6 +1,6 @@
 /*
- * The configuration of a worker: who its server is, and one backup as the server's file would have
- * it, but for policies, which are the server's.
+ * The configuration of a worker: the address of the server, and a backup as in the configuration of
+ * the server. Policies are only in the configuration of the server.
  */
 
 #include "base/memory.h"

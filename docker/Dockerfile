@@ -1,4 +1,4 @@
-# knarr in a container: its three programs and the libraries they load, and nothing else, not even a shell.
+# knarr in a container: its programs and the libraries they load, and nothing else, not even a shell.
 #
 #     docker build -f docker/Dockerfile -t knarr .
 #
@@ -14,7 +14,7 @@ RUN . cmake/packages.sh && packages_install $packages_build ca-certificates
 FROM packages AS build
 COPY . .
 ARG FLAGS=
-RUN cmake --preset release $FLAGS && cmake --build --preset release --target knarrd knarr knarr-worker && \
+RUN cmake --preset release $FLAGS && cmake --build --preset release && \
     docker/collect build/release/bin /image
 
 FROM scratch AS program

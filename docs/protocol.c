@@ -3,8 +3,8 @@
  *
  *     protocol docs/protocol-intro.md > docs/PROTOCOL.md
  *
- * A client sees the messages that pass between CLIENT and ROUTER; the others
- * never leave the server and are listed by name only.
+ * Messages between CLIENT and ROUTER are printed with their fields.  Clients never see
+ * the internal messages, so a list without fields is enough.
  */
 
 #include <stdbool.h>
@@ -15,7 +15,7 @@ struct field {
     const char *type, *name, *doc;
 };
 
-enum { FIELDS = 24 };
+enum { FIELDS = 64 };
 
 struct row {
     const char *tag, *from, *to, *doc;
@@ -49,7 +49,7 @@ print_row(const struct row *row)
 {
     printf("### %s\n\n", row->tag);
     printf("%s → %s. %s\n\n", row->from, row->to, row->doc);
-    printf("| # | field | type | holds |\n|---|---|---|---|\n");
+    printf("| # | field | type | content |\n|---|---|---|---|\n");
     for (int i = 0; row->fields[i].type; i++)
         printf("| %d | `%s` | %s | %s |\n", i + 1, row->fields[i].name, row->fields[i].type,
             row->fields[i].doc);
@@ -59,9 +59,10 @@ print_row(const struct row *row)
 static void
 print_internal(void)
 {
-    printf("## Between the server's own actors\n\n");
-    printf("Never accepted from a client, and free to change with any release.\n\n");
-    printf("| message | from | to | what it asks or tells |\n|---|---|---|---|\n");
+    printf("## Internal messages\n\n");
+    printf("Messages within the server, and between the server and workers. Clients may not send "
+           "these messages, and any release may change them.\n\n");
+    printf("| message | from | to | meaning |\n|---|---|---|---|\n");
     for (int i = 0; i < ROWS; i++)
         if (!is_public(&rows[i]))
             printf("| %s | %s | %s | %s |\n", rows[i].tag, rows[i].from, rows[i].to, rows[i].doc);
@@ -91,8 +92,8 @@ main(int argc, char **argv)
     for (int i = 0; i < ROWS; i++)
         if (is_public(&rows[i]))
             print_row(&rows[i]);
-    printf("## Causes\n\nWhat a CAUSE field may hold, and the API code and HTTP status each maps "
-           "to.\n\n");
+    printf("## Causes\n\nThe values of a CAUSE field, with the error code and the HTTP status in "
+           "OpenViking's API.\n\n");
     printf("| cause | code | status |\n|---|---|---|\n");
     for (int i = 0; i < CAUSES; i++)
         printf("| `%s` | %s | %s |\n", causes[i].type, causes[i].name, causes[i].doc);

@@ -37,7 +37,7 @@ body_copy(struct body *body, struct view bytes)
 void
 body_share(struct body *body, const struct body *from)
 {
-    /* libzmq counts the reference inside `from`, so it wants it writable. */
+    /* libzmq counts the new reference in `from`, so `from` must be writable. */
     struct body *counted = (struct body *) (uintptr_t) from;
 
     zmq_msg_init(&body->frame);
@@ -67,8 +67,8 @@ body_view(const struct body *body)
 }
 
 /*
- * libzmq receives what is small into a buffer of its own (8 KiB), and hands it
- * out as a part of that buffer, which stays until nobody has a part of it.
+ * libzmq receives small messages into a shared buffer of 8 KiB. The buffer is freed only after all
+ * its messages are closed.
  */
 size_t
 body_holds(const struct body *body)

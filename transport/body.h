@@ -2,11 +2,10 @@
 #define TRANSPORT_BODY_H
 
 /*
- * body - file bytes on their way: counted references to one buffer.
+ * body - the content of files in transit, as counted references to a buffer.
  *
- * A body is a ZeroMQ message.  body_share() gives a second reference to the
- * same bytes, so a write to eight backups is in memory once; the bytes are
- * never changed after they were wrapped.
+ * A body is a ZeroMQ message. body_share() adds a reference to the same bytes, so a write to eight
+ * backups needs the memory only once. After body_wrap(), the bytes never change.
  */
 
 #include "base/view.h"
@@ -18,16 +17,16 @@ struct body {
     zmq_msg_t frame;
 };
 
-/* An empty body; every body ends in body_clear or is taken by a post. */
+/* An empty body. Every body ends with body_clear(), or with a function that has a `take_body`. */
 void body_init(struct body *);
-/* Takes a buffer that free() can free. */
+/* Takes ownership of a buffer from malloc(). */
 void body_wrap(struct body *, void *take_bytes, size_t length);
 void body_copy(struct body *, struct view);
 void body_share(struct body *, const struct body *from);
 void body_move(struct body *, struct body *from);
 void body_clear(struct body *);
 struct view body_view(const struct body *);
-/* Bytes of memory that keeping it keeps, at most: more than its length if it is small. */
+/* The greatest amount of memory for this body. Small bodies occupy more than their length. */
 size_t body_holds(const struct body *);
 
 #endif

@@ -38,8 +38,8 @@ credit_send(struct credit *self, size_t bytes, uint64_t now_ns)
 }
 
 /*
- * Of a round in which not all was used a low rate says nothing, and of a short one not much: somebody may
- * have had something else to do.
+ * A round that did not fill the window cannot prove a lower rate, and a short round proves little:
+ * the peer may have been busy for a moment.
  */
 static void
 note_rate(struct credit *self, uint64_t rate, uint64_t trip_ns)

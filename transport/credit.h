@@ -2,15 +2,17 @@
 #define TRANSPORT_CREDIT_H
 
 /*
- * credit - how many bytes may be on their way to a peer: so many that the link is never idle, and so few
- * that what is said next does not wait long behind them.
+ * credit - flow control: the number of bytes in transit to a peer.
  *
- *     window = 2 × rate × round trip, and what passes in 50 ms
+ * The window is large enough for a busy link, and small enough for short waits in the queue:
  *
- * Both are measured in rounds, from when bytes are sent until the peer says that it has taken them, as BBR
- * does for TCP (Cardwell et al., "BBR: Congestion-Based Congestion Control", 2016).  The rate is the best of
- * late, the round trip the shortest.  That one can only be seen while nothing else is on its way; so when it
- * is old, the window is small for a round.
+ *     window = 2 × rate × round trip, and the bytes of 50 ms
+ *
+ * Rate and round trip are measured in rounds. A round lasts from sending some bytes until the peer
+ * confirms them. The method is similar to BBR for TCP (Cardwell et al., "BBR: Congestion-Based
+ * Congestion Control", 2016): the best recent rate, and the shortest round trip. The shortest round
+ * trip can only be measured on an idle link. So after some time, the window becomes small for a
+ * round.
  */
 
 #include <stdbool.h>
@@ -18,32 +20,32 @@
 #include <stdint.h>
 
 enum {
-    CREDIT_FIRST = 512 << 10, /* while nothing is known */
+    CREDIT_FIRST = 512 << 10, /* before the first measurement */
     CREDIT_LEAST = 64 << 10,
-    CREDIT_MOST = 32 << 20, /* the memory that one peer may cost */
+    CREDIT_MOST = 32 << 20, /* the memory for a peer */
 };
 
-/* All zero at first. */
+/* Starts zeroed. */
 struct credit {
-    uint64_t sent, taken; /* bytes, ever */
-    uint64_t rate;        /* bytes a second; 0: not known yet */
-    uint64_t trip_ns;     /* there and back */
+    uint64_t sent, taken; /* bytes since the start */
+    uint64_t rate;        /* bytes a second; 0: unknown */
+    uint64_t trip_ns;     /* shortest round trip */
     uint64_t trip_seen_ns;
-    bool is_settled; /* each round was much faster than the one before it, until now */
-    bool is_low;     /* to see how long the way is */
+    bool is_settled; /* the rate no longer grows quickly from round to round */
+    bool is_low;     /* a small window, to measure the round trip */
     struct round {
-        uint64_t until; /* these bytes are taken; 0: none has begun */
+        uint64_t until; /* the round ends when the peer has taken these bytes; 0: no round */
         uint64_t taken, began_ns;
-        bool was_full; /* more would have been sent */
+        bool was_full; /* the window was too small for the sender */
     } round;
 };
 
 size_t credit_window(const struct credit *);
-/* May more be sent?  Asked by who has more. */
+/* True if more bytes may be sent. Call this function only with more bytes to send. */
 bool credit_has_room(struct credit *);
 void credit_send(struct credit *, size_t bytes, uint64_t now_ns);
 void credit_take(struct credit *, size_t bytes, uint64_t now_ns);
-/* Nobody will say that they were taken. */
+/* For lost bytes without a confirmation. */
 void credit_drop(struct credit *, size_t bytes);
 
 #endif

@@ -93,13 +93,13 @@ message_send(void *socket, struct view peer, const struct message *message, stru
     return sent;
 }
 
-/* The frames of one multipart message; those beyond the third are read and counted. */
+/* The frames of a multipart message. Frames after the third are read and only counted. */
 struct parts {
     zmq_msg_t frame[3];
     int count;
 };
 
-/* The flags are for the first; what belongs to it is there when it is. */
+/* The flags apply to the first frame. The other frames arrive together with the first. */
 static int
 receive_parts(void *socket, int flags, struct parts *parts)
 {

@@ -2,7 +2,7 @@
 
 #include <stdint.h>
 
-/* The big-endian number of `width` bytes behind a type byte. */
+/* Read a big-endian number of `width` bytes. */
 static size_t
 length_at(const uint8_t *at, size_t width)
 {
@@ -13,7 +13,7 @@ length_at(const uint8_t *at, size_t width)
     return length;
 }
 
-/* Bytes the element at `at` takes, or 0 if it is none that we send. */
+/* The size of an element, or 0 for a type that knarr never sends. */
 static size_t
 element_size(const uint8_t *at, size_t left)
 {

@@ -2,15 +2,15 @@
 #define TRANSPORT_FLAT_H
 
 /*
- * flat - is this one array of numbers, texts and bytes, and how long is it?
+ * flat - checks and measures a flat msgpack array of numbers, texts and bytes.
  *
- * Asked before msgpack-c sees the bytes: it allocates what an array header
- * claims, so five bytes from a stranger could ask it for 128 GiB.
+ * msgpack-c allocates memory according to the array header: with five bytes, an attacker could
+ * request 128 GiB. So this check comes first.
  */
 
 #include "base/view.h"
 
-/* Bytes of the flat array at the start, of at most `elements_max`; 0 if it is none. */
+/* The size of the flat array at the start, with up to `elements_max` elements; 0 for other data. */
 size_t flat_size(struct view bytes, size_t elements_max);
 
 #endif

@@ -9,13 +9,13 @@
 
 enum {
     HEAD_BYTES = 32,
-    OWED_MAX = 64,      /* messages */
-    AHEAD_MS = 50,      /* at a limited rate: so much goes at once */
-    BODY_MAX = 1 << 20, /* of one message: see message.h */
+    OWED_MAX = 64,      /* messages without a confirmation */
+    AHEAD_MS = 50,      /* the longest burst with a rate limit */
+    BODY_MAX = 1 << 20, /* of a message, see message.h */
     RESUMED_MIN = 8 << 20,
 };
 
-/* Sent, and perhaps not heard. */
+/* A message without a confirmation from the peer. */
 struct kept {
     struct kept *prev, *next;
     uint64_t number, channel;
@@ -66,7 +66,7 @@ send_shared(void *socket, const struct body *frame, bool has_more)
     return is_sent;
 }
 
-/* A ROUTER whose peer is gone refuses the first frame: then there are no others. */
+/* A ROUTER refuses the first frame if the peer is gone. No other frame may follow then. */
 static bool
 send_head(const struct link *link, void *socket, const struct body *peer, uint64_t number,
     uint64_t channel, bool has_more)
@@ -106,7 +106,7 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
         body_init(frame);
         if (zmq_msg_recv(&frame->frame, socket, ZMQ_DONTWAIT) < 0) {
             body_clear(frame);
-            return 0; /* only of the first: the others are there when that is */
+            return 0; /* only for the first frame: the others arrive together with the first */
         }
         has_more = zmq_msg_more(&frame->frame);
         if (count++ >= 4)
@@ -260,7 +260,7 @@ link_hail(void *socket, const struct body *peer, const struct message *message)
         send_bytes(socket, (struct view){ header, length }, false);
 }
 
-/* ---- hearing ----------------------------------------------------------------------------- */
+/* ---- receiving -------------------------------------------------------------------------- */
 
 static void
 forget_heard(struct link *link, uint64_t heard)

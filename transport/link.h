@@ -2,87 +2,93 @@
 #define TRANSPORT_LINK_H
 
 /*
- * link - messages to a peer far away: each arrives once and in order, over as many connections as
- * that takes.
+ * link - reliable messages to a distant peer: every message arrives once and in order, even over
+ * several connections.
  *
- * Both ends number what they send in a session, and keep it until the other one says that it has
- * heard it.  When a connection broke, they tell each other on the next one how far they have heard,
- * and go on from there: so nothing is done twice, and a large body goes on where it was cut.
+ * Both ends number the messages of a session and keep each message until the other end confirms the
+ * number. On a new connection, both ends report the last received number and continue from there.
+ * So no change is made twice, and a large body continues after the last received part.
  *
  *     frame 0   session, number, heard, channel    8 bytes each, little-endian
- *     frame 1   header                             as in message.h; none: a sign of life
- *     frame 2   body                               or none
+ *     frame 1   header                             as in message.h; missing: a heartbeat
+ *     frame 2   body                               optional
  *
- * A session may be told to send no more than so many bytes a second: the rest waits here, and goes with
- * link_pump().  It may also be compressed, both frames 1 and 2, each with what went before.
+ * A session can have a rate limit; waiting messages then leave with link_pump(). A session can also
+ * be compressed: earlier messages help to compress frames 1 and 2.
  *
- * Number 0 is of a message that is in no session, and may get lost: those that begin one.
+ * Number 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
  */
 
 #include "transport/message.h"
 #include "transport/squeeze.h"
 
-/* Of a body: an end is heard as long as one of these arrives within two seconds, from 0.5 Mbit/s on. */
+/*
+ * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and
+ * shows that the peer is alive.
+ */
 enum { PARCEL_BYTES = 128 << 10 };
 
-/* Whoever gets a file of this size says first what it has of it.  2^64-1: nobody knows the size. */
+/* True for large files: the receiver first reports the existing part. 2^64-1 is an unknown size. */
 bool link_resumes(uint64_t file_bytes);
 
-/* One message as it came, or is to go. */
+/* A message with the fields of frame 0. */
 struct parcel {
     uint64_t session, number;
-    uint64_t heard;   /* by the sender: the last number of the session */
-    uint64_t channel; /* who it is for, at either end */
-    struct body peer; /* of a ROUTER: where it came from */
+    uint64_t heard;   /* the last number that the sender has received */
+    uint64_t channel; /* the recipient at either end */
+    struct body peer; /* for a ROUTER: the address of the sender */
     struct body header, body;
     bool has_header;
-    int connection; /* the sender's descriptor here, or -1 */
+    int connection; /* descriptor of the connection, or -1 */
 };
 
 /*
- * Receive without waiting: 1 and a parcel, to be cleared; 0 when there is nothing; -1 when
- * something was read that is none.
+ * Receive without waiting. Returns 1 and a parcel, which the caller clears; 0 without a message; -1
+ * after a malformed message.
  */
 int parcel_receive(void *socket, bool has_peer, struct parcel *);
 void parcel_clear(struct parcel *);
-/* With its message opened; NULL if that makes no sense.  Takes the body. */
+/* Open the message and take its body. NULL: malformed. */
 struct envelope *parcel_open(struct parcel *);
 
 struct link {
     uint64_t session; /* 0: none */
     uint64_t sent, heard;
-    uint64_t told;       /* to the peer, of what was heard */
-    uint64_t arrived;    /* there: the last that is not kept any more */
-    struct kept *kept;   /* sent or not, and not known to be heard */
-    struct kept *unsent; /* of those: the first that has to wait */
+    uint64_t told;       /* the last received number that the peer knows about */
+    uint64_t arrived;    /* the last confirmed number */
+    struct kept *kept;   /* messages without a confirmation, sent or not */
+    struct kept *unsent; /* the first message in `kept` that waits */
     size_t kept_bytes;
-    uint64_t rate;    /* bytes a second; 0: any */
-    uint64_t free_ns; /* when all that was sent is through, at that rate */
+    uint64_t rate;    /* bytes a second; 0: unlimited */
+    uint64_t free_ns; /* when all sent bytes have passed at this rate */
     struct squeeze *squeeze;
 };
 
 void link_begin(struct link *, uint64_t session, bool packs, uint64_t rate);
 void link_end(struct link *);
 
-/* `peer` is NULL, or where a ROUTER sends it.  What is not sent now is when the peer is back. */
+/* `peer` is the address for a ROUTER, or NULL. Unsent messages leave after link_resume(). */
 void link_send(struct link *, void *socket, const struct body *peer, uint64_t channel,
     struct view header, struct body *take_body);
 void link_say(struct link *, void *socket, const struct body *peer, uint64_t channel,
     const struct message *, struct body *take_body);
-/* Send what waits and may go now: after how many milliseconds it is to be called again; -1: nothing waits. */
+/* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */
 int link_pump(struct link *, void *socket, const struct body *peer);
-/* A sign of life, and how far we have heard.  False: a ROUTER knows that the peer has hung up. */
+/* Send a heartbeat with the last received number. False: a ROUTER knows that the peer is gone. */
 bool link_beat(struct link *, void *socket, const struct body *peer);
-/* One outside the session. */
+/* Send a message outside of the session. */
 void link_hail(void *socket, const struct body *peer, const struct message *);
 
 enum arrival { ARRIVED, REPEATED, OUT_OF_ORDER, GARBLED };
-/* What came: to be worked on, or known already; or something before it got lost.  GARBLED: the session is over. */
+/*
+ * REPEATED: the message is known. OUT_OF_ORDER: an earlier message was lost. GARBLED: the session
+ * cannot continue.
+ */
 enum arrival link_hear(struct link *, struct parcel *);
-/* The peer should be told how far we have heard, lest it keeps too much. */
+/* True if the peer needs a confirmation, because unconfirmed messages occupy memory. */
 bool link_owes(const struct link *);
 
-/* On a new connection: the peer has heard all up to this number. */
+/* After a new connection: `heard` is the last number that the peer has received. */
 void link_resume(struct link *, void *socket, const struct body *peer, uint64_t heard);
 
 #endif

@@ -1,11 +1,9 @@
 /*
- * message - one walk over the protocol table, two walkers.
+ * message - packing and unpacking with the protocol table.
  *
- * For each message the table expands to a function that visits its fields in
- * order and stops at the first that fails.  What a visit does depends on the
- * walker: the packer appends the field, the unpacker reads it.  There is no
- * per-message code, so a message added to messages.def is sent, received and
- * checked without touching this file.
+ * For each message, the table expands to a function that visits the fields in order and stops at
+ * the first error. The walker decides about the effect of a visit: the packer appends the field,
+ * and the unpacker reads the field. So a new message in messages.def needs no change in this file.
  */
 
 #include "transport/message.h"
@@ -20,8 +18,8 @@
 const char not_greeted[] = "GREET must come first";
 
 struct walker {
-    msgpack_packer *packer;     /* packing, or NULL */
-    const msgpack_object *next; /* unpacking: the next element */
+    msgpack_packer *packer;     /* for packing, or NULL */
+    const msgpack_object *next; /* for unpacking: the next element */
 };
 
 static bool
@@ -189,14 +187,14 @@ message_pack(const struct message *message, void *into, size_t size)
     return room.used;
 }
 
-/* Those that say which version is spoken: a later one may add fields, and is to be told that it is another one. */
+/* Later protocol versions may add fields here, and must still get a useful answer. */
 static bool
 may_have_more(enum message_tag tag)
 {
     return tag == HAIL || tag == ADMIT;
 }
 
-/* Find the tag whose name and field count match, or MESSAGE_TAGS. */
+/* Find the tag for a name and a number of fields, or MESSAGE_TAGS. */
 static enum message_tag
 find_tag(struct view name, uint32_t fields)
 {

@@ -2,13 +2,13 @@
 #define TRANSPORT_MESSAGE_H
 
 /*
- * message - what actors and clients say to each other, packed and unpacked.
+ * message - the messages between actors and clients, packed and unpacked.
  *
  *     frame 0   msgpack array ["TAG", field, field, ...]     the header
- *     frame 1   file bytes, or nothing                       the body, optional
+ *     frame 1   content of a file                            the body, optional
  *
- * A struct message holds views: its texts and bytes point into the envelope it
- * was opened from, and die with it.  Keep what you need by copying it.
+ * Texts and bytes in a struct message are views of the envelope. Copy them to use them after
+ * envelope_close().
  */
 
 #include "base/outcome.h"
@@ -17,7 +17,7 @@
 
 #include <stdint.h>
 
-enum { HEADER_BYTES_MAX = 65536, FIELDS_MAX = 24 };
+enum { HEADER_BYTES_MAX = 65536, FIELDS_MAX = 64 };
 
 typedef uint64_t field_U64;
 typedef bool field_FLAG;
@@ -53,43 +53,43 @@ struct message {
 /* clang-format on */
 
 /*
- * The reason of an ANSWER to one whom the server does not know, or no longer: nothing was done.
- * As a released message it never changes, because libknarr goes by it.
+ * The reason in the ANSWER to an unknown or forgotten client: the request had no effect. libknarr
+ * compares the text, so the text must never change.
  */
 extern const char not_greeted[];
 
 const char *message_name(enum message_tag);
-const char *message_speaker(enum message_tag); /* "CLIENT": who may say it */
-const char *message_hearer(enum message_tag);  /* "ROUTER": which kind of actor */
+const char *message_speaker(enum message_tag); /* the sender: "CLIENT" */
+const char *message_hearer(enum message_tag);  /* the kind of the receiving actor: "ROUTER" */
 
-/* One message packed into `into`; returns its bytes, or 0 if it did not fit. */
+/* Write a message to `into`. Returns the length, or 0 if the message is too long. */
 size_t message_pack(const struct message *, void *into, size_t room);
 
 /*
- * Open the message at the start of `bytes` and step over it, or return false
- * and leave `bytes` alone.  Views point into the bytes.  Allocates nothing.
+ * Read the message at the start of `bytes`, and advance `bytes`. False: malformed, and `bytes`
+ * stays unchanged. The message contains views of the bytes and needs no cleanup.
  */
 bool message_next(struct view *bytes, struct message *);
 
-/* A message as it arrived: who sent it, its header, its body. */
+/* A received message: peer, header and body. */
 struct envelope;
 
-/* Takes the body.  `header` is copied.  NULL if it is not one whole message. */
+/* Takes the body and copies the header. NULL unless the header is a single valid message. */
 struct envelope *envelope_open(struct view header, struct view peer, struct body *take_body);
 const struct message *envelope_message(const struct envelope *);
-struct view envelope_peer(const struct envelope *); /* empty: from within */
-struct body *envelope_body(struct envelope *);      /* empty if there was none; may be moved out */
-int envelope_connection(const struct envelope *);   /* the peer's descriptor here, or -1 */
+struct view envelope_peer(const struct envelope *); /* empty for messages within the process */
+struct body *envelope_body(struct envelope *); /* may be empty; the caller may move the body out */
+int envelope_connection(const struct envelope *); /* descriptor of the connection, or -1 */
 void envelope_close(struct envelope **);
 
-/* Raw libzmq sockets; `peer` is sent first if not empty.  False: errno says why. */
+/* For libzmq sockets. `peer` is the first frame unless empty. False: errno has the reason. */
 bool message_send(void *socket, struct view peer, const struct message *, struct body *take_body);
 /*
- * Receive without waiting.  Returns 1 and an envelope; 0 when there is nothing;
- * -1 when a malformed message was read and dropped.
+ * Receive without waiting. Returns 1 and an envelope; 0 without a message; -1 after a malformed
+ * message, which is dropped.
  */
 int message_receive(void *socket, bool has_peer, struct envelope **);
-/* The same without a peer, waiting as long as the socket's ZMQ_RCVTIMEO says. */
+/* Receive without a peer, and wait as long as the ZMQ_RCVTIMEO of the socket. */
 int message_await(void *socket, struct envelope **);
 
 #endif

@@ -8,10 +8,10 @@
 
 enum {
     LEVEL = 1,       /* faster than most links */
-    WINDOW_LOG = 18, /* 256 KiB are remembered */
+    WINDOW_LOG = 18, /* the size of the context: 256 KiB */
     ROOM_MIN = 4096,
-    SMALL = 4096,    /* is always tried */
-    SPARED_MAX = 16, /* messages in a row */
+    SMALL = 4096,    /* below this size, always compress */
+    SPARED_MAX = 16, /* longest run without an attempt */
 };
 
 /* The first byte of each message. */
@@ -21,7 +21,7 @@ struct squeeze {
     ZSTD_CCtx *packing;
     ZSTD_DCtx *unpacking;
     unsigned spared,
-        to_spare; /* what is compressed already comes in rows, and is not tried each time */
+        to_spare; /* compressed files come in runs, so some messages skip the attempt */
 };
 
 struct squeeze *
@@ -60,7 +60,7 @@ replace(struct body *body, struct bytes *with)
     bytes_free(with);
 }
 
-/* One more of those that do not get smaller? */
+/* True if the message skips compression after failed attempts. */
 static bool
 is_spared(struct squeeze *self, size_t length)
 {

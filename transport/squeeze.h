@@ -2,10 +2,10 @@
 #define TRANSPORT_SQUEEZE_H
 
 /*
- * squeeze - messages made smaller, each by what was in those before it.
+ * squeeze - compression of messages, with earlier messages as context.
  *
- * What one end packed the other unpacks, all of it and in the same order.  Many small files that are
- * alike cost little more than what tells them apart.
+ * The receiver must decompress all messages in the same order. So many small, similar files cost
+ * little more than their differences.
  */
 
 #include "transport/body.h"
@@ -18,7 +18,7 @@ struct squeeze *squeeze_new(void);
 void squeeze_free(struct squeeze **);
 
 void squeeze_pack(struct squeeze *, struct body *);
-/* False: it makes no sense, or more than `limit` bytes; then nothing behind it does either. */
+/* False: malformed, or longer than `limit`. All later messages are then unreadable. */
 bool squeeze_unpack(struct squeeze *, struct body *, size_t limit);
 
 #endif

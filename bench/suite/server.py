@@ -69,7 +69,7 @@ class Server:
             items.append({'name': 'cache', 'backend': 'memory', 'operations': [
                 {'operation': name, 'priority': 1} for name in ('read', 'write')]})
         items += self.items
-        agfs = {**self.primary, 'knarr': {'endpoint': self.endpoint, **knarr}}
+        agfs = {**self.primary, 'knarr': {'http': False, 'endpoint': self.endpoint, **knarr}}
         if self.redirects:
             agfs['redirects'] = self.redirects
         if items:

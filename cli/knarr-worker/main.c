@@ -1,5 +1,5 @@
 /*
- * knarr-worker - has the place of one backup, perhaps far away, and connects to its server.
+ * knarr-worker - gives a server access to the place of one backup, usually on another machine.
  *
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
  *
@@ -9,6 +9,7 @@
 #include "actors/worker.h"
 #include "base/fault.h"
 #include "base/log.h"
+#include "base/notify.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
@@ -36,13 +37,13 @@ load(const char *named)
     return conf;
 }
 
-/* Before any thread there is. */
+/* Call before any thread starts, because threads inherit the signal mask. */
 static int
 open_signals(void)
 {
     sigset_t set;
 
-    zsys_handler_set(NULL); /* czmq is not to catch our signals */
+    zsys_handler_set(NULL); /* stop czmq from catching signals */
     sigemptyset(&set);
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
@@ -74,6 +75,7 @@ serve(const struct conf *conf)
     printf("knarr-worker %s has %s (%s) for %s\n", KNARR_VERSION, backup->name, backup->place,
         conf->worker.server);
     fflush(stdout);
+    notify_ready();
     if (worker_run(&args, &report) == DONE)
         return EXIT_DONE;
     fprintf(stderr, "knarr-worker: %s\n", report.text);

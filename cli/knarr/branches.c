@@ -1,5 +1,5 @@
 /*
- * The entries of a tree, sorted so that everything below a directory follows it.
+ * The entries of a tree, sorted: a directory comes directly before its content.
  */
 
 #include "base/memory.h"
@@ -12,7 +12,7 @@
 
 struct branch {
     char *uri;
-    const char *below; /* in uri */
+    const char *below; /* points into uri */
     struct knarr_entry entry;
 };
 
@@ -38,7 +38,7 @@ branches_add(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* Bytewise, but a slash comes before everything: "a", "a/b", "a.txt". */
+/* Compares bytes, but '/' comes before every character: "a", "a/b", "a.txt". */
 static int
 compare(const void *a, const void *b)
 {

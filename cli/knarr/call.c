@@ -1,9 +1,11 @@
+#include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarr/keys.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/text.h"
 #include "conf/conf.h"
 
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +77,7 @@ print_problems(const struct conf_problems *problems)
     }
 }
 
-/* Who can read the server's own key speaks with it. */
+/* Without key options: the server's own key pair, for users who can read the files. */
 static void
 keys_from(const struct conf *conf)
 {
@@ -85,7 +87,10 @@ keys_from(const struct conf *conf)
     options.key = memory_print("%s/server", conf->curve_dir);
 }
 
-/* The endpoint that the server with the same configuration listens at. */
+/*
+ * The server's endpoint, from the shared configuration.  Also sets the default account, user and
+ * keys.
+ */
 static char *
 configured_endpoint(void)
 {
@@ -108,6 +113,46 @@ configured_endpoint(void)
     return endpoint;
 }
 
+/* Explains a long wait.  Except for `sync wait`, the last URI in the arguments counts. */
+static void
+watch_delay(struct call *call, const struct knarr_identity *identity)
+{
+    if (!options.wait && !options.acks && !call->is_wait)
+        return;
+    for (int i = 0; i < call->count && !call->is_wait; i++)
+        if (strncmp(call->arguments[i], "viking://", strlen("viking://")) == 0)
+            call->delay.uri = call->arguments[i];
+    delay_watch(&call->delay, options.endpoint, identity);
+}
+
+/* A running server holds the lock of its workspace. */
+static bool
+is_locked(const char *workspace)
+{
+    char *path = memory_print("%s/.knarr/lock", workspace);
+    const int lock = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    const bool is_free = lock < 0 || disk->lock(lock, LOCK_SH) == 0;
+
+    if (lock >= 0)
+        disk->close(lock);
+    free(path);
+    return !is_free;
+}
+
+bool
+call_is_served(void)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+    bool is_served = options.endpoint != NULL;
+
+    if (!is_served && conf_load(&conf, options.config, &problems) == DONE)
+        is_served = is_locked(conf->workspace);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    return is_served;
+}
+
 bool
 call_connect(struct call *call)
 {
@@ -121,9 +166,12 @@ call_connect(struct call *call)
         call->status = EXIT_USAGE;
         return false;
     }
+    identity.timeout_ms = call->patience_ms;
     identity.account = options.account;
     identity.user = options.user;
     call->status = keys_load(call, &keys, &identity);
+    if (call->status == EXIT_DONE)
+        watch_delay(call, &identity);
     if (call->status == EXIT_DONE)
         call->knarr = knarr_open(options.endpoint, &identity, &result);
     if (call->status == EXIT_DONE && !call->knarr)

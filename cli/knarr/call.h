@@ -2,14 +2,14 @@
 #define CLI_KNARR_CALL_H
 
 /*
- * call - one run of one command: what was asked for, and how it ended.
+ * call - one run of one command: its arguments and its result.
  *
- * A command is a row in a table (cli/knarr/main.c lists the tables): its name
- * may be several words, its options are popt's, and help is printed from the
- * row.  It connects when it knows that its arguments make sense, so that a
- * mistake in them is told whether or not a server runs.
+ * A command is a row in a table; cli/knarr/main.c lists the tables.  A name may have several words,
+ * the options are popt's, and the help text comes from the row.  A command checks its arguments
+ * before it connects, so the user hears of a mistake even without a server.
  */
 
+#include "cli/knarr/delay.h"
 #include "client/knarr.h"
 
 #include <popt.h>
@@ -31,25 +31,34 @@ struct call {
     const struct command *command;
     const char **arguments;
     int count;
-    struct knarr *knarr; /* once connected */
+    bool is_wait; /* the command only waits, for `delay` */
+    struct delay delay;
+    uint64_t patience_ms; /* silence after which the server counts as gone; 0: the default */
+    struct knarr *knarr;  /* NULL until connected */
     enum exit_code status;
 };
 
-/* The end of a group's table has no name. */
+/* The last row of a table has no name. */
 extern const struct command file_commands[], transfer_commands[], list_commands[], tree_commands[],
-    search_commands[], sync_commands[], policy_commands[], server_commands[];
+    search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 
-/* Find the endpoint and connect.  False: said why, and call->status is set. */
+/* Finds the endpoint and connects.  False: the reason is printed, and call->status is set. */
 bool call_connect(struct call *);
 
-/* Say what is wrong with the arguments, and how they should be. */
+/*
+ * True if a server runs with this configuration, or if --endpoint names a server.  Does not
+ * connect.
+ */
+bool call_is_served(void);
+
+/* Prints the mistake in the arguments, and the usage. */
 enum exit_code call_usage(const struct call *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* "knarr: " and the sentence, on stderr; for what is not the server's. */
+/* Prints "knarr: " and the sentence on stderr; for errors that do not come from the server. */
 enum exit_code call_failed(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The result's reason and code, and what each backup has if that is the reason. */
+/* Prints the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 
 #endif

@@ -2,10 +2,10 @@
 #define CLI_KNARR_ENTRY_H
 
 /*
- * entry - files and directories, printed in every way there is.
+ * entry - prints files and directories: as a name, a line, a sheet, or JSON.
  *
- * A name relative to `base` is what follows it in the URI; with no base, the
- * last part.
+ * With `base`, the name is the part of the URI after the base.  With NULL, the name is the last
+ * part.
  */
 
 #include "cli/knarr/json.h"
@@ -17,25 +17,22 @@ void entry_sheet(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
 
 /*
- * What follows `base` in the URI, without a slash in front; "" if it is the
- * base itself, and all of it if it is not below the base.
+ * The part of the URI after `base`, without the leading slash.  Returns "" for the base itself, and
+ * the whole URI for an entry outside the base.
  */
 const char *entry_below(const char *uri, const char *base);
 
-/*
- * All entries below a directory, put in the order of a tree whatever order
- * they came in.
- */
+/* Collects the entries below a directory, in any order, and prints them as a sorted tree. */
 enum { BRANCHES_MAX = 1 << 20 };
 
 struct branches {
     const char *base;
     struct branch *at;
     size_t count, room;
-    bool is_cut; /* there were more */
+    bool is_cut; /* more than BRANCHES_MAX entries were found */
 };
 
-bool branches_add(void *branches, const struct knarr_entry *); /* a knarr_found */
+bool branches_add(void *branches, const struct knarr_entry *); /* a callback of type knarr_found */
 void branches_print(struct branches *, bool is_json);
 void branches_free(struct branches *);
 

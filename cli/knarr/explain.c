@@ -1,8 +1,8 @@
 /*
- * explain: what the policies say of a path, as a text or as JSON:
+ * explain: how the policies treat a path, as text or as JSON:
  *
- *     {"uri":..., "path":..., "exists":..., "is_directory":..., "size":..., "read":..., "redirect":...,
- *      "sync":{"required":..., "timeout_ms":...},
+ *     {"uri":..., "path":..., "exists":..., "is_directory":..., "size":...,
+ *      "read":..., "redirect":..., "sync":{"required":..., "timeout_ms":...},
  *      "backups":[{"name":..., "gets":..., "rule":...}, ...]}
  */
 
@@ -32,8 +32,6 @@ print_explained(void *context, const struct knarr_explained *explained)
     }
     if (explained->required == 0)
         printf("\nwrite     waits for no backup\n");
-    else if (explained->required == UINT64_MAX)
-        printf("\nwrite     waits for all, and no backup gets it: it fails\n");
     else
         printf("\nwrite     waits for %" PRIu64 "\n", explained->required);
     return true;

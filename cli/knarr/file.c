@@ -10,7 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* How the bytes go in, from --mode, --append and --offset, of which one is enough. */
+/* Reads the kind of write from --mode, --append and --offset, which exclude each other. */
 static bool
 read_how(const struct call *call, struct knarr_wish *wish)
 {
@@ -37,7 +37,7 @@ read_how(const struct call *call, struct knarr_wish *wish)
     return false;
 }
 
-/* Where the bytes come from: --content, or a file.  False: said what is wrong. */
+/* Finds the content: --content or a file.  False: the mistake is printed. */
 static bool
 find_source(struct call *call, const char **file)
 {

@@ -19,10 +19,13 @@ struct folder {
     const struct knarr_wish *wish;
     const struct knarr_need *need;
     enum exit_code code;
-    bool is_over; /* the server is gone: nothing else can work */
+    bool is_over; /* the server is gone */
 };
 
-/* Tell what failed, and whether it makes sense to go on: one file may be where nobody answers now. */
+/*
+ * Prints the error.  A network error may concern only one file, for example a redirected file on a
+ * dead backup, so a ping tells whether the server is gone.
+ */
 static void
 note(struct folder *self, struct knarr_result *result)
 {
@@ -89,7 +92,7 @@ put_entry(struct folder *self, const FTSENT *entry)
     switch (entry->fts_info) {
     case FTS_D: put_directory(self, uri, entry->fts_statp->st_mode); break;
     case FTS_F: put_file(self, entry->fts_path, uri); break;
-    case FTS_DP: break; /* the way back up */
+    case FTS_DP: break; /* the second visit of a directory */
     case FTS_DNR:
     case FTS_NS:
     case FTS_ERR:
@@ -123,10 +126,7 @@ folder_put(struct knarr *knarr, const char *directory, const char *uri,
     return self.code;
 }
 
-/*
- * A server may say what it likes; a file is only ever made below the directory
- * that was named.
- */
+/* Never creates a file outside the named directory, whatever names the server sends. */
 static bool
 is_safe(const char *below)
 {
@@ -143,7 +143,7 @@ is_safe(const char *below)
     return true;
 }
 
-/* The directory and those above it, as far as they are missing below the root. */
+/* Creates the missing directories above `path`, from the root down. */
 static bool
 make_directories(char *path, size_t root_length)
 {

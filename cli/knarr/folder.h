@@ -2,12 +2,11 @@
 #define CLI_KNARR_FOLDER_H
 
 /*
- * folder - directories, sent and fetched file by file.
+ * folder - sends and fetches directories, file by file.
  *
- * What is in the one is afterwards in the other, which keeps what else it had.
- * A file that fails is told and the others go on, unless the server is gone.
- * Only files and directories are sent: links and devices are told and passed
- * over, and count as failures, as the copy is not all that was asked for.
+ * Files that only the target has stay there.  After a failed file, the next file follows, unless
+ * the server is gone.  Only files and directories are sent.  A link or a device is reported and
+ * counts as a failure, because the copy is incomplete.
  */
 
 #include "cli/knarr/call.h"

@@ -10,7 +10,7 @@ put_escaped(FILE *out, const char **text)
 {
     const unsigned char *at = (const unsigned char *) *text;
 
-    /* U+0080 to U+009F are sound UTF-8, though no terminal should see them. */
+    /* U+0080 to U+009F are valid UTF-8, but control characters for a terminal. */
     if (at[0] == 0xc2 && at[1] >= 0x80 && at[1] <= 0x9f) {
         fprintf(out, "\\u%04x", at[1]);
         *text += 2;
@@ -88,7 +88,7 @@ json_flag(struct json *json, const char *key, bool flag)
 }
 
 void
-json_null(struct json *json, const char *key)
+json_nothing(struct json *json, const char *key)
 {
     put_key(json, key);
     fputs("null", json->out);

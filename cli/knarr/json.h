@@ -2,12 +2,11 @@
 #define CLI_KNARR_JSON_H
 
 /*
- * json - JSON written as it comes, one value behind the other.
+ * json - a JSON writer without a buffer.
  *
- * Listings may be long, so nothing is collected; and names are bytes, which
- * jansson refuses where they are not UTF-8.  Here such a byte is written as
- * \udc80 to \udcff, as Python's "surrogateescape" does: json.loads and
- * os.fsencode give the byte back.
+ * Listings may be long, so every value is printed at once.  jansson refuses names that are not
+ * UTF-8.  Here, an invalid byte becomes \udc80 to \udcff, as in Python's "surrogateescape":
+ * json.loads and os.fsencode restore the byte.
  *
  *     struct json json = { stdout };
  *     json_open(&json, NULL, '{');
@@ -17,7 +16,8 @@
  *     json_close(&json, '}');
  *     json_end(&json);
  *
- * In an array the key is NULL.
+ * In an array, the key is NULL.  No function is named like a function of jansson, because knarrd
+ * uses both.
  */
 
 #include <stdbool.h>
@@ -34,7 +34,7 @@ void json_close(struct json *, char bracket);
 void json_text(struct json *, const char *key, const char *text);
 void json_number(struct json *, const char *key, uint64_t number);
 void json_flag(struct json *, const char *key, bool flag);
-void json_null(struct json *, const char *key);
-void json_end(struct json *); /* a newline: the value is complete */
+void json_nothing(struct json *, const char *key);
+void json_end(struct json *); /* ends the value with a newline */
 
 #endif

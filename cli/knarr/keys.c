@@ -1,10 +1,26 @@
 #include "cli/knarr/keys.h"
 
 #include "base/memory.h"
+#include "base/rights.h"
 #include "cli/knarr/options.h"
 
 #include <czmq.h>
 #include <sys/stat.h>
+
+/* czmq accepts a key pair without a readable secret key, so check both files first. */
+static enum exit_code
+check_readable(const char *file)
+{
+    char *secret = memory_print("%s_secret", file);
+    const char *denied = access(file, R_OK) != 0 ? file : secret;
+    enum exit_code code = EXIT_DONE;
+
+    if (access(denied, R_OK) != 0 && errno == EACCES)
+        code = call_failed("%s cannot be read: %s%s", denied, strerror(EACCES),
+            rights_advice(EACCES, denied).text);
+    free(secret);
+    return code;
+}
 
 enum exit_code
 keys_load(const struct call *call, struct keys *keys, struct knarr_identity *identity)
@@ -13,6 +29,8 @@ keys_load(const struct call *call, struct keys *keys, struct knarr_identity *ide
         return EXIT_DONE;
     if (!options.server_key || !options.key)
         return call_usage(call, "--server-key and --key belong together");
+    if (check_readable(options.key) != EXIT_DONE)
+        return EXIT_FAILED;
     keys->server = zcert_load(options.server_key);
     if (!keys->server)
         return call_failed("%s holds no key of a server", options.server_key);
@@ -32,7 +50,7 @@ keys_forget(struct keys *keys)
     zcert_destroy(&keys->own);
 }
 
-/* Secrets are to be there: where there is no directory yet, it is the owner's alone. */
+/* The secret key goes there, so a new directory belongs to the owner only. */
 static void
 make_directory_of(const char *file)
 {
@@ -47,7 +65,7 @@ make_directory_of(const char *file)
     free(directory);
 }
 
-/* One public key in 85 begins with a '-', which would make it an option where it is an argument. */
+/* One public key in 85 begins with '-' and would look like an option.  Create another pair then. */
 static zcert_t *
 new_pair(void)
 {

@@ -2,8 +2,8 @@
 #define CLI_KNARR_KEYS_H
 
 /*
- * keys - for encrypted connections (ZeroMQ's CURVE), in czmq's certificate files:
- * FILE holds the public one and FILE_secret both.
+ * keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE contains
+ * the public key, and FILE_secret the public and the secret key.
  */
 
 #include "cli/knarr/call.h"
@@ -14,11 +14,11 @@ struct keys {
     zcert_t *server, *own;
 };
 
-/* What the options name, lent to the identity; nothing if they name none. */
+/* Loads the keys of --server-key and --key.  The identity borrows the keys until keys_forget(). */
 enum exit_code keys_load(const struct call *, struct keys *, struct knarr_identity *);
 void keys_forget(struct keys *);
 
-/* A new pair.  Nobody's keys are replaced: whoever knows them would be shut out. */
+/* Creates a key pair.  Never replaces a pair: its users could no longer connect. */
 enum exit_code pair_make(const char *file);
 
 enum exit_code run_keygen(struct call *);

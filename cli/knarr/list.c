@@ -1,5 +1,5 @@
 /*
- * ls, tree, stat: what there is.
+ * ls, tree, stat: print files and directories.
  */
 
 #include "base/memory.h"
@@ -15,7 +15,7 @@
 
 struct listing {
     struct json json;
-    char *base; /* names are printed relative to it; NULL: the last part only */
+    char *base; /* printed names are relative to this URI; NULL: print the last part only */
 };
 
 static bool
@@ -69,7 +69,7 @@ run_ls(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    /* The server's spelling of the URI is what its entries begin with. */
+    /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
         knarr_stat(call->knarr, uri, keep_uri, &listing.base, &result) != KNARR_DONE)
         return end_listing(&listing, &result);

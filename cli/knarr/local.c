@@ -10,7 +10,7 @@ local_failed(struct knarr_result *result, const char *file, const char *act, int
 {
     struct report report;
 
-    result->outcome = report_errno(&report, error, "%s cannot be %s", file, act) == RETRY
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", file, act) == RETRY
         ? KNARR_RETRY
         : KNARR_REFUSED;
     snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));

@@ -2,8 +2,7 @@
 #define CLI_KNARR_LOCAL_H
 
 /*
- * local - what goes wrong with the user's own files, told like what goes
- * wrong at the server.
+ * local - errors of the user's own files, reported like errors of the server.
  */
 
 #include "client/knarr.h"
@@ -12,7 +11,7 @@
 enum knarr_outcome local_failed(struct knarr_result *, const char *file, const char *act,
     int error);
 
-/* The part of a path or URI behind its last slash, if anything is there. */
+/* The part of a path or URI after the last slash; the whole text if that part is empty. */
 const char *local_name(const char *path);
 
 #endif

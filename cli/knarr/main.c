@@ -3,8 +3,8 @@
  *
  *     knarr [global options] COMMAND [options] [arguments]
  *
- * The global options may also follow the command.  Which command is meant is
- * found first, then its own table reads the rest.
+ * Global options may also follow the command.  The program first finds the command.  Then the
+ * command's own table parses the remaining options.
  */
 
 #include "base/memory.h"
@@ -23,6 +23,7 @@ static const struct {
     { "Names", tree_commands },
     { "Searching", search_commands },
     { "Replication", sync_commands },
+    { "Backups", prune_commands },
     { "Policies", policy_commands },
     { "The server", server_commands },
 };
@@ -33,7 +34,7 @@ static const struct poptOption own_options[] = {
     POPT_TABLEEND,
 };
 
-/* How many of the words the command's name is, or 0. */
+/* The number of words in the command's name if `words` begin with the name; else 0. */
 static int
 name_words(const char *name, const char **words)
 {
@@ -64,7 +65,7 @@ find_command(const char **words, int *count)
     return NULL;
 }
 
-/* "sync": there are three that begin so. */
+/* For an incomplete name such as "sync": prints the commands that begin with the word. */
 static enum exit_code
 no_command(const struct call *call, const char *word)
 {
@@ -93,7 +94,7 @@ print_commands(void)
     puts("\n'knarr COMMAND --help' tells a command's options; knarr(1) tells all.");
 }
 
-/* Read options up to the end, or up to the first word if the context is told so. */
+/* Parses the options.  With POPT_CONTEXT_POSIXMEHARDER, popt stops at the first other word. */
 static bool
 read_options(poptContext context, const struct call *call)
 {
@@ -136,7 +137,7 @@ run_with_options(struct call *call)
     return command->run(call);
 }
 
-/* The command's own options are read from the words behind its name. */
+/* Parses the command's own options, in the words after its name. */
 static enum exit_code
 run_command(struct call *call, const char **words)
 {
@@ -200,6 +201,7 @@ run(poptContext context)
     call.arguments = words + named;
     call.count = count_words(call.arguments);
     code = call.command->most < 0 ? call.command->run(&call) : run_command(&call, words + named);
+    delay_end();
     knarr_close(&call.knarr);
     return code;
 }

@@ -75,8 +75,19 @@ option_number(const struct call *call, const char *name, const char *text, uint6
     return false;
 }
 
+static double
+unit_seconds(char unit)
+{
+    switch (unit) {
+    case 's': return 1;
+    case 'm': return 60;
+    case 'h': return 3600;
+    default: return 0; /* unknown: the caller refuses 0 seconds */
+    }
+}
+
 bool
-option_seconds(const struct call *call, const char *text, uint64_t *value_ms)
+option_seconds(const struct call *call, const char *name, const char *text, uint64_t *value_ms)
 {
     const double most = 1e9; /* thirty years */
     double seconds;
@@ -86,11 +97,13 @@ option_seconds(const struct call *call, const char *text, uint64_t *value_ms)
     if (!text)
         return true;
     seconds = strtod(text, &end);
+    if (*end != '\0' && end > text && end[1] == '\0')
+        seconds *= unit_seconds(*end++);
     if (*text == '\0' || *end != '\0' || !(seconds > 0 && seconds <= most)) {
-        call_usage(call, "--timeout: '%s' is not a number of seconds above 0", text);
+        call_usage(call, "%s: '%s' is not a number of seconds above 0", name, text);
         return false;
     }
-    *value_ms = (uint64_t) (seconds * 1000 + 0.999); /* never 0 */
+    *value_ms = (uint64_t) (seconds * 1000 + 0.999); /* rounded up: 0 means no time given */
     return true;
 }
 
@@ -112,7 +125,7 @@ option_wish(const struct call *call, struct knarr_wish *wish)
 {
     *wish = (struct knarr_wish){ .wait = options.wait };
     return option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED, &wish->acks) &&
-        option_seconds(call, options.timeout, &wish->timeout_ms);
+        option_seconds(call, "--timeout", options.timeout, &wish->timeout_ms);
 }
 
 bool

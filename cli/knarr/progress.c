@@ -27,10 +27,31 @@ draw_bar(unsigned percent)
 static void
 draw_rest(const struct progress *self, uint64_t rate)
 {
-    uint64_t seconds = rate > 0 ? (self->total - self->done) / rate : 0;
+    char left[TEXT_SIZE_BYTES];
 
     if (rate > 0)
-        fprintf(stderr, "  %" PRIu64 ":%02" PRIu64, seconds / 60, seconds % 60);
+        fprintf(stderr, "  %s", text_duration((self->total - self->done) / rate * 1000, left));
+}
+
+/*
+ * Small files cost time by number, large files by size.  The remaining time is estimated from both.
+ */
+static void
+draw_files(const struct progress *self, uint64_t spent_ms)
+{
+    const double files = (double) self->files / (double) self->total_files;
+    const double bytes = self->total > 0 ? (double) self->done / (double) self->total : files;
+    const double part = (files + (bytes < 1 ? bytes : 1)) / 2;
+    char size[TEXT_SIZE_BYTES], total[TEXT_SIZE_BYTES];
+    char count[TEXT_SIZE_BYTES], total_count[TEXT_SIZE_BYTES];
+
+    fprintf(stderr, "\r%s of %s files  %s of %s", text_count(self->files, count),
+        text_count(self->total_files, total_count), text_size(self->done, size),
+        text_size(self->total, total));
+    if (spent_ms > 0 && part > 0)
+        fprintf(stderr, "  %" PRIu64 " files/s  %s", self->files * 1000 / spent_ms,
+            text_duration((uint64_t) ((double) spent_ms * (1 - part) / part), size));
+    fputs("\033[K", stderr);
 }
 
 static void
@@ -41,6 +62,10 @@ draw(const struct progress *self, uint64_t now_ms)
     bool has_total = self->total != UINT64_MAX && self->done <= self->total && self->total > 0;
     char size[TEXT_SIZE_BYTES];
 
+    if (self->total_files > 0) {
+        draw_files(self, spent_ms);
+        return;
+    }
     fputc('\r', stderr);
     text_print_cut(stderr, self->label, LABEL_CELLS);
     if (has_total)
@@ -54,6 +79,20 @@ draw(const struct progress *self, uint64_t now_ms)
     if (has_total)
         draw_rest(self, rate);
     fputs("\033[K", stderr);
+}
+
+void
+progress_begin_files(struct progress *self, uint64_t total_files, uint64_t total)
+{
+    progress_begin(self, "", total);
+    self->total_files = total_files;
+}
+
+void
+progress_add_file(struct progress *self)
+{
+    self->files++;
+    progress_add(self, 0);
 }
 
 void

@@ -36,7 +36,7 @@ print_copies_json(struct json *json, const struct knarr_result *result)
     json_close(json, ']');
 }
 
-/* What all receipts begin with. */
+/* The first fields of every receipt. */
 static void
 begin_json(struct json *json, const char *uri, const struct knarr_result *result)
 {
@@ -69,7 +69,7 @@ static void
 print_plain(const struct knarr_result *result)
 {
     printf("seq       %" PRIu64 "\n", result->seq);
-    if (*result->hash) /* there is a file */
+    if (*result->hash) /* only a file has a hash */
         printf("size      %" PRIu64 "\nhash      %s\n", result->size, result->hash);
     if (result->required > 0)
         printf("required  %" PRIu64 "\n", result->required);
@@ -86,7 +86,7 @@ print_plain(const struct knarr_result *result)
     }
 }
 
-/* A change that the primary has was given a number, even if backups lack it. */
+/* The number exists as soon as the primary has the change, even if backups lack the change. */
 static bool
 has_receipt(const struct knarr_result *result)
 {
@@ -131,7 +131,7 @@ print_read_json(FILE *file, const char *uri, const struct knarr_result *result)
     if (result->outcome == KNARR_DONE) {
         json_text(&json, "source", result->source);
         if (result->stale_ms == KNARR_STALE_UNKNOWN)
-            json_null(&json, "stale_ms");
+            json_nothing(&json, "stale_ms");
         else
             json_number(&json, "stale_ms", result->stale_ms);
         json_number(&json, "seq", result->seq);

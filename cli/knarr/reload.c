@@ -1,9 +1,10 @@
 /*
- * reload: the server follows its configuration as it is now, or says why not.
+ * reload: the server reads its configuration again, or refuses with the reasons.
  *
  *     {"findings":[{"what":..., "path":..., "from":..., "to":...}, ...], "status":"done"}
  *
- * The status is known last: done; restart, wrong and refused: nothing was changed.
+ * The status comes last.  After "restart", "wrong" and "refused", the old configuration stays in
+ * use.
  */
 
 #include "cli/knarr/reload.h"

@@ -1,5 +1,5 @@
 /*
- * glob and grep: paths and lines that match.
+ * glob and grep: print matching paths and lines.
  */
 
 #include "cli/knarr/json.h"

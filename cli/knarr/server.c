@@ -1,7 +1,9 @@
 /*
- * health, ping, doctor, verify, backup, plan: is everything well, and what the server's
- * program does.  And reload, see reload.c.
+ * Commands about the server itself, such as health and reload (reload.c), and commands for the
+ * server's program, such as doctor, verify and plan.
  */
+
+#include "cli/knarr/server.h"
 
 #include "base/clock.h"
 #include "base/memory.h"
@@ -9,6 +11,7 @@
 #include "cli/knarr/keys.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/reload.h"
+#include "cli/knarr/restore.h"
 #include "cli/knarr/text.h"
 #include "cli/knarr/workers.h"
 
@@ -22,7 +25,7 @@
 
 #define SERVER "knarrd"
 
-enum { LOOK_MS = 100 }; /* between two questions how far it is */
+enum { LOOK_MS = 100 }; /* between two requests for the progress */
 
 static void
 print_health(const struct knarr *knarr, uint64_t spent_ns)
@@ -64,7 +67,7 @@ run_health(struct call *call)
     return code;
 }
 
-/* The server is installed beside its client; else the shell's search path finds it. */
+/* Looks beside the client's program first, then in the search path. */
 static char *
 find_server(void)
 {
@@ -83,8 +86,8 @@ find_server(void)
     return memory_copy(SERVER, strlen(SERVER));
 }
 
-/* Only the server's program can look into its backends: become it. */
-static enum exit_code
+/* Only the server's program can open backends, so this process becomes the server's program. */
+enum exit_code
 become_server(struct call *call)
 {
     char **arguments = memory_new(((size_t) call->count + 5) * sizeof *arguments);
@@ -104,6 +107,58 @@ become_server(struct call *call)
     free(server);
     free(arguments);
     return EXIT_FAILED;
+}
+
+/*
+ * A running server accepts a backup itself.  Without a server, the server's program does the work.
+ * For the primary, the server must be stopped.
+ */
+static enum exit_code
+run_accept(struct call *call)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+    const char *name = NULL;
+    bool is_forced = false;
+
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--force") == 0)
+            is_forced = true;
+        else
+            name = call->arguments[i];
+    if (!name || call->count != 1 + is_forced)
+        return call_usage(call, "accept takes the name of a backup, or 'primary'");
+    if (strcmp(name, "primary") == 0 || !call_is_served())
+        return become_server(call);
+    if (!call_connect(call))
+        return call->status;
+    if (knarr_accept(call->knarr, name, is_forced, &result) != KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/*
+ * With a running server, a client restores missing or newer files.  The server's program does the
+ * rest.
+ */
+static enum exit_code
+run_restore(struct call *call)
+{
+    const char *words[2] = { NULL, NULL };
+    bool is_missing = false, is_newer = false;
+    int count = 0;
+
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--missing") == 0)
+            is_missing = true;
+        else if (strcmp(call->arguments[i], "--newer") == 0)
+            is_newer = true;
+        else if (count++ < 2)
+            words[count - 1] = call->arguments[i];
+    if (is_missing != is_newer && (count == 1 || count == 2) && call_is_served())
+        return restore_served(call, words[0], words[1], is_newer);
+    return become_server(call);
 }
 
 static void
@@ -163,8 +218,15 @@ const struct command server_commands[] = {
         -1, become_server },
     { "verify", "[--content] [--json]", "Compare every backup with the primary; changes nothing.",
         no_options, 0, -1, become_server },
+    { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]]",
+        "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
+        0, -1, run_restore },
+    { "accept", "NAME|primary [--force]",
+        "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
+        no_options, 0, -1, run_accept },
     { "backup", "rename OLD NEW | accept NAME [--force]",
-        "Say that a backup has a new name, or begins anew.", no_options, 0, -1, become_server },
+        "Say that a backup has a new name, or is to use what is at its place.", no_options, 0, -1,
+        become_server },
     { "key", "init | rotate | audit [--json]",
         "Make a root key for encryption, or a new one; or tell which ones files need.", no_options,
         0, -1, become_server },

@@ -1,5 +1,5 @@
 /*
- * The status as a table, for people.
+ * The status as a table.
  */
 
 #include "cli/knarr/status.h"
@@ -28,6 +28,30 @@ print_oldest(const struct knarr_lag *lag)
         printf("    next probe in %.1f s\n", (double) lag->probe_ms / 1000);
 }
 
+/* Problems that the operator can solve, with the command for each. */
+static void
+print_others(const struct knarr_lag *lag)
+{
+    const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
+
+    if (lag->older > 0)
+        printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64 " older files are left\n",
+            100 * (lag->older - left) / lag->older, left, lag->older);
+    if (lag->left_out > 0)
+        printf("    %" PRIu64 " older %s left out: \"history\": false\n", lag->left_out,
+            lag->left_out == 1 ? "file was" : "files were");
+    if (lag->missing > 0)
+        printf("    %" PRIu64
+               " %s missing on the primary and %s here: knarr restore %s --missing\n",
+            lag->missing, lag->missing == 1 ? "file is" : "files are",
+            lag->missing == 1 ? "is" : "are", lag->backup);
+    if (lag->held > 0)
+        printf("    %" PRIu64
+               " %s that the primary never had: knarr prune %s lists and removes %s\n",
+            lag->held, lag->held == 1 ? "file" : "files", lag->backup,
+            lag->held == 1 ? "it" : "them");
+}
+
 bool
 status_lag(void *context, const struct knarr_lag *lag)
 {
@@ -43,6 +67,7 @@ status_lag(void *context, const struct knarr_lag *lag)
     text_print(stdout, lag->backup);
     printf(" (%s)\n", lag->kind);
     print_oldest(lag);
+    print_others(lag);
     return true;
 }
 

@@ -2,28 +2,28 @@
 #define CLI_KNARR_STATUS_H
 
 /*
- * status - how the backups are, and what each has of each path.
+ * status - prints the state of the backups, and of every path on each backup.
  *
- * The JSON of the paths is OpenViking's (compat 6.7); "backups" is ours.
- * What it calls cache_hits are here those of backups in memory.
+ * The JSON of the paths has OpenViking's format; "backups" is an addition.  OpenViking's
+ * "cache_hits" count here the reads from backups in memory.
  */
 
 #include "cli/knarr/json.h"
 #include "client/knarr.h"
 
-/* A backup that does not get the path, until the path's end is written. */
+/* A backup that does not get the path; kept until the end of the path's JSON. */
 struct excluded {
     char *backup, *rule;
-    bool is_removed; /* it has none of it (any more) */
+    bool is_removed; /* the backup has no copy, or no longer */
 };
 
 struct status {
-    const char *uri; /* or NULL: no paths */
+    const char *uri; /* NULL: print no paths */
     const char *path;
     struct json json;
-    bool has_begun, has_backups, has_targets; /* what is open in the JSON */
-    char *current;                            /* the path whose targets are coming */
-    bool is_synced;                           /* so far, on all of its backups */
+    bool has_begun, has_backups, has_targets; /* open parts of the JSON */
+    char *current;                            /* the path of the current targets */
+    bool is_synced;                           /* so far, on every backup of the path */
     struct excluded *excluded;
     size_t excluded_count;
     uint64_t paths, pending;

@@ -1,12 +1,12 @@
 /*
- * The status as JSON, written as it comes.
+ * The status as JSON, printed without a buffer.
  *
  *     {"path":..., "backups":[ lag, ... ], "entries":[ {path, ..., "targets":[ ... ],
  *      "excluded":[ ... ], "all_synced":...}, ... ], "entry_count":...,
  *      "pending_target_count":...}
  *
- * Targets are those that policy names, as in OpenViking; the others come
- * behind them, each with its rule.
+ * "targets" are the backups that get the path, as in OpenViking.  "excluded" lists the other
+ * backups, with their rules.
  */
 
 #include "cli/knarr/status.h"
@@ -78,6 +78,10 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_number(json, "probe_ms", lag->probe_ms);
     json_number(json, "excluded", lag->excluded);
     json_number(json, "promised", lag->promised);
+    json_number(json, "older", lag->older);
+    json_number(json, "held", lag->held);
+    json_number(json, "missing", lag->missing);
+    json_number(json, "left_out", lag->left_out);
     json_open(json, "reads", '{');
     json_number(json, "hits", lag->read_hits);
     json_number(json, "misses", lag->read_misses);
@@ -89,7 +93,7 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     return true;
 }
 
-/* Our changes, as OpenViking calls them. */
+/* The names of changes in knarr and in OpenViking. */
 static const struct {
     const char *ours, *theirs;
 } ops[] = {

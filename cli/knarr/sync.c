@@ -1,9 +1,10 @@
 /*
- * sync status, sync retry, sync wait: what backups have, and waiting for it.
+ * sync status, sync retry, sync wait: the state of the backups, and waiting for them.
  */
 
 #include "base/outcome.h"
 #include "base/uri.h"
+#include "cli/knarr/check.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/receipt.h"
 #include "cli/knarr/status.h"
@@ -20,7 +21,7 @@ first_argument(const struct call *call)
     return call->count > 0 ? call->arguments[0] : NULL;
 }
 
-/* Where the URI is on the backends; "" where that cannot be told. */
+/* The path of the URI on the backends; "" if the URI is invalid. */
 static void
 find_path(const char *uri, char path[PATH_BYTES_MAX + 1])
 {
@@ -34,7 +35,7 @@ find_path(const char *uri, char path[PATH_BYTES_MAX + 1])
 }
 
 static enum exit_code
-run_status(struct call *call)
+print_status(struct call *call)
 {
     const char *uri = first_argument(call);
     enum exit_code code = EXIT_DONE;
@@ -56,6 +57,14 @@ run_status(struct call *call)
         code = call_refused(&result);
     knarr_result_clear(&result);
     return code;
+}
+
+static enum exit_code
+run_status(struct call *call)
+{
+    if (options.check || options.max_lag)
+        return check_backups(call);
+    return print_status(call);
 }
 
 static bool
@@ -80,12 +89,12 @@ show_pending(struct knarr *knarr)
     knarr_result_clear(&result);
 }
 
-/* Until the backups have it, with a look at how far they are in between. */
+/* Waits for the backups, and shows the number of pending changes. */
 static void
 wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
 {
     knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
-    while (strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0) { /* not all of them yet */
+    while (strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0) { /* some still lack changes */
         knarr_result_clear(result);
         show_pending(knarr);
         knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
@@ -143,17 +152,28 @@ run_wait(struct call *call)
     struct knarr_result result;
 
     if ((is_seq && !option_number(call, "SEQ", what, 0, &seq)) ||
-        !option_seconds(call, options.timeout, &timeout_ms))
+        !option_seconds(call, "--timeout", options.timeout, &timeout_ms))
         return EXIT_USAGE;
     if (is_seq && seq == 0)
         return call_usage(call, "no change has the number 0");
     if (what && !is_seq && strncmp(what, "viking://", strlen("viking://")) != 0)
         return call_usage(call, "'%s' is neither the number of a change nor a URI", what);
+    call->is_wait = true;
+    call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on };
     if (!call_connect(call))
         return call->status;
     knarr_sync_wait(call->knarr, seq, is_seq ? NULL : what, options.on, timeout_ms, &result);
     return receipt_end(what ? what : "", &result);
 }
+
+static const struct poptOption status_options[] = {
+    { "check", 0, POPT_ARG_NONE, &options.check, 0,
+        "for monitors: one line; exit status 0 well, 1 not, 2 no answer", NULL },
+    { "max-lag", 0, POPT_ARG_STRING, &options.max_lag, 0,
+        "with --check: a backup that lacks an older change is not well", "SECONDS" },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
 
 static const struct poptOption retry_options[] = {
     { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when the backups have it", NULL },
@@ -171,7 +191,7 @@ static const struct poptOption wait_options[] = {
 
 const struct command sync_commands[] = {
     { "sync status", "[URI]", "Print how the backups are, and what they have of each path.",
-        json_option, 0, 1, run_status },
+        status_options, 0, 1, run_status },
     { "sync retry", "[URI]", "Try again now what failed or is quarantined.", retry_options, 0, 1,
         run_retry },
     { "sync wait", "[SEQ|URI]", "Return when the backups have a change, or all so far.",

@@ -12,15 +12,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { TRIES = 5 }; /* of a file that is replaced while it is fetched */
+enum { TRIES = 5 }; /* if clients replace the file during the transfer */
 
 struct target {
     int fd;
-    int error; /* errno of what failed, or 0 */
+    int error; /* errno of the failed call, or 0 */
     struct progress progress;
 };
 
-/* What an interrupt removes. */
+/* The file that an interrupt removes. */
 static char *volatile temporary;
 
 static char last_printed = '\n';
@@ -68,7 +68,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     return true;
 }
 
-/* Nothing of an attempt that failed may stay in front of the next one. */
+/* Removes the bytes of a failed attempt before the next attempt. */
 static bool
 rewind_file(int fd)
 {
@@ -99,7 +99,7 @@ fill(struct target *self, struct knarr *knarr, const char *uri, const struct kna
     }
 }
 
-/* mkstemp makes it for the owner only; a plain open would have obeyed the umask. */
+/* mkstemp() creates a file for the owner only.  Set the mode that open() gives, with the umask. */
 static bool
 set_mode(int fd, uint32_t mode)
 {
@@ -118,7 +118,7 @@ publish(struct target *self, const char *from, const char *to, uint32_t mode)
     return false;
 }
 
-/* ".name.XXXXXX" beside it. */
+/* "DIRECTORY/.NAME.XXXXXX" */
 static char *
 temporary_beside(const char *target)
 {
@@ -149,7 +149,10 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *t
     return self.error ? local_failed(result, to, "written", self.error) : result->outcome;
 }
 
-/* A device or a pipe: whoever reads it has what was written, so there is no second attempt. */
+/*
+ * For a device or a pipe.  The reader already has the first bytes, so a second attempt is
+ * impossible.
+ */
 static enum knarr_outcome
 write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
     const struct knarr_need *need, struct knarr_result *result)
@@ -188,7 +191,7 @@ target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t len
     struct target self = { .fd = STDOUT_FILENO };
 
     fflush(stdout);
-    /* What is read on the terminal would be overwritten by its own progress. */
+    /* On a terminal, the progress line would overwrite the content. */
     progress_begin(&self.progress, isatty(STDOUT_FILENO) ? NULL : local_name(uri), UINT64_MAX);
     knarr_get(knarr, uri, offset, length, take, &self, need, result);
     progress_end(&self.progress);

@@ -2,25 +2,25 @@
 #define CLI_KNARR_TARGET_H
 
 /*
- * target - a file of the user's that is to become what the server has.
+ * target - the user's file that receives content from the server.
  *
- * It is written to a temporary beside it, synced, and renamed: whatever
- * happens, there is the old file or the new one.  An interrupt removes the
- * temporary.  "-" is standard output.
+ * The content goes to a temporary file beside the target.  The temporary file is synced and
+ * renamed, so the target is always the complete old or the complete new file.  An interrupt removes
+ * the temporary file.  "-" is standard output.
  */
 
 #include "cli/knarr/progress.h"
 #include "client/knarr.h"
 
-/* Fetch it.  Whatever goes wrong with the file is told as the result's reason. */
+/* Fetches a file.  An error of the local file becomes the result's reason. */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_need *, struct knarr_result *);
 
-/* Print bytes [offset, offset + length) on standard output. */
+/* Prints bytes [offset, offset + length) on standard output. */
 enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     const struct knarr_need *, struct knarr_result *);
 
-/* On a terminal, a newline where what was printed had none at its end. */
+/* On a terminal, adds a newline if the content did not end with a newline. */
 void target_print_end(void);
 
 #endif

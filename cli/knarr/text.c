@@ -7,7 +7,7 @@
 bool
 text_is_terminal(FILE *out)
 {
-    static int known[3] = { -1, -1, -1 }; /* it is asked once a name */
+    static int known[3] = { -1, -1, -1 }; /* cached, because every printed name needs the answer */
     int fd = fileno(out);
 
     if (fd < 0 || fd > 2)
@@ -17,12 +17,15 @@ text_is_terminal(FILE *out)
     return known[fd];
 }
 
-/* What may follow a first byte: how many, and the bounds of the next one (Unicode, table 3-7). */
+/*
+ * Valid UTF-8, by first byte: the number of further bytes, and the range of the second byte
+ * (Unicode, table 3-7).
+ */
 static const struct {
     unsigned char from, to, more, least, most;
 } forms[] = {
     { 0x20, 0x7e, 0, 0, 0 },
-    { 0xc2, 0xc2, 1, 0xa0, 0xbf }, /* below are the C1 control characters */
+    { 0xc2, 0xc2, 1, 0xa0, 0xbf }, /* below 0xa0 are the C1 control characters */
     { 0xc3, 0xdf, 1, 0x80, 0xbf },
     { 0xe0, 0xe0, 2, 0xa0, 0xbf },
     { 0xe1, 0xec, 2, 0x80, 0xbf },
@@ -88,6 +91,35 @@ text_size(uint64_t bytes, char into[TEXT_SIZE_BYTES])
     for (; value >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
         value /= 1024;
     snprintf(into, TEXT_SIZE_BYTES, "%.1f %s", value, units[unit]);
+    return into;
+}
+
+const char *
+text_count(uint64_t count, char into[TEXT_SIZE_BYTES])
+{
+    char digits[TEXT_SIZE_BYTES];
+    const int length = snprintf(digits, sizeof digits, "%" PRIu64, count % 1000000000000000);
+    int at = 0;
+
+    for (int i = 0; i < length; i++) {
+        if (i > 0 && (length - i) % 3 == 0)
+            into[at++] = ',';
+        into[at++] = digits[i];
+    }
+    into[at] = '\0';
+    return into;
+}
+
+const char *
+text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES])
+{
+    const unsigned seconds = (unsigned) (ms / 1000);
+
+    if (seconds < 3600)
+        snprintf(into, TEXT_SIZE_BYTES, "%u:%02u", seconds / 60, seconds % 60);
+    else
+        snprintf(into, TEXT_SIZE_BYTES, "%u:%02u:%02u", seconds / 3600, seconds / 60 % 60,
+            seconds % 60);
     return into;
 }
 

@@ -24,7 +24,7 @@ is_directory(const char *path)
     return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
 }
 
-/* "viking://dir/" and "file" make "viking://dir/file"; other URIs say it all. */
+/* Adds the file's name to a URI that ends with a slash: "viking://dir/file". */
 static char *
 uri_for(const char *uri, const char *file)
 {

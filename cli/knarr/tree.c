@@ -1,5 +1,5 @@
 /*
- * mkdir, rm, mv, chmod: names and what they lead to.
+ * mkdir, rm, mv, chmod: change names and modes.
  */
 
 #include "cli/knarr/options.h"
@@ -54,7 +54,9 @@ run_mv(struct call *call)
     return receipt_end(call->arguments[1], &result);
 }
 
-/* Both orders are known: "chmod 600 URI" from the shell, "chmod URI 600" from the other commands. */
+/*
+ * Accepts both orders: "chmod 600 URI" as in the shell, "chmod URI 600" as in the other commands.
+ */
 static enum exit_code
 run_chmod(struct call *call)
 {

@@ -10,15 +10,18 @@
 
 #include <czmq.h>
 
-/* What a command works on. */
+/* The arguments and the keys of one command. */
 struct desk {
     char *directory;
-    const char *backup; /* or NULL: all */
-    zcert_t *key;       /* or NULL */
+    const char *backup; /* NULL: all backups */
+    zcert_t *key;       /* may be NULL */
     struct roster roster;
 };
 
-/* Where the server looks for their keys; NULL after it was said what is missing. */
+/*
+ * The directory with the workers' keys; NULL if the configuration has none, and the reason is
+ * printed.
+ */
 static char *
 worker_directory(void)
 {
@@ -38,7 +41,7 @@ worker_directory(void)
     return directory;
 }
 
-/* The server's own key is there, too. */
+/* "server" is the file with the server's own key, in the same directory. */
 static bool
 is_backup_name(const char *name)
 {
@@ -60,7 +63,7 @@ public_key(const char *given)
     return key;
 }
 
-/* From the arguments: [BACKUP [KEY]]. */
+/* Reads the arguments [BACKUP [KEY]]. */
 static enum exit_code
 desk_open(struct desk *self, const struct call *call)
 {
@@ -129,6 +132,31 @@ add_key(struct desk *self)
     return code;
 }
 
+/* A worker can have only one backup, so the second backup with this key would be down. */
+static void
+warn_of_twin(const struct desk *self)
+{
+    const char *text = zcert_public_txt(self->key);
+    const char *own = NULL, *other = NULL;
+    struct roster all;
+
+    roster_read(&all, self->directory, NULL);
+    for (size_t i = 0; i < all.count; i++) {
+        if (!streq(all.keys[i].text, text))
+            continue;
+        if (streq(all.keys[i].backup, self->backup))
+            own = all.keys[i].file;
+        else
+            other = all.keys[i].file;
+    }
+    if (own && other)
+        call_failed(
+            "warning: %s and %s hold the same key, and only the first of the two backups in "
+            "ov.conf has it",
+            other, own);
+    roster_clear(&all);
+}
+
 enum exit_code
 run_worker_allow(struct call *call)
 {
@@ -145,6 +173,7 @@ run_worker_allow(struct call *call)
         if (desk.roster.count > 1)
             printf("; %zu keys are allowed for it", desk.roster.count);
         printf("\n");
+        warn_of_twin(&desk);
     }
     desk_close(&desk);
     return code;

@@ -2,8 +2,8 @@
 #define CLI_KNARR_WORKERS_H
 
 /*
- * workers - which worker may have which backup: files of conf/roster.h, on the server's machine.
- * A server that runs sees them change.
+ * workers - decides which worker may have which backup.  The commands change files of conf/roster.h
+ * on the server's machine, and a running server notices the change.
  */
 
 #include "cli/knarr/call.h"

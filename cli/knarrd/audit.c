@@ -13,6 +13,8 @@
 #include "backends/waited.h"
 #include "base/memory.h"
 #include "base/seal.h"
+#include "cli/knarrd/ask.h"
+#include "cli/knarrd/child.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/workers.h"
 
@@ -137,8 +139,10 @@ count_all(struct audit *self, struct report *report)
     outcome = self->kind->open(&self->handle, &args, report);
     if (outcome == DONE) {
         walk_init(walk, self->kind, self->handle, "/", view_of(""));
-        while (walk_next(walk) == WALK_ENTRY)
+        while (walk_next(walk) == WALK_ENTRY) {
+            child_beat();
             count_found(self, walk);
+        }
         outcome = walk->outcome;
         *report = walk->report;
         walk_fini(walk);
@@ -185,40 +189,116 @@ print(const struct audit *self, json_t *list)
     }
 }
 
+/* ---- all places, in a child -------------------------------------------------------------- */
+
+/* Longer than the retries of any store. */
+enum { SILENCE_MS = 30000 };
+
+struct all {
+    const struct conf *conf;
+    bool wants_json;
+    json_t *status; /* what the server says; NULL: none runs */
+    /* In shared memory. */
+    struct result {
+        const struct conf_backend *at; /* the place that was looked at last */
+        enum outcome outcome;
+        struct report report;
+    } * result;
+};
+
+static enum outcome
+audit_one(const struct all *all, struct audit *audit, json_t *list, struct report *report)
+{
+    const char *trouble = ask_trouble(ask_backup(all->status, audit->backend->name));
+    enum outcome outcome;
+
+    if (trouble)
+        return report_set(report, RETRY, CAUSE_TIMEOUT,
+            "'%s' is not looked at, and its files may need any key: %s", audit->backend->name,
+            trouble);
+    outcome = count_all(audit, report);
+    if (outcome == DONE)
+        print(audit, list);
+    return outcome;
+}
+
+/* Goes on after a failure, and reports the first one. */
+static enum outcome
+audit_each(const struct all *all, json_t *list, struct report *first)
+{
+    struct bytes accounts = { 0 };
+    struct unread unread = { 0 };
+    enum outcome outcome = DONE;
+    struct report report;
+
+    for (size_t i = 0; i <= all->conf->backup_count; i++) {
+        struct audit audit = { .conf = all->conf,
+            .backend = i == 0 ? &all->conf->primary : &all->conf->backups[i - 1],
+            .accounts = &accounts,
+            .unread = &unread };
+
+        all->result->at = audit.backend;
+        if (!(place_kind(audit.backend->kind)->traits & KEEPS_OVER_RESTART))
+            continue; /* it is in the memory of the server */
+        if (audit_one(all, &audit, list, &report) == DONE || outcome != DONE)
+            continue;
+        outcome = RETRY;
+        *first = report;
+    }
+    bytes_free(&accounts);
+    if (outcome == DONE && unread.files > 0)
+        outcome = report_set(first, RETRY, unread.first.cause,
+            "%" PRIu64 " files could not be read, and may need any key; the first: %s",
+            unread.files, unread.first.text);
+    return outcome;
+}
+
+static bool
+audit_all(void *context)
+{
+    struct all *all = context;
+    struct result *result = all->result;
+    json_t *list = all->wants_json ? json_array() : NULL;
+    struct visit visit;
+
+    result->outcome = visit_open(&visit, all->conf, &result->report);
+    if (result->outcome == DONE)
+        result->outcome = audit_each(all, list, &result->report);
+    visit_close(&visit);
+    if (list) {
+        json_dumpf(list, stdout, JSON_INDENT(1));
+        putchar('\n');
+    }
+    json_decref(list);
+    return true;
+}
+
+static void
+hear(void *context, const char *line)
+{
+    (void) context;
+    puts(line);
+}
+
 enum outcome
 keyring_audit(const struct conf *conf, bool wants_json, struct report *report)
 {
-    json_t *list = wants_json ? json_array() : NULL;
-    struct bytes accounts = { 0 };
-    struct unread unread = { 0 };
-    struct visit visit;
+    struct child child = { .patience_ms = SILENCE_MS, .is_long = true };
+    struct all all = { .conf = conf, .wants_json = wants_json };
     enum outcome outcome;
 
     if (!conf->keys)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no root key yet");
-    outcome = visit_open(&visit, conf, report);
-    for (size_t i = 0; i <= conf->backup_count && outcome == DONE; i++) {
-        struct audit audit = { .conf = conf,
-            .backend = i == 0 ? &conf->primary : &conf->backups[i - 1],
-            .accounts = &accounts,
-            .unread = &unread };
-
-        if (!(place_kind(audit.backend->kind)->traits & KEEPS_OVER_RESTART))
-            continue; /* it is in the memory of the server */
-        outcome = count_all(&audit, report);
-        if (outcome == DONE)
-            print(&audit, list);
-    }
-    visit_close(&visit);
-    bytes_free(&accounts);
-    if (list && outcome == DONE) {
-        json_dumpf(list, stdout, JSON_INDENT(1));
-        printf("\n");
-    }
-    json_decref(list);
-    if (outcome == DONE && unread.files > 0)
-        outcome = report_set(report, RETRY, unread.first.cause,
-            "%" PRIu64 " files could not be read, and may need any key; the first: %s",
-            unread.files, unread.first.text);
+    all.status = ask_is_used(conf) ? ask_status(conf) : NULL;
+    all.result = child_share(sizeof *all.result);
+    child_start(&child, audit_all, &all);
+    children_hear(&child, 1, hear, NULL);
+    outcome = all.result->outcome;
+    *report = all.result->report;
+    if (child.end != CHILD_SAID_YES)
+        outcome = report_set(report, RETRY, CAUSE_TIMEOUT,
+            "'%s' does not answer, and its files may need any key",
+            all.result->at ? all.result->at->name : "");
+    json_decref(all.status);
     return outcome;
 }

@@ -2,13 +2,12 @@
 #define CLI_KNARRD_CACHES_H
 
 /*
- * caches - backups that live in this process outlive a reload.
+ * caches - keeps backups in memory alive during a reload.
  *
- * What is in memory is there as long as somebody has it open (backends/memory.c).
- * So each such place is held open while its store is replaced, and the journal is
- * told that it is not empty.  One that is filled lazily begins anew: nobody knows
- * what it has.  So does one that the next configuration has otherwise; if it were
- * held, its old files would still be there, and taken for new ones.
+ * Content in memory exists as long as a handle is open (backends/memory.c).  So a second handle
+ * stays open while the reload replaces the store, and the journal learns that the backup is not
+ * empty.  Two kinds of backups begin empty: backups that fill lazily, because their content is
+ * unknown, and backups with a changed name or place.
  */
 
 #include "backends/backend.h"
@@ -16,7 +15,7 @@
 
 struct caches {
     struct cache {
-        const struct conf_backend *of; /* it stays until they are released */
+        const struct conf_backend *of; /* of the old configuration */
         struct backend *backend;
     } at[BACKUPS_MAX];
     size_t count;

@@ -1,16 +1,19 @@
 #include "cli/knarrd/doctor.h"
 
+#include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarrd/child.h"
 #include "cli/knarrd/doctor_checks.h"
 #include "cli/knarrd/keyring.h"
-#include "cli/knarrd/workers.h"
 
-#include <stdio.h>
+#include <fcntl.h>
+
+enum { WORKSPACE_MS = 10000 };
 
 static const char config_fix[] = "mend these places; ov.conf(5) and docs/OPERATIONS.md say what "
                                  "each setting may be";
 
-/* All problems, one a line. */
+/* All problems, one per line. */
 static char *
 list_problems(const struct conf_problems *problems)
 {
@@ -47,26 +50,45 @@ look_at_config(const char *named, struct checks *checks)
     return conf;
 }
 
+/* Runs in a child process, because the workspace may hang.  All later checks need the workspace. */
+static bool
+look_there(void *context)
+{
+    const struct conf *conf = context;
+    struct stat found;
+
+    return disk->statat(AT_FDCWD, conf->workspace, &found) == 0;
+}
+
+static bool
+look_for_workspace(struct conf *conf, struct checks *checks)
+{
+    struct child child = { .patience_ms = WORKSPACE_MS };
+
+    child_start(&child, look_there, conf);
+    children_hear(&child, 1, checks_hear, checks);
+    if (child.end == CHILD_LEFT)
+        check_fail(checks, "Workspace", fix_of(CAUSE_TIMEOUT),
+            "%s does not answer: it was given up after %d s", conf->workspace, WORKSPACE_MS / 1000);
+    return child.end != CHILD_LEFT;
+}
+
 static void
 look_at_all(const struct conf *conf, struct checks *checks)
 {
     struct patient *patient = memory_new(sizeof *patient);
-    struct workers workers = { NULL, NULL };
-    struct report report;
 
     patient->conf = conf;
     patient->checks = checks;
     patient->lock = -1;
     patient->directory = memory_print("%s/.knarr", conf->workspace);
+    patient->sights = child_share((BACKUPS_MAX + 1) * sizeof *patient->sights);
     look_at_system(patient);
     look_at_workspace(patient);
     look_at_journal(patient);
     look_at_catalog(patient);
-    if (workers_visit(&workers, conf, patient->is_running, &report) == DONE)
-        look_at_backends(patient);
-    else
-        check_fail(checks, "Workers", fix_of(report.cause), "%s", report.text);
-    workers_leave(&workers);
+    look_at_endpoints(patient);
+    look_at_places(patient);
     look_at_disk(patient);
     release_workspace(patient);
     free(patient->known);
@@ -74,7 +96,7 @@ look_at_all(const struct conf *conf, struct checks *checks)
     free(patient);
 }
 
-/* Without it nothing can be said of an encrypted place. */
+/* Without the root key, encrypted places cannot be checked. */
 static bool
 look_at_key(struct conf *conf, struct checks *checks)
 {
@@ -95,18 +117,13 @@ look_at_key(struct conf *conf, struct checks *checks)
 bool
 doctor(const char *config, bool is_json)
 {
-    struct checks checks = { NULL, 0 };
-    struct conf *conf = look_at_config(config, &checks);
-    bool is_well;
+    struct checks checks;
+    struct conf *conf;
 
-    if (conf && look_at_key(conf, &checks))
+    checks_begin(&checks, is_json);
+    conf = look_at_config(config, &checks);
+    if (conf && look_at_key(conf, &checks) && look_for_workspace(conf, &checks))
         look_at_all(conf, &checks);
-    if (is_json)
-        checks_print_json(&checks);
-    else
-        checks_print(&checks);
-    is_well = checks_count(&checks, CHECK_FAIL) == 0;
-    checks_free(&checks);
     conf_free(&conf);
-    return is_well;
+    return checks_end(&checks);
 }

@@ -2,20 +2,22 @@
 #define CLI_KNARRD_DOCTOR_H
 
 /*
- * doctor - is everything well, for real?  It changes nothing.
+ * doctor - checks the installation with real requests.
  *
- *     Config ──fine──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ each backend ─▶ Disk
- *        └─ else no more can be said
+ *     Config ──valid──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ all places ─▶ Disk
+ *        └─ invalid: end
  *
- * Looks like OpenViking's doctor: one line a check, PASS, WARN or FAIL, and what
- * to do.  What it must make to look (a probe file, a directory that is not there
- * yet) it removes again.  While a server runs on the workspace, what is that
- * server's alone (journal, catalog, left-over files) is left to it.
+ * The output looks like OpenViking's doctor: one line for each check, with PASS, WARN or FAIL, and
+ * a solution.  Doctor changes nothing: a probe file or a missing directory is removed after the
+ * check.  While a server runs, doctor asks the server about the backups, and does not touch the
+ * journal, the catalog and left-over files.
+ *
+ * Every result is printed at once.  Every place is checked in a child process (child.h).
  */
 
 #include <stdbool.h>
 
-/* `config` is what --config gave, or NULL.  True if no check failed. */
+/* `config`: the argument of --config, or NULL.  True if no check failed. */
 bool doctor(const char *config, bool is_json);
 
 #endif

@@ -1,9 +1,10 @@
 /*
- * Each backend, for real.
+ * Checks one backend with real requests.
  */
 
 #include "cli/knarrd/doctor_checks.h"
 
+#include "actors/remote.h"
 #include "backends/waited.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -15,16 +16,17 @@
 
 enum { LEAST_PERCENT = 5, LEAST_FILES = 10000 };
 
-/* The backend that is looked at. */
+/* The backend under test. */
 struct subject {
     struct patient *patient;
+    size_t number;
+    struct sight *sight;
     const struct conf_backend *conf;
     const struct backend_kind *kind;
     struct backend_args args;
     struct backend *backend; /* open, or NULL */
-    struct place *place;
     char label[CHECK_LABEL_BYTES];
-    bool is_new; /* its directory was made for this look */
+    bool is_new; /* the directory was created for the check */
 };
 
 static const char *
@@ -44,10 +46,12 @@ look_at_space(struct subject *self)
     double free_gb;
 
     label_of(self, "space", label);
+    self->sight->space = (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
     if (self->kind->space(self->backend, &space, &report) != DONE) {
         check_warn(checks, label, fix_of(report.cause), "%s", report.text);
         return;
     }
+    self->sight->space = space;
     free_gb = (double) space.free_bytes / 1e9;
     if (space.free_bytes == UINT64_MAX)
         check_pass(checks, label, "nobody can tell how much");
@@ -73,7 +77,7 @@ look_at_access(struct subject *self)
     char *fix = NULL;
 
     if (directory < 0 || disk->stat(directory, &found) != 0)
-        return; /* the probe has told */
+        return; /* the probe has reported the error */
     disk->close(directory);
     label_of(self, "access", label);
     if (found.st_mode & S_IWOTH) {
@@ -81,8 +85,9 @@ look_at_access(struct subject *self)
         check_warn(checks, label, fix, "%s has mode %04o: everybody can change it",
             self->conf->place, (unsigned) found.st_mode & 07777);
     } else if (found.st_uid != geteuid()) {
-        fix = memory_print("run as that user, or: chown %u '%s'", (unsigned) geteuid(),
-            self->conf->place);
+        fix = memory_print(
+            "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u '%s'",
+            (unsigned) found.st_uid, (unsigned) geteuid(), self->conf->place);
         check_warn(checks, label, fix, "%s belongs to user %u, and this is user %u",
             self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
     } else {
@@ -92,22 +97,48 @@ look_at_access(struct subject *self)
     free(fix);
 }
 
-/* Of several rows of one name or place the one not retired, else the newest. */
+/* A name may have several rows.  Prefer a row that is not retired, else the newest row. */
 static const struct catalog_backup *
-find_known(const struct patient *self, const char *name, const char *place_id)
+find_known(const struct patient *self, const char *name)
 {
     const struct catalog_backup *best = NULL;
 
     for (size_t i = 0; i < self->known_count; i++) {
         const struct catalog_backup *row = &self->known[i];
 
-        if (name ? strcmp(row->name, name) != 0
-                 : place_id[0] == '\0' || strcmp(row->place_id, place_id) != 0)
-            continue;
-        if (!best || best->retired || !row->retired)
+        if (strcmp(row->name, name) == 0 && (!best || best->retired || !row->retired))
             best = row;
     }
     return best;
+}
+
+/* Judges the place like the backup's store. */
+static enum verdict
+judge(const struct subject *self, struct report *report)
+{
+    const struct conf *conf = self->patient->conf;
+    struct known_places *places = memory_new(sizeof *places);
+    struct backend_args primary;
+    enum verdict verdict;
+
+    backend_args_of(conf, &conf->primary, &primary);
+    if (place_read_marker(place_kind(conf->primary.kind), &primary, &places->primary, report) !=
+        DONE) {
+        free(places);
+        return IS_OURS; /* the primary's own checks report the error */
+    }
+    places->count = (unsigned) conf->backup_count;
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct catalog_backup *known = find_known(self->patient, conf->backups[b].name);
+
+        snprintf(places->backups[b].name, MARKER_NAME_BYTES, "%s", conf->backups[b].name);
+        if (known)
+            memcpy(places->backups[b].id, known->place_id, PLACE_ID_BYTES);
+    }
+    verdict = judge_backup(places, (unsigned) self->number - 1, self->conf->place,
+        &self->sight->place, false, report);
+    free(places);
+    return verdict;
 }
 
 static void
@@ -117,18 +148,20 @@ look_at_identity(struct subject *self)
     const struct conf_backend *conf = self->conf;
     char label[CHECK_LABEL_BYTES];
     struct report report;
+    enum verdict verdict = IS_OURS;
 
     label_of(self, "identity", label);
-    if (conf != &patient->conf->primary && patient->has_catalog &&
-        identity_check_one(conf, self->place, find_known(patient, conf->name, NULL),
-            find_known(patient, NULL, self->place->id), &report) != DONE)
+    if (conf != &patient->conf->primary && patient->has_catalog)
+        verdict = judge(self, &report);
+    if (verdict == IS_AWAY || verdict == IS_AHEAD)
         check_fail(patient->checks, label,
             "mend the path if it is wrong; else do as the sentence says", "%s", report.text);
-    else if (self->place->id[0])
-        check_pass(patient->checks, label, "marked as %s", self->place->id);
+    else if (self->sight->place.marker.id[0])
+        check_pass(patient->checks, label, "marked as %s", self->sight->place.marker.id);
     else
         check_pass(patient->checks, label, "not marked yet, and %s",
-            self->place->is_empty ? "empty" : "there are files in it, which are not replicated");
+            self->sight->place.is_empty ? "empty"
+                                        : "there are files in it, which are not replicated");
 }
 
 static void
@@ -138,7 +171,7 @@ look_at_shape(struct subject *self)
     struct report report;
 
     label_of(self, "shape", label);
-    if (place_check_shape(self->place, &self->args, &report) != DONE)
+    if (place_check_shape(&self->sight->place, &self->args, &report) != DONE)
         check_fail(self->patient->checks, label, "do as the sentence says, or use another place",
             "%s", report.text);
     else
@@ -169,13 +202,14 @@ look_further(struct subject *self)
         look_at_access(self);
     if (!(self->kind->traits & KEEPS_OVER_RESTART))
         return;
-    if (place_look(self->kind, &self->args, self->place, &report) == DONE) {
+    if (place_look(self->kind, &self->args, &self->sight->place, &report) == DONE) {
         look_at_identity(self);
         look_at_shape(self);
     } else {
         check_fail(self->patient->checks, label_of(self, "identity", label),
             fix_there(self, report.cause), "%s", report.text);
     }
+    count_bytes(self->patient, self->number, self->kind, self->backend);
     label_of(self, "leftovers", label);
     if (is_directory_of_ours(self) && !self->is_new && !self->patient->is_running)
         look_for_leftovers(self->patient, self->conf, label);
@@ -200,18 +234,21 @@ open_and_probe(struct subject *self, struct report *report)
 }
 
 static void
-look_at_backend(struct subject *self)
+look_at_one(struct subject *self)
 {
     struct checks *checks = self->patient->checks;
-    struct scaffold scaffold = { NULL, NULL };
+    struct scaffold *scaffold = &self->sight->scaffold;
+    char label[CHECK_LABEL_BYTES];
     enum outcome outcome = DONE;
     struct report report;
 
+    look_at_mount(self->patient, &self->conf->location, label_of(self, "mount", label));
     self->kind = waited_kind(backend_kind_of(self->patient->conf, self->conf));
     backend_args_of(self->patient->conf, self->conf, &self->args);
+    self->args.is_trial = true;
     if (is_directory_of_ours(self))
-        outcome = scaffold_build(&scaffold, self->conf->place, &report);
-    self->is_new = scaffold.missing != NULL;
+        outcome = scaffold_build(scaffold, self->conf->place, &report);
+    self->is_new = scaffold->missing[0] != '\0';
     if (outcome == DONE)
         outcome = open_and_probe(self, &report);
     if (outcome == DONE)
@@ -227,55 +264,20 @@ look_at_backend(struct subject *self)
     if (self->backend)
         look_further(self);
     self->kind->close(&self->backend);
-    if (scaffold.place)
-        scaffold_remove(&scaffold);
-}
-
-/* Before the first start nothing marks them. */
-static enum outcome
-check_stores(const struct patient *self, struct report *report)
-{
-    const struct conf *conf = self->conf;
-
-    for (size_t i = 0; i < conf->backup_count; i++)
-        for (size_t j = 0; j <= i; j++) {
-            const struct conf_backend *one = j == 0 ? &conf->primary : &conf->backups[j - 1];
-
-            if (are_one_store(self, one, &conf->backups[i]))
-                return report_set(report, REFUSED, CAUSE_CONFIG,
-                    "'%s' and '%s' are one and the same place", one->name, conf->backups[i].name);
-        }
-    return DONE;
-}
-
-static void
-look_at_pairs(struct patient *self)
-{
-    struct report report;
-
-    if (identity_check_pairs(self->conf, &self->primary, &self->places, &report) == DONE &&
-        check_stores(self, &report) == DONE)
-        check_pass(self->checks, "Places", "each backend has its own");
-    else
-        check_fail(self->checks, "Places",
-            "give each its own place; if one was copied from the other on purpose, remove the "
-            "file .knarr-place from the copy",
-            "%s", report.text);
 }
 
 void
-look_at_backends(struct patient *self)
+look_at_backend(struct patient *patient, size_t number)
 {
-    for (size_t i = 0; i <= self->conf->backup_count; i++) {
-        struct subject subject = {
-            .patient = self,
-            .conf = i == 0 ? &self->conf->primary : &self->conf->backups[i - 1],
-            .place = i == 0 ? &self->primary : &self->places.backups[i - 1],
-        };
+    const struct conf *conf = patient->conf;
+    struct subject subject = {
+        .patient = patient,
+        .number = number,
+        .conf = number == 0 ? &conf->primary : &conf->backups[number - 1],
+        .sight = &patient->sights[number],
+    };
 
-        snprintf(subject.label, sizeof subject.label, i == 0 ? "Primary" : "Backup %s",
-            subject.conf->name);
-        look_at_backend(&subject);
-    }
-    look_at_pairs(self);
+    label_place(conf, number, subject.label);
+    look_at_one(&subject);
+    subject.sight->is_seen = true;
 }

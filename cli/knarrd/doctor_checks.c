@@ -1,35 +1,108 @@
 /*
- * What was found, as text or as JSON.
+ * Results, as text or as JSON.  A child sends every result to its parent, as one line.
  */
 
 #include "cli/knarrd/doctor_checks.h"
 
 #include "base/memory.h"
 
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-static const char *const status_names[] = {
-    [CHECK_PASS] = "PASS",
-    [CHECK_WARN] = "WARN",
-    [CHECK_FAIL] = "FAIL",
-};
+static const char *const status_names[] = { "PASS", "WARN", "FAIL" };
+
+enum { LABEL_WIDTH = 22 }; /* fits most labels */
+
+/* ---- one result ------------------------------------------------------------------- */
+
+/* Indents all lines but the first. */
+static void
+print_lines(const char *text)
+{
+    for (; *text; text++) {
+        putchar(*text);
+        if (*text == '\n')
+            fputs("      ", stdout);
+    }
+    putchar('\n');
+}
+
+static void
+print_check(const char *label, const char *status, const char *detail, const char *fix)
+{
+    printf("  %s: %*s%s  ", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "", status);
+    print_lines(detail);
+    if (fix)
+        printf("      Fix: %s\n", fix);
+    fflush(stdout);
+}
+
+/* A name may contain any bytes, but JSON is UTF-8. */
+static json_t *
+text_of(const char *text)
+{
+    json_t *value = json_string(text);
+    char *plain;
+
+    if (value)
+        return value;
+    plain = memory_copy(text, strlen(text));
+    for (char *at = plain; *at; at++)
+        if (*at & 0x80)
+            *at = '?';
+    value = json_string(plain);
+    free(plain);
+    return value;
+}
+
+static void
+take_check(struct checks *self, json_t *check)
+{
+    const char *label, *status, *detail;
+
+    if (json_unpack(check, "{s:s, s:s, s:s}", "label", &label, "status", &status, "detail",
+            &detail) != 0)
+        return; /* the child ended in the middle of a line */
+    self->failed += strcmp(status, status_names[CHECK_FAIL]) == 0;
+    self->warnings += strcmp(status, status_names[CHECK_WARN]) == 0;
+    if (self->list)
+        json_array_append(self->list, check);
+    else
+        print_check(label, status, detail, json_string_value(json_object_get(check, "fix")));
+}
+
+void
+checks_hear(void *checks, const char *line)
+{
+    json_t *check = json_loads(line, 0, NULL);
+
+    if (check)
+        take_check(checks, check);
+    json_decref(check);
+}
 
 static void
 add(struct checks *self, const char *label, enum check_status status, const char *fix,
     const char *format, va_list arguments)
 {
-    struct check *check;
+    json_t *check = json_object();
+    char *detail;
 
-    self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
-    check = &self->at[self->count++];
-    *check = (struct check){ .status = status };
-    snprintf(check->label, sizeof check->label, "%s", label);
-    if (vasprintf(&check->detail, format, arguments) < 0)
-        check->detail = memory_copy("", 0);
-    check->fix = fix && *fix ? memory_copy(fix, strlen(fix)) : NULL;
+    if (vasprintf(&detail, format, arguments) < 0)
+        memory_exhausted();
+    json_object_set_new(check, "label", text_of(label));
+    json_object_set_new(check, "status", json_string(status_names[status]));
+    json_object_set_new(check, "detail", text_of(detail));
+    json_object_set_new(check, "fix", fix && *fix ? text_of(fix) : json_null());
+    if (self->is_child) {
+        json_dumpf(check, stdout, JSON_COMPACT);
+        putchar('\n');
+    } else {
+        take_check(self, check);
+    }
+    json_decref(check);
+    free(detail);
 }
 
 void
@@ -62,107 +135,34 @@ check_fail(struct checks *self, const char *label, const char *fix, const char *
     va_end(arguments);
 }
 
-size_t
-checks_count(const struct checks *self, enum check_status status)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < self->count; i++)
-        count += self->at[i].status == status;
-    return count;
-}
-
-/* The first line behind what was printed, the others below it. */
-static void
-print_lines(const char *text)
-{
-    for (; *text; text++) {
-        putchar(*text);
-        if (*text == '\n')
-            fputs("      ", stdout);
-    }
-    putchar('\n');
-}
+/* ---- all results ------------------------------------------------------------------- */
 
 void
-checks_print(const struct checks *self)
+checks_begin(struct checks *self, bool wants_json)
 {
-    const size_t failed = checks_count(self, CHECK_FAIL);
-    const size_t warnings = checks_count(self, CHECK_WARN);
-    int width = 0;
-
-    puts("\nOpenViking Doctor\n");
-    for (size_t i = 0; i < self->count; i++)
-        if ((int) strlen(self->at[i].label) > width)
-            width = (int) strlen(self->at[i].label);
-    for (size_t i = 0; i < self->count; i++) {
-        const struct check *check = &self->at[i];
-
-        printf("  %s: %*s%s  ", check->label, width - (int) strlen(check->label), "",
-            status_names[check->status]);
-        print_lines(check->detail);
-        if (check->fix)
-            printf("      Fix: %s\n", check->fix);
-    }
-    putchar('\n');
-    if (failed > 0)
-        printf("%zu check(s) failed. See above for fix suggestions.\n", failed);
-    else if (warnings > 0)
-        printf("%zu warning(s). Review the suggestions above.\n", warnings);
-    else
-        puts("All checks passed.");
+    *self = (struct checks){ .list = wants_json ? json_array() : NULL };
+    if (!wants_json)
+        puts("\nOpenViking Doctor\n");
 }
 
-/* Names are bytes; JSON is UTF-8. */
-static json_t *
-text_of(const char *text)
+bool
+checks_end(struct checks *self)
 {
-    json_t *value = json_string(text);
-    char *plain;
+    if (self->list) {
+        json_t *all = json_pack("{s:o, s:I, s:I}", "checks", self->list, "failed",
+            (json_int_t) self->failed, "warnings", (json_int_t) self->warnings);
 
-    if (value)
-        return value;
-    plain = memory_copy(text, strlen(text));
-    for (char *at = plain; *at; at++)
-        if (*at & 0x80)
-            *at = '?';
-    value = json_string(plain);
-    free(plain);
-    return value;
-}
-
-void
-checks_print_json(const struct checks *self)
-{
-    json_t *list = json_array(), *all = json_object();
-
-    for (size_t i = 0; i < self->count; i++) {
-        const struct check *check = &self->at[i];
-        json_t *one = json_object();
-
-        json_object_set_new(one, "label", text_of(check->label));
-        json_object_set_new(one, "status", json_string(status_names[check->status]));
-        json_object_set_new(one, "detail", text_of(check->detail));
-        json_object_set_new(one, "fix", check->fix ? text_of(check->fix) : json_null());
-        json_array_append_new(list, one);
+        json_dumpf(all, stdout, JSON_INDENT(1));
+        putchar('\n');
+        json_decref(all);
+    } else if (self->failed > 0) {
+        printf("\n%zu check(s) failed. See above for fix suggestions.\n", self->failed);
+    } else if (self->warnings > 0) {
+        printf("\n%zu warning(s). Review the suggestions above.\n", self->warnings);
+    } else {
+        puts("\nAll checks passed.");
     }
-    json_object_set_new(all, "checks", list);
-    json_object_set_new(all, "failed", json_integer((json_int_t) checks_count(self, CHECK_FAIL)));
-    json_object_set_new(all, "warnings", json_integer((json_int_t) checks_count(self, CHECK_WARN)));
-    json_dumpf(all, stdout, JSON_INDENT(1));
-    putchar('\n');
-    json_decref(all);
-}
-
-void
-checks_free(struct checks *self)
-{
-    for (size_t i = 0; i < self->count; i++) {
-        free(self->at[i].detail);
-        free(self->at[i].fix);
-    }
-    free(self->at);
-    *self = (struct checks){ NULL, 0 };
+    return self->failed == 0;
 }
 
 const char *
@@ -170,8 +170,8 @@ fix_of(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "give the server's user the right to read and write there (chown, chmod), and see "
-               "that the file system is not mounted read-only";
+        return "say the command above; without one, look at the rights there (chown, chmod) and "
+               "whether the file system is read-only";
     case CAUSE_NO_SPACE:
     case CAUSE_TOO_LARGE: return "free some space there, or move the place to a larger disk";
     case CAUSE_NOT_A_DIRECTORY:

@@ -1,8 +1,7 @@
 /*
- * What an attempt left that a crash ended: temporaries beside their targets,
- * trees set aside to be deleted, stages in /.knarr-stage.  Backends do not list
- * their temporaries; so a local place is walked here, as the directory that it
- * is.
+ * Counts the files that a crash left behind: temporary files beside their targets, trees before
+ * their deletion, and stages in /.knarr-stage.  Backends do not list temporary files, so the
+ * directory of a local place is read directly.
  */
 
 #include "cli/knarrd/doctor_checks.h"
@@ -19,11 +18,11 @@
 
 #define STAGE_DIRECTORY ".knarr-stage"
 
-enum { DEPTH_MAX = 200, LOOK_MS = 5000 };
+enum { DEPTH_MAX = 200, LOOK_MS = 3000 };
 
 struct leftovers {
     uint64_t temporaries, stages, looked_at;
-    uint64_t unread; /* what OpenViking left, set aside by a server */
+    uint64_t unread; /* metadata of OpenViking that a server could not read, and renamed */
     uint64_t until_ms;
     bool is_cut_short;
 };
@@ -43,13 +42,13 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
         self->temporaries += name_is_temporary(name);
         self->unread += strncmp(name, SIDECAR_ASIDE, strlen(SIDECAR_ASIDE)) == 0;
         if (name_is_temporary(name))
-            continue; /* it goes with all that is in it */
+            continue; /* its content is removed with the directory */
         self->stages += is_stage;
         if (type != DT_DIR || depth == DEPTH_MAX)
             continue;
         below = disk->openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
         if (below < 0)
-            continue; /* it went meanwhile, or the probe has told why already */
+            continue; /* removed in the meantime, or reported by the probe */
         count_below(self, below, depth == 0 && strcmp(name, STAGE_DIRECTORY) == 0, depth + 1);
         disk->close(below);
     }
@@ -78,12 +77,12 @@ look_for_leftovers(struct patient *patient, const struct conf_backend *backend, 
     char *fix;
 
     if (directory < 0)
-        return; /* the probe has told */
+        return; /* the probe has reported the error */
     count_below(&found, directory, false, 0);
     disk->close(directory);
     if (found.unread > 0)
         tell_unread(patient, backend->place, label, found.unread);
-    part = found.is_cut_short ? ", as far as five seconds went" : "";
+    part = found.is_cut_short ? ", as far as three seconds went" : "";
     if (found.temporaries + found.stages == 0) {
         check_pass(patient->checks, label, "none in %" PRIu64 " names%s", found.looked_at, part);
         return;

@@ -1,10 +1,10 @@
 /*
- * A small file's whole life, at a place where nobody else looks.
+ * The whole life of a small file, in a directory that clients never see.
  *
  *     clear ─▶ mkdir ─▶ write ─▶ read ─▶ overwrite ─▶ read ─▶ rename ─▶ list ─▶ delete ─▶ flush
  *
- * Its names are internal, so a server that runs on the same place never lists,
- * replicates or touches them.
+ * The names are internal, so a server at the same place never lists, replicates or changes the
+ * file.
  */
 
 #include "cli/knarrd/doctor_checks.h"
@@ -16,7 +16,7 @@
 #define PROBE_FILE PROBE_DIRECTORY "/probe"
 #define PROBE_RENAMED PROBE_DIRECTORY "/renamed"
 
-/* Every kind there is ends its requests before the starting call returns. */
+/* The kind must finish every request before the call returns (backends/waited.h). */
 struct probe {
     const struct backend_kind *kind;
     struct backend *backend;
@@ -26,7 +26,7 @@ struct probe {
     bool has_found;
 };
 
-/* The requests, each beside the probe it belongs to. */
+/* Requests with a pointer to the probe. */
 struct probe_reading {
     struct reading reading;
     struct probe *probe;
@@ -207,7 +207,7 @@ enum outcome
 probe_backend(const struct backend_kind *kind, struct backend *backend, struct report *report)
 {
     struct report cause;
-    /* Attempts are named by their seq, and another doctor may be at work here. */
+    /* Another doctor may test the same place, and `seq` identifies an attempt. */
     struct probe probe = {
         .kind = kind,
         .backend = backend,

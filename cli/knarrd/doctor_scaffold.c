@@ -1,5 +1,5 @@
 /*
- * A place that is not there yet can be checked only by making it.
+ * Creates a missing place for the checks, and removes the place again.
  */
 
 #include "cli/knarrd/doctor_checks.h"
@@ -9,18 +9,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 enum { PLACE_MODE = 0755 };
 
-/* mkdir -p, noting the first directory that was missing. */
+/* Like mkdir -p; remembers the first created directory. */
 enum outcome
 scaffold_build(struct scaffold *self, const char *place, struct report *report)
 {
-    char *path = memory_copy(place, strlen(place));
+    char *path = memory_copy(place, strlen(place)), *whole = memory_print("%s/", place);
     enum outcome outcome = DONE;
 
-    *self = (struct scaffold){ .place = memory_copy(place, strlen(place)) };
+    self->missing[0] = '\0';
     for (char *at = path + 1; outcome == DONE; at++) {
         const char kept = *at;
 
@@ -28,34 +29,36 @@ scaffold_build(struct scaffold *self, const char *place, struct report *report)
             continue;
         *at = '\0';
         if (disk->mkdirat(AT_FDCWD, path, PLACE_MODE) == 0) {
-            if (!self->missing)
-                self->missing = memory_copy(path, strlen(path));
+            if (!self->missing[0])
+                snprintf(self->missing, sizeof self->missing, "%s", path);
         } else if (errno != EEXIST) {
-            outcome = report_errno(report, errno, "cannot make the directory %.200s", path);
+            outcome =
+                report_errno_at(report, errno, whole, "cannot make the directory %.200s", path);
         }
         *at = kept;
         if (kept == '\0')
             break;
     }
+    free(whole);
     free(path);
     return outcome;
 }
 
-/* From the innermost out, up to the first that was missing; what is not empty stays. */
+/* Removes the created directories, the innermost first. */
 void
-scaffold_remove(struct scaffold *self)
+scaffold_remove(const struct scaffold *self, const char *place)
 {
-    while (self->missing && strlen(self->place) >= strlen(self->missing)) {
-        char *slash = strrchr(self->place, '/');
+    char *path = memory_copy(place, strlen(place));
 
-        /* What could not be made is not there; what somebody uses by now stays. */
-        if (disk->unlinkat(AT_FDCWD, self->place, AT_REMOVEDIR) != 0 && errno != ENOENT)
+    while (self->missing[0] && strlen(path) >= strlen(self->missing)) {
+        char *slash = strrchr(path, '/');
+
+        /* Skip a directory that could not be created.  Stop at a directory with content. */
+        if (disk->unlinkat(AT_FDCWD, path, AT_REMOVEDIR) != 0 && errno != ENOENT)
             break;
-        if (!slash || slash == self->place)
+        if (!slash || slash == path)
             break;
         *slash = '\0';
     }
-    free(self->place);
-    free(self->missing);
-    *self = (struct scaffold){ NULL, NULL };
+    free(path);
 }

@@ -1,6 +1,5 @@
 /*
- * What is asked of an object store only: what it can do, how quick it is, and what uploads were left
- * there.
+ * Checks only for object stores: features, speed, and unfinished uploads.
  */
 
 #include "cli/knarrd/doctor_checks.h"
@@ -37,7 +36,7 @@ rate(uint64_t began_ns)
 {
     const uint64_t took_us = (clock_ns() - began_ns) / 1000 + 1;
 
-    return SIZE / took_us; /* bytes for each microsecond: MB for each second */
+    return SIZE / took_us; /* bytes per microsecond, which is MB per second */
 }
 
 void
@@ -53,8 +52,8 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
     uint64_t began_ns = clock_ns(), request_us, up = 0, down = 0;
     enum outcome outcome;
 
-    backend_look(kind, backend, PROBE, &entry, &report); /* the connection is there by now */
-    request_us = (clock_ns() - began_ns) / 2000;         /* it took two: there is no such file */
+    backend_look(kind, backend, PROBE, &entry, &report); /* opens the connection */
+    request_us = (clock_ns() - began_ns) / 2000;         /* a missing file costs two requests */
     began_ns = clock_ns();
     outcome = backend_do(kind, backend, &put, bytes, &report);
     up = rate(began_ns);
@@ -74,7 +73,7 @@ look_at_speed(struct patient *patient, const struct backend_kind *kind, struct b
     free(bytes);
 }
 
-/* As far as requests are signed anew for it; services allow 15 minutes. */
+/* Services allow 15 minutes, but a smaller difference already means a wrong clock. */
 enum { SKEW_WARN_S = 60 };
 
 static void
@@ -124,7 +123,7 @@ look_for_uploads(struct patient *patient, const struct backend_args *args, const
             "%s", report.text);
 }
 
-/* ---- one bucket behind two addresses ---------------------------------------------------------- */
+/* ---- one bucket behind two addresses ----------------------------------------------------- */
 
 static struct backend *
 open_store(const struct patient *patient, const struct conf_backend *conf)

@@ -1,10 +1,9 @@
 /*
- * The machine, the workspace, and what the server keeps in it.
+ * Checks the machine, the workspace, and the server's files in the workspace.
  */
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/curve.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -17,12 +16,14 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static const uint64_t first_second = 1704067200; /* of 2024: no clock is right before it */
+enum { OTHERS = 067 }; /* forbidden for others; the group may enter, to reach the socket */
+
+static const uint64_t first_second = 1704067200; /* of 2024: an earlier time is wrong */
 static const uint64_t least_free_bytes = 1000000000;
 
 enum {
     OWN_FILES = 128,  /* journal, catalog, sockets */
-    STORE_FILES = 64, /* of one backend: directories kept open, changes under way */
+    STORE_FILES = 64, /* of one backend: open directories, and changes under way */
     LEAST_PERCENT = 5,
 };
 
@@ -59,27 +60,12 @@ look_at_file_limit(struct patient *self)
             (uintmax_t) limit.rlim_cur, needed);
 }
 
-static void
-look_at_curve(struct patient *self)
-{
-    struct report report;
-    zcert_t *own = curve_load(self->conf->curve_dir, &report);
-
-    if (own)
-        check_pass(self->checks, "Connections", "encrypted, for clients whose keys are in %s",
-            self->conf->curve_dir);
-    else
-        check_fail(self->checks, "Connections", fix_of(report.cause), "%s", report.text);
-    zcert_destroy(&own);
-}
-
 void
 look_at_system(struct patient *self)
 {
     look_at_clock(self);
     look_at_file_limit(self);
-    if (self->conf->curve_dir)
-        look_at_curve(self);
+    look_at_keys(self);
 }
 
 /* ---- the workspace ---------------------------------------------------------------- */
@@ -95,10 +81,12 @@ build_workspace(struct patient *self)
             self->conf->workspace);
     else
         check_fail(self->checks, "Workspace", fix_of(report.cause), "%s", report.text);
-    scaffold_remove(&scaffold);
+    scaffold_remove(&scaffold, self->directory);
 }
 
-/* Take the lock, or find whose it is; false after a complaint. */
+/*
+ * Takes the lock, or reads the pid of the process that has the lock.  False: the error is reported.
+ */
 static bool
 take_lock(struct patient *self, char holder[32])
 {
@@ -108,7 +96,7 @@ take_lock(struct patient *self, char holder[32])
 
     self->lock = disk->openat(AT_FDCWD, path, O_RDWR, 0);
     if (self->lock < 0 && errno != ENOENT) {
-        report_errno(&report, errno, "cannot open %.200s", path);
+        report_errno_at(&report, errno, path, "cannot open %.200s", path);
         check_fail(self->checks, "Workspace", fix_of(report.cause), "%s", report.text);
         free(path);
         return false;
@@ -133,12 +121,12 @@ look_inside(struct patient *self, const struct stat *found)
     if (self->is_running)
         check_pass(self->checks, "Workspace", "%s: a server is running (pid %s)",
             self->conf->workspace, holder);
-    else if ((found->st_mode & 077) == 0)
+    else if ((found->st_mode & OTHERS) == 0)
         check_pass(self->checks, "Workspace", "%s, and no server is running",
             self->conf->workspace);
-    if ((found->st_mode & 077) == 0)
+    if ((found->st_mode & OTHERS) == 0)
         return;
-    fix = memory_print("chmod 700 '%s'", self->directory);
+    fix = memory_print("chmod 710 '%s'", self->directory);
     check_warn(self->checks, "Workspace", fix, "%s has mode %04o: others may look into it",
         self->directory, (unsigned) found->st_mode & 07777);
     free(fix);
@@ -196,7 +184,7 @@ look_at_journal(struct patient *self)
     } else if (directory < 0 && errno == ENOENT) {
         check_pass(self->checks, "Journal", "none yet");
     } else if (directory < 0) {
-        report_errno(&report, errno, "cannot open %.200s", path);
+        report_errno_at(&report, errno, path, "cannot open %.200s", path);
         check_fail(self->checks, "Journal", fix_of(report.cause), "%s", report.text);
     } else if (wal_check(directory, &found, &report) == DONE) {
         tell_journal(self, &found);
@@ -250,7 +238,7 @@ look_at_catalog(struct patient *self)
 
 /* ---- the disk -------------------------------------------------------------------------- */
 
-/* The workspace, or the nearest directory above it that is there. */
+/* The workspace, or the nearest existing directory above. */
 static int
 open_nearest(const char *path)
 {

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- who is who ------------------------------------------------------------------------ */
+/* ---- the same backup in both configurations -------------------------------------------- */
 
 static bool
 is_same_place(const struct conf_backend *a, const struct conf_backend *b)
@@ -17,7 +17,7 @@ is_same_place(const struct conf_backend *a, const struct conf_backend *b)
     return strcmp(a->kind, b->kind) == 0 && strcmp(a->place, b->place) == 0;
 }
 
-/* One that has this place under a name that the other configuration does not know. */
+/* A backup with the same place, but with a name that is new in the other configuration. */
 static const struct conf_backend *
 find_renamed(const struct conf *in, const struct conf *other, const struct conf_backend *backup)
 {
@@ -71,7 +71,7 @@ count(struct share *share, uint64_t size)
     share->bytes += size;
 }
 
-/* What one that is removed has stays where it is. */
+/* A removed backup keeps its files, so the files do not count. */
 static void
 judge(struct forecast *self, const struct conf *was, const struct conf *is, const char *path,
     uint64_t size)
@@ -124,7 +124,7 @@ forecast_make(struct forecast *self, const struct conf *was, const struct conf *
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "only its server knows what a primary in memory has");
     if (strcmp(was->primary.kind, "local") == 0 && access(was->primary.place, F_OK) != 0)
-        return DONE; /* nothing was ever written; and a look makes no directory */
+        return DONE; /* the primary has no files yet, and open() would create the directory */
     backend_args_of(was, &was->primary, &args);
     args.is_reader = true;
     outcome = kind->open(&primary, &args, report);

@@ -2,17 +2,15 @@
 #define CLI_KNARRD_FORECAST_H
 
 /*
- * forecast - what a new configuration would change, without doing it.
+ * forecast - shows the effect of a new configuration, without a change.
  *
- * The settings that differ, and for each backup what the policies of the two
- * configurations say of the files that the primary has: which ones it is to get
- * that it does not get now (copy), which ones it is not to have any more (drop),
- * and which ones it keeps, but at another place (move).
+ * A forecast lists the changed settings.  For every backup, it counts the primary's files by the
+ * policies of both configurations: files that the backup gets in addition (copy), no longer gets
+ * (drop), or keeps at another place (move).
  *
- * Only the primary's tree is looked at, a page of names at a time, whether a
- * server runs or not.  When each thing is done is another question: a server that
- * follows the configuration copies all at once only to backups that begin to
- * serve reads, and otherwise leaves files as they are until they are written.
+ * The forecast reads only the names on the primary, with or without a running server.  It does not
+ * say when the server copies a file.  Only a backup that begins to serve reads gets all files at
+ * once.  Other files stay where they are until the next write.
  */
 
 #include "conf/changes.h"
@@ -24,7 +22,7 @@ struct share {
 enum fate { KEPT, ADDED, REMOVED, RENAMED, MOVED, FATES };
 
 struct backup_forecast {
-    const struct conf_backend *was, *is; /* NULL: it is in the other one only */
+    const struct conf_backend *was, *is; /* NULL: only the other configuration has the backup */
     enum fate fate;
     struct share copy, drop, move;
 };
@@ -33,7 +31,7 @@ struct forecast {
     struct conf_changes settings;
     struct backup_forecast backups[2 * BACKUPS_MAX];
     size_t backup_count;
-    struct share all; /* that the primary has */
+    struct share all; /* the files on the primary */
 };
 
 enum outcome forecast_make(struct forecast *, const struct conf *was, const struct conf *is,

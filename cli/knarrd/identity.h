@@ -2,50 +2,48 @@
 #define CLI_KNARRD_IDENTITY_H
 
 /*
- * identity - is each backup the one that its name stood for the last time?
+ * identity - the known place of every backup, and the operator's commands for places.
  *
- *     name     place's id                 the start
- *     -----    -----------------------    ------------------------------------------
- *     known    as recorded                goes on
- *     known    any, none was recorded     goes on, and it is recorded now: it could not
- *                                         be marked when it was new
- *     known    none, or an unknown one    refused: `backup accept NAME` takes it as new
- *     known    another backup's           refused: `backup rename OLD NEW`, or mend the path
- *     new      another backup's           refused: `backup rename OLD NEW`
- *     new      none, or an unknown one    a new backup: nothing is owed to it yet
- *
- * A place that cannot be reached goes on, down, with the id recorded.
- * Kinds that keep nothing over a restart have no id and always go on, empty.
+ * The catalog knows a place by the id in its marker.  Only `accept` without a server reads a
+ * backup's place here.  The rules for places are in actors/judge.h.
  */
 
 #include "actors/catalog.h"
-#include "actors/place.h"
+#include "actors/judge.h"
 #include "conf/conf.h"
 
-struct identities {
-    struct place backups[BACKUPS_MAX];
-};
-
-/* The kind of a place that holds files, sealed if that is wanted; and what it is opened with. */
+/* The kind of a place with files, encrypted if configured, and the arguments for open(). */
 const struct backend_kind *backend_kind_of(const struct conf *, const struct conf_backend *);
 void backend_args_of(const struct conf *, const struct conf_backend *, struct backend_args *);
 
-enum outcome identities_check(const struct conf *, const char *directory, struct identities *,
+/*
+ * Adds the names and ids of the backups.  The caller has set the primary's marker; a life that no
+ * run used is removed from the marker.
+ */
+enum outcome places_know(const struct conf *, const char *directory, struct known_places *,
     struct report *);
 
-/*
- * The two judgements that the above is made of, for those who only look.  `named`
- * is whom the catalog knows by the backup's name, `placed` whom by the place's id.
- */
-enum outcome identity_check_one(const struct conf_backend *, const struct place *,
-    const struct catalog_backup *named, const struct catalog_backup *placed, struct report *);
-enum outcome identity_check_pairs(const struct conf *, const struct place *primary,
-    const struct identities *, struct report *);
-
-/* The operator's commands, while no server runs. */
+/* The operator's command, while no server uses the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,
     const char *to, struct report *);
-/* Refused unless `is_forced` if its old place alone keeps redirected files. */
+
+/*
+ * Lets a backup use the current content of its place.  The server then compares the whole backup
+ * with the primary, and deletes no file.
+ *
+ *     acceptance_mark   writes the marker at the place
+ *     acceptance_note   updates the catalog, while no journal uses it
+ */
+struct acceptance {
+    char name[MARKER_NAME_BYTES];
+    char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
+    bool is_forced;                /* even if redirected files are lost with the old place */
+};
+
+enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,
+    struct report *);
+enum outcome acceptance_note(const struct acceptance *, const char *directory, struct report *);
+/* Both steps, without a server. */
 enum outcome identity_accept(const struct conf *, const char *directory, const char *name,
     bool is_forced, struct report *);
 

@@ -2,19 +2,19 @@
 #define CLI_KNARRD_KEEPER_H
 
 /*
- * keeper - who keeps the root key, as `encryption.provider` says: a file, or HashiCorp Vault.
+ * keeper - the storage of the root key, from `encryption.provider`: a file, or HashiCorp Vault.
  */
 
 #include "conf/conf.h"
 
 struct keeper {
-    /* With those that are retired; NOT_FOUND if there is none yet. */
+    /* Reads the key and the retired keys.  NOT_FOUND: there is no key yet. */
     enum outcome (*read)(const struct conf *, struct keys **, struct report *);
-    /* A new one; ALREADY_EXISTS if there is one. */
+    /* Creates a key.  ALREADY_EXISTS: there is a key. */
     enum outcome (*make)(const struct conf *, struct report *);
-    /* A new one in its place; the old one is retired. */
+    /* Creates a key, and retires the old key. */
     enum outcome (*rotate)(const struct conf *, struct report *);
-    /* For sentences: "the key file /etc/knarr/master.key"; free it. */
+    /* For messages: "the key file /etc/knarr/master.key".  The caller frees the text. */
     char *(*name)(const struct conf *);
 };
 

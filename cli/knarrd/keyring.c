@@ -23,7 +23,7 @@ find_shape(const struct backend_kind *kind, const struct backend_args *args, str
     return outcome;
 }
 
-/* Where something is encrypted, somebody has a key, and it is not the one that would be made now. */
+/* Encrypted files need the key that encrypted them.  A new key would only hide the loss. */
 static enum outcome
 check_unsealed(const struct conf *conf, const struct conf_backend *backend, struct report *report)
 {
@@ -35,7 +35,7 @@ check_unsealed(const struct conf *conf, const struct conf_backend *backend, stru
 
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
-    outcome = patient_look(kind, &args, false, PRIMARY_PATIENCE_MS, &place, report);
+    outcome = patient_look(kind, &args, NULL, PRIMARY_PATIENCE_MS, &place, report);
     if (outcome == DONE && place.shape != SHAPE_SEALED && !place.is_empty)
         outcome = find_shape(kind, &args, &place, report);
     if (outcome != DONE || place.shape == SHAPE_UNKNOWN || place.shape == SHAPE_PLAIN)

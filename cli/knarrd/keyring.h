@@ -2,24 +2,24 @@
 #define CLI_KNARRD_KEYRING_H
 
 /*
- * keyring - the root key that the configuration names: made when it is needed first,
- * and never where something is already encrypted with one that is missing.
+ * keyring - the configured root key.  A missing key is created at the first need, but never if
+ * files are already encrypted.
  */
 
 #include "conf/conf.h"
 
 /*
- * Those that are not in a file, which has been read with the configuration.  DONE if there
- * are none yet, or none are needed.
+ * Fetches the keys from Vault; key files are read with the configuration.  DONE also if no key
+ * exists yet, or if none is necessary.
  */
 enum outcome keyring_fetch(struct conf *, struct report *);
-/* And make one if there is none: then the configuration has its keys, if it encrypts. */
+/* Also creates a missing key.  Afterwards, a configuration with encryption has its keys. */
 enum outcome keyring_open(struct conf *, struct report *);
-/* `knarrd key init`: ALREADY_EXISTS if there is one. */
+/* `knarrd key init`.  ALREADY_EXISTS: there is a key. */
 enum outcome keyring_init(const struct conf *, struct report *);
-/* `knarrd key rotate`: a new one; the old one still opens what it has sealed. */
+/* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */
 enum outcome keyring_rotate(const struct conf *, struct report *);
-/* `knarrd key audit`: how many files of each place which root key is needed for. */
+/* `knarrd key audit`: counts the files of each place by root key. */
 enum outcome keyring_audit(const struct conf *, bool wants_json, struct report *);
 
 #endif

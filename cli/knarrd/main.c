@@ -2,13 +2,16 @@
  * knarrd - the server, also called openviking-server.
  *
  *     knarrd [--config FILE]                    serve, in the foreground
- *     knarrd doctor [--config FILE] [--json]    check everything, change nothing
- *     knarrd plan NEW.conf [--json]             what another configuration would change
- *     knarrd verify [--content] [--json]        has each backup what the primary has?
- *     knarrd key init | rotate                  a new root key, where the configuration names it
- *     knarrd key audit [--json]                 which root keys are needed, and for how many files
- *     knarrd backup rename OLD NEW              a backup has a new name
- *     knarrd backup accept NAME [--force]       a backup begins anew at its place
+ *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
+ *     knarrd plan NEW.conf [--json]             show the effect of another configuration
+ *     knarrd verify [--content] [--json]        compare every backup with the primary
+ *     knarrd restore NAME [OPTION [URI]]        copy a backup to the primary
+ *     knarrd prune NAME [--yes] [--json]        list or remove files that only the backup has
+ *     knarrd key init | rotate                  create a root key
+ *     knarrd key audit [--json]                 count the files by root key
+ *     knarrd accept NAME|primary [--force]      use the current content of a place
+ *     knarrd backup rename OLD NEW              give a backup another name
+ *     knarrd backup accept NAME [--force]       the same as accept
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -19,6 +22,9 @@
 #include "cli/knarrd/forecast.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/keyring.h"
+#include "cli/knarrd/primary.h"
+#include "cli/knarrd/prune.h"
+#include "cli/knarrd/restore.h"
 #include "cli/knarrd/serve.h"
 #include "cli/knarrd/verify.h"
 #include "cli/knarrd/workers.h"
@@ -34,6 +40,8 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 struct options {
     char *config;
     int wants_version, wants_json, is_forced, reads_content;
+    int is_missing, is_newer, is_in_place; /* of `restore` */
+    int removes;                           /* of `prune` */
 };
 
 static int
@@ -45,7 +53,7 @@ finish(enum outcome outcome, const struct report *report)
     return EXIT_FAILED;
 }
 
-/* EXIT_DONE, and the configuration with the keys that there are. */
+/* EXIT_DONE: `conf` has the existing keys. */
 static int
 load(const char *named, struct conf **conf)
 {
@@ -72,31 +80,65 @@ do_serve(struct conf **conf, const struct options *options, poptContext words)
     return finish(serve(conf, options->config, &report), &report);
 }
 
-static int
-do_backup(struct conf **read, const struct options *options, poptContext words)
+static enum outcome
+accept_place(const struct conf *conf, struct workspace *workspace, const char *name, bool is_forced,
+    struct report *report)
 {
-    const struct conf *conf = *read;
-    const char *verb = poptGetArg(words), *name = poptGetArg(words), *to = poptGetArg(words);
+    if (strcmp(name, "primary") == 0)
+        return primary_accept(conf, workspace, report);
+    return identity_accept(conf, workspace->directory, name, is_forced, report);
+}
+
+/* Works only without a server; `knarr accept` asks a running server. */
+static int
+do_accept(struct conf **read, const struct options *options, poptContext words)
+{
+    const char *name = poptGetArg(words);
     struct report report = { CAUSE_NONE, "" };
-    struct workspace workspace = { .lock = -1 };
+    struct workspace workspace = { .lock = -1, .primary = -1 };
     struct workers workers = { NULL, NULL };
     enum outcome outcome;
 
-    if (!verb || !name || (strcmp(verb, "rename") == 0) != (to != NULL) ||
-        (strcmp(verb, "rename") != 0 && strcmp(verb, "accept") != 0)) {
-        fprintf(stderr, "usage: knarrd backup rename OLD NEW | backup accept NAME [--force]\n");
+    if (!name || poptPeekArg(words)) {
+        fprintf(stderr, "usage: knarrd accept NAME|primary [--force]\n");
         return EXIT_USAGE;
     }
-    outcome = workspace_open(&workspace, conf, &report);
+    outcome = workspace_open(&workspace, *read, &report);
+    if (outcome == DONE && strcmp(name, "primary") != 0)
+        outcome = workers_visit(&workers, *read, false, &report);
     if (outcome == DONE)
-        outcome = workers_visit(&workers, conf, false, &report);
-    if (outcome == DONE && to)
-        outcome = identity_rename(conf, workspace.directory, name, to, &report);
-    else if (outcome == DONE)
-        outcome = identity_accept(conf, workspace.directory, name, options->is_forced, &report);
+        outcome = accept_place(*read, &workspace, name, options->is_forced, &report);
     workers_leave(&workers);
     workspace_close(&workspace);
     return finish(outcome, &report);
+}
+
+static int
+do_rename(const struct conf *conf, const char *from, const char *to)
+{
+    struct report report = { CAUSE_NONE, "" };
+    struct workspace workspace = { .lock = -1, .primary = -1 };
+    enum outcome outcome = workspace_open(&workspace, conf, &report);
+
+    if (outcome == DONE)
+        outcome = identity_rename(conf, workspace.directory, from, to, &report);
+    workspace_close(&workspace);
+    return finish(outcome, &report);
+}
+
+static int
+do_backup(struct conf **conf, const struct options *options, poptContext words)
+{
+    const char *verb = poptGetArg(words), *from, *to;
+
+    if (verb && strcmp(verb, "accept") == 0 && poptPeekArg(words))
+        return do_accept(conf, options, words);
+    from = poptGetArg(words);
+    to = poptGetArg(words);
+    if (verb && strcmp(verb, "rename") == 0 && to && !poptPeekArg(words))
+        return do_rename(*conf, from, to);
+    fprintf(stderr, "usage: knarrd backup rename OLD NEW | backup accept NAME [--force]\n");
+    return EXIT_USAGE;
 }
 
 static int
@@ -148,7 +190,7 @@ do_plan(struct conf **conf, const struct options *options, poptContext words)
     return finish(outcome, &report);
 }
 
-/* What differs was told already. */
+/* With an empty report, the differences are already printed. */
 static int
 do_verify(struct conf **conf, const struct options *options, poptContext words)
 {
@@ -165,7 +207,42 @@ do_verify(struct conf **conf, const struct options *options, poptContext words)
     return outcome != DONE && !*report.text ? EXIT_FAILED : finish(outcome, &report);
 }
 
-/* Alone in reading the configuration itself: what is wrong with it is a finding. */
+static int
+do_restore(struct conf **conf, const struct options *options, poptContext words)
+{
+    const char *name = poptGetArg(words), *uri = poptGetArg(words);
+    const struct restore_options how = { .name = name,
+        .uri = uri,
+        .is_missing = options->is_missing,
+        .is_newer = options->is_newer,
+        .is_in_place = options->is_in_place };
+    struct report report = { CAUSE_NONE, "" };
+
+    if (!how.name || poptPeekArg(words) || how.is_missing + how.is_newer + how.is_in_place > 1 ||
+        (how.uri && !how.is_missing && !how.is_newer)) {
+        fprintf(stderr,
+            "usage: knarrd restore NAME [--in-place | --missing [URI] | --newer [URI]]\n");
+        return EXIT_USAGE;
+    }
+    return finish(restore(*conf, &how, &report), &report);
+}
+
+static int
+do_prune(struct conf **conf, const struct options *options, poptContext words)
+{
+    const struct prune_options how = { .name = poptGetArg(words),
+        .removes = options->removes,
+        .wants_json = options->wants_json };
+    struct report report = { CAUSE_NONE, "" };
+
+    if (!how.name || poptPeekArg(words)) {
+        fprintf(stderr, "usage: knarrd prune NAME [--yes] [--json]\n");
+        return EXIT_USAGE;
+    }
+    return finish(prune(*conf, &how, &report), &report);
+}
+
+/* Reads the configuration itself, because a mistake there is a result of doctor. */
 static int
 do_doctor(const struct options *options, poptContext words)
 {
@@ -179,15 +256,18 @@ do_doctor(const struct options *options, poptContext words)
 }
 
 static const struct {
-    const char *word; /* or NULL: no command given */
+    const char *word; /* NULL: no command */
     int (*run)(struct conf **, const struct options *, poptContext);
-    int (*run_unread)(const struct options *, poptContext); /* instead: reads it itself */
+    int (*run_unread)(const struct options *, poptContext); /* reads the configuration itself */
 } commands[] = {
     { NULL, do_serve, NULL },
+    { "accept", do_accept, NULL },
     { "backup", do_backup, NULL },
     { "key", do_key, NULL },
     { "plan", do_plan, NULL },
     { "verify", do_verify, NULL },
+    { "restore", do_restore, NULL },
+    { "prune", do_prune, NULL },
     { "doctor", NULL, do_doctor },
 };
 
@@ -215,7 +295,7 @@ run_command(const struct options *options, const char *word, poptContext words)
     return status;
 }
 
-/* Every backup takes a few dozen; what the shell allows by habit is soon too few. */
+/* Every backup needs a few dozen descriptors, and the shell's usual limit is low. */
 static void
 raise_descriptor_limit(void)
 {
@@ -224,7 +304,7 @@ raise_descriptor_limit(void)
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
         return;
     limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit); /* if not, doctor tells */
+    setrlimit(RLIMIT_NOFILE, &limit); /* doctor reports a limit that stays too low */
 }
 
 int
@@ -234,11 +314,18 @@ main(int argc, const char **argv)
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (doctor, plan, verify, key audit)", NULL },
+            "answer in JSON (doctor, plan, verify, prune, key audit)", NULL },
         { "content", 0, POPT_ARG_NONE, &options.reads_content, 0,
             "compare every byte, too (verify)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that the old place alone has (backup accept)", NULL },
+            "give up redirected files that the old place alone has (accept)", NULL },
+        { "missing", 0, POPT_ARG_NONE, &options.is_missing, 0,
+            "copy only files that the primary has not (restore)", NULL },
+        { "newer", 0, POPT_ARG_NONE, &options.is_newer, 0,
+            "copy also files that are newer on the backup (restore)", NULL },
+        { "in-place", 0, POPT_ARG_NONE, &options.is_in_place, 0,
+            "make the backup's own place the primary (restore)", NULL },
+        { "yes", 0, POPT_ARG_NONE, &options.removes, 0, "remove the held files (prune)", NULL },
         { "version", 0, POPT_ARG_NONE, &options.wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,
     };
@@ -246,10 +333,9 @@ main(int argc, const char **argv)
     int problem, status;
 
     poptSetOtherOptionHelp(words,
-        "[OPTION...] [doctor | key init | key rotate | key audit | plan NEW.conf | verify | backup "
-        "rename "
-        "OLD NEW | backup accept "
-        "NAME "
+        "[OPTION...] [doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
+        "restore NAME | prune NAME | accept NAME|primary [--force] | backup rename OLD NEW | "
+        "backup accept NAME "
         "[--force]]");
     problem = poptGetNextOpt(words); /* --help ends here */
     fault_install();

@@ -12,14 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Of two threads; the last one that has done with it frees it. */
+/* Shared by two threads; the last thread frees the memory. */
 struct look {
     atomic_int users;
-    int ended[2]; /* a pipe: a byte comes when all below is there */
+    int ended[2]; /* a pipe: a byte means that the results are ready */
 
     const struct backend_kind *kind;
-    struct backend_args args; /* with strings of its own */
-    bool marks;
+    struct backend_args args; /* owns its strings */
+    struct marker *wanted;    /* owned; NULL: change nothing */
 
     struct place place;
     enum outcome outcome;
@@ -34,6 +34,7 @@ leave(struct look *look)
     close(look->ended[0]);
     close(look->ended[1]);
     backend_args_drop(&look->args);
+    free(look->wanted);
     free(look);
 }
 
@@ -43,8 +44,9 @@ thread_main(void *arg)
     struct look *look = arg;
     ssize_t written;
 
-    look->outcome = look->marks ? place_mark(look->kind, &look->args, &look->place, &look->report)
-                                : place_look(look->kind, &look->args, &look->place, &look->report);
+    look->outcome = look->wanted
+        ? place_mark(look->kind, &look->args, look->wanted, &look->place, &look->report)
+        : place_look(look->kind, &look->args, &look->place, &look->report);
     written = write(look->ended[1], "", 1);
     assert(written == 1);
     (void) written;
@@ -52,9 +54,10 @@ thread_main(void *arg)
     return NULL;
 }
 
-/* NULL: there is no pipe to be had. */
+/* NULL: no pipe could be created. */
 static struct look *
-look_new(const struct backend_kind *kind, const struct backend_args *args, bool marks)
+look_new(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted)
 {
     struct look *look = memory_new(sizeof *look);
 
@@ -64,12 +67,13 @@ look_new(const struct backend_kind *kind, const struct backend_args *args, bool 
     }
     look->users = 2;
     look->kind = kind;
-    look->marks = marks;
+    if (wanted)
+        look->wanted = memory_copy(wanted, sizeof *wanted);
     backend_args_keep(&look->args, args);
     return look;
 }
 
-/* Not by a clock: it may be turned. */
+/* Uses the timeout of poll(), because a clock may be set. */
 static bool
 has_ended(const struct look *look, int patience_ms)
 {
@@ -84,10 +88,10 @@ has_ended(const struct look *look, int patience_ms)
 }
 
 enum outcome
-patient_look(const struct backend_kind *kind, const struct backend_args *args, bool marks,
-    int patience_ms, struct place *place, struct report *report)
+patient_look(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
 {
-    struct look *look = look_new(kind, args, marks);
+    struct look *look = look_new(kind, args, wanted);
     enum outcome outcome;
     pthread_t thread;
     int failed;
@@ -102,7 +106,7 @@ patient_look(const struct backend_kind *kind, const struct backend_args *args, b
         *report = look->report;
         outcome = look->outcome;
     } else {
-        *place = (struct place){ .id = "" };
+        *place = (struct place){ .is_empty = false };
         outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
             args->place);
     }

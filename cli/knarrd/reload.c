@@ -1,29 +1,27 @@
 /*
- * reload - follow another configuration without ending.
+ * reload - uses a changed configuration without a restart.
  *
- *     read it ──problems, or a restart is needed──▶ nothing was changed
+ *     read the file ──mistakes, or a restart is necessary──▶ end, without a change
  *        │
- *     SETTLE: a checkpoint while everything goes on, so that the last one is small
+ *     SETTLE: a checkpoint while clients are served, so the last checkpoint is small
  *        │
- *     PAUSE the router: it goes on hearing and reading, and tells the journal nothing;
- *        │               a last checkpoint ──▶ FINISHED
- *     stop replication: the journal, the backups' stores and replicas
- *     start it as the configuration says: a recovery, which has nothing to do again
- *        │                  └──refused──▶ start it as it was
- *     RESUME the router with the configuration that is followed now
+ *     PAUSE: the router still answers reads, and sends nothing to the journal;
+ *        │             a last checkpoint ──▶ FINISHED
+ *     stop replication: the journal, and the backups' stores and replicas
+ *     start replication with the new configuration: a recovery without old changes
+ *        │             └──refused──▶ start with the old configuration
+ *     RESUME: the router uses the new configuration
  *
- * There is one way to begin to follow a configuration, and that is a start.  It
- * knows backups that are new, gone, or back again, and changed policies; so a
- * reload is one, of all that backups have to do with.  It has no code for any
- * setting: what cannot be changed so is marked where it is read (conf/changes.h).
+ * A reload is a start of all parts that concern backups.  A start already handles new, removed and
+ * returning backups, and changed policies.  So no setting needs code of its own here.
+ * conf/changes.h marks the settings that need a restart.
  *
- * All or nothing: one that needs a restart in part is not followed in part.  Else
- * the server would do what no file says, and the places of new backups would have
- * been compared with a primary that is not the one that runs.
+ * If one change needs a restart, the reload applies no change.  Otherwise the server would run with
+ * settings from two files, and would compare new backups with the wrong primary.
  *
- * Killed at any moment, it leaves what any crash does.  A backup that hangs costs
- * a pause of HANG_MS; the journal and the primary must answer in time, or all
- * stays as it was.
+ * A killed reload leaves the same state as any other crash.  A hanging backup costs a pause of
+ * HANG_MS.  If the journal or the primary does not answer in time, the old configuration stays in
+ * use.
  */
 
 #include "base/clock.h"
@@ -33,15 +31,16 @@
 #include "cli/knarrd/server.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum {
-    SETTLE_MS = 60000, /* for what has piled up, while everything goes on */
-    FINISH_MS = 5000,  /* for the last checkpoint; else all stays as it was */
-    HANG_MS = 1500,    /* for all backups together, to stop */
-    LOOK_MS = 1000,    /* at the clock */
+    SETTLE_MS = 60000, /* for pending work, while clients are served */
+    FINISH_MS = 5000,  /* for the last checkpoint; then the old configuration stays */
+    HANG_MS = 1500,    /* for the stop of all backups together */
+    LOOK_MS = 1000,    /* between two looks at the clock */
 };
 
-/* ---- hearing what is waited for -------------------------------------------------------- */
+/* ---- messages during a reload ---------------------------------------------------------- */
 
 static void
 keep_told(struct server *s, struct envelope **envelope)
@@ -51,12 +50,36 @@ keep_told(struct server *s, struct envelope **envelope)
     *envelope = NULL;
 }
 
-/* Another client wants it meanwhile, who may have changed the file since. */
+/* Another client asks for a reload, perhaps after another change of the file. */
 static void
 keep_asked(struct server *s, uint64_t request)
 {
     s->asked = memory_resize(s->asked, (s->asked_count + 1) * sizeof *s->asked);
     s->asked[s->asked_count++] = request;
+}
+
+/* Clients may repeat other requests after the reload. */
+static void
+refuse_take(struct server *s, const struct message_take_place *m)
+{
+    inbox_post(s->inbox, "router",
+        &(struct message){
+            .tag = CONFIGURED,
+            .configured = { .request = m->request,
+                .outcome = RETRY,
+                .cause = CAUSE_BUSY,
+                .reason = view_of("the server reads its configuration just now; say it again") },
+        },
+        NULL);
+}
+
+static void
+hear_wish(struct server *s, const struct message *m)
+{
+    if (m->tag == CONFIGURE)
+        keep_asked(s, m->configure.request);
+    else if (m->tag == TAKE_PLACE)
+        refuse_take(s, &m->take_place);
 }
 
 static bool
@@ -66,7 +89,7 @@ ends_pause(const struct server *s, const struct message *m, enum message_tag tag
         (tag == FINISHED ? m->finished.pause == s->pause : m->resumed.pause == s->pause);
 }
 
-/* Until the answer with that tag to what was said last, or until that time. */
+/* Waits for the message `tag` about the current pause, until `until_ms`. */
 static enum outcome
 await(struct server *s, enum message_tag tag, uint64_t until_ms, bool *came, struct report *report)
 {
@@ -82,14 +105,16 @@ await(struct server *s, enum message_tag tag, uint64_t until_ms, bool *came, str
         if (!envelope)
             continue;
         *came = ends_pause(s, envelope_message(envelope), tag);
-        if (envelope_message(envelope)->tag == CONFIGURE)
-            keep_asked(s, envelope_message(envelope)->configure.request);
+        hear_wish(s, envelope_message(envelope));
         envelope_close(&envelope);
     }
     return outcome;
 }
 
-/* What the journal said when it ended is all there. */
+/*
+ * Collects the last messages of the journal.  The journal has ended, so no message is still under
+ * way.
+ */
 static enum outcome
 hear_heirs(struct server *s, struct report *report)
 {
@@ -102,8 +127,8 @@ hear_heirs(struct server *s, struct report *report)
             return outcome;
         if (envelope_message(envelope)->tag == WAITING || envelope_message(envelope)->tag == HELD)
             keep_told(s, &envelope);
-        else if (envelope_message(envelope)->tag == CONFIGURE)
-            keep_asked(s, envelope_message(envelope)->configure.request);
+        else
+            hear_wish(s, envelope_message(envelope));
         envelope_close(&envelope);
     } while (outcome == DONE);
     return outcome;
@@ -126,12 +151,15 @@ start_as(struct server *s, struct conf *conf, struct report *report)
     enum outcome outcome = workers_reach(&s->workers, conf, false, report);
 
     s->conf = conf;
+    if (outcome == DONE && s->accepted.name[0])
+        outcome = acceptance_note(&s->accepted, s->workspace.directory, report);
+    s->accepted.name[0] = '\0';
     if (outcome == DONE)
-        outcome = identities_check(conf, s->workspace.directory, &s->identities, report);
+        outcome = places_know(conf, s->workspace.directory, &s->places, report);
     return outcome == DONE ? replication_start(s, report) : outcome;
 }
 
-/* The server's configuration is `next` if it could be followed, else still the old one. */
+/* Afterwards, s->conf is `next`, or still the old configuration if the start failed. */
 static enum outcome
 replace(struct server *s, struct conf *next, struct report *refused, struct report *report)
 {
@@ -172,7 +200,7 @@ give_up(struct server *s, struct report *refused)
         FINISH_MS / 1000);
 }
 
-/* Not DONE: the server cannot go on.  If `next` is not followed, `refused` says why. */
+/* Not DONE: the server must end.  `refused` has the reason if the old configuration stays. */
 static enum outcome
 follow(struct server *s, struct conf *next, struct report *refused, struct report *report)
 {
@@ -201,14 +229,21 @@ follow(struct server *s, struct conf *next, struct report *refused, struct repor
     return outcome;
 }
 
-/* ---- all of it -------------------------------------------------------------------------- */
+/* ---- the whole reload ------------------------------------------------------------------- */
 
-/* A store that was left behind may still look at its rules. */
+/* A store that was left behind may still read its configuration. */
 static void
 free_unused(struct server *s, struct conf *conf)
 {
     if (replication_await_late(s, 0))
         conf_free(&conf);
+}
+
+/* Writes the marker before the pause.  Only the catalog has to wait for the pause. */
+static enum outcome
+mark_accepted(struct server *s, const struct conf *next, struct report *report)
+{
+    return s->accepted.name[0] ? acceptance_mark(&s->accepted, next, &s->places, report) : DONE;
 }
 
 enum outcome
@@ -219,13 +254,25 @@ reload(struct server *s, uint64_t request, struct report *report)
     struct conf *old = s->conf, *next = findings_read(&findings, old, s->named);
     enum outcome outcome = DONE;
 
-    if (next && server_check_descriptors(next, &refused) == DONE)
+    if (next && server_check_descriptors(next, &refused) == DONE &&
+        mark_accepted(s, next, &refused) == DONE)
         outcome = follow(s, next, &refused, report);
+    s->accepted.name[0] = '\0';
     findings_tell(&findings, s->inbox, request, next && s->conf != next ? &refused : NULL);
     findings_fini(&findings);
-    if (s->conf == next)
+    if (s->conf == next) {
         log_setup((enum log_level) next->log_level, next->log_json);
-    if (next && !s->is_stopping) /* else the router has not heard of the new one */
+        http_replace(&s->http);
+    }
+    if (next && !s->is_stopping) /* otherwise the router still uses the old configuration */
         free_unused(s, s->conf == next ? old : next);
     return outcome;
+}
+
+enum outcome
+reload_accepting(struct server *s, const struct message_take_place *m, struct report *report)
+{
+    s->accepted = (struct acceptance){ .is_forced = m->forced };
+    snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->backup));
+    return reload(s, m->request, report);
 }

@@ -1,10 +1,9 @@
 /*
- * replication - the journal and its scribe, a store and a replica for each backup.
+ * replication - the journal, the scribe, and a store and a replica for each backup.
  *
- * It is started anew by a reload, while the router, the reader and the primary's
- * store go on.  Each time its actors have mailboxes of their own (mailbox.h), so
- * that one which hangs in its place keeps nobody from going on without it: it is
- * left behind, ends when it can, and until then holds the lock of that place.
+ * A reload replaces these actors, while the router, the reader and the primary's store continue.
+ * The new actors get new mailboxes (mailbox.h), so they do not wait for an old actor that hangs.
+ * The old actor is left behind, with the lock of its place.
  */
 
 #include "actors/journal.h"
@@ -20,7 +19,7 @@
 
 #include <inttypes.h>
 
-/* Before its store, which tells it when the place is open. */
+/* Starts before the store, because the store tells the replica when the place is open. */
 static enum outcome
 start_replica(struct server *s, size_t backup, struct report *report)
 {
@@ -28,7 +27,7 @@ start_replica(struct server *s, size_t backup, struct report *report)
     struct replica_args args = {
         .backup = backup,
         .kind = backend_kind_of(s->conf, backend),
-        .place_id = s->identities.backups[backup].id,
+        .place_id = s->places.backups[backup].id,
     };
     char name[REPLICA_NAME_BYTES];
 
@@ -74,9 +73,10 @@ describe_backup(const struct server *s, size_t b, struct journal_backup *backup)
 
     backup->name = backend->name;
     backup->kind = kind;
-    backup->place_id = s->identities.backups[b].id;
+    backup->place_id = s->places.backups[b].id;
     backup->receives = backend->receives;
     backup->serves_reads = backend->serves_reads;
+    backup->has_history = backend->has_history;
     backup->is_fresh = forgets;
     backup->refills = forgets && backend->receives && backend->refill == REFILL_BACKGROUND;
     backend_args_of(s->conf, backend, &backup->args);
@@ -95,6 +95,7 @@ start_journal(struct server *s, struct report *report)
     args->backup_count = (unsigned) s->conf->backup_count;
     args->has_scribe = s->scribe != NULL;
     args->is_successor = s->was_replaced;
+    args->since = s->since;
     args->told = s->told;
     args->told_count = s->told_count;
     for (size_t b = 0; b < s->conf->backup_count; b++)
@@ -164,7 +165,7 @@ replication_stop(struct server *s, uint64_t by_ms)
     mailbox_replace("journal");
     actor_stop(&s->scribe);
     mailbox_replace("scribe");
-    for (size_t b = 0; b < s->conf->backup_count; b++) { /* all are told before any is awaited */
+    for (size_t b = 0; b < s->conf->backup_count; b++) { /* stop all actors before the first wait */
         actor_stop_by(&s->stores[b + 1], 0);
         actor_stop_by(&s->replicas[b], 0);
     }

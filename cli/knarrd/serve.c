@@ -8,7 +8,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/notify.h"
+#include "cli/knarrd/bucket_lease.h"
 #include "cli/knarrd/keyring.h"
+#include "cli/knarrd/primary.h"
+#include "cli/knarrd/restore.h"
 #include "cli/knarrd/server.h"
 
 #include <czmq.h>
@@ -19,13 +23,21 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-/* Longest times to finish in, all, and the checkpoint of it; the journal answers for the rest. */
+/*
+ * Limits for a stop: in total, for the last checkpoint, and for late actors.  After a timeout, the
+ * next start recovers the rest from the journal.
+ */
 enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
+enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */
+enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
 
-/* Measured with all directories cached: 29 for each place; and some for clients. */
+/* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
 
-/* For those who go on while it takes its time, as a bucket does; for others it ends at once. */
+/*
+ * The primary for actors that continue during a slow request, for example to a bucket.  Other
+ * actors use s->primary and wait.
+ */
 static const struct backend_kind *
 slow_primary(const struct server *s, struct backend_args *args)
 {
@@ -48,11 +60,13 @@ server_start_store(struct server *s, size_t number, const struct conf_backend *b
     };
     char name[STORE_NAME_BYTES];
 
-    /* No more may come before these are durable. */
+    /* Never wait for more changes than clients may have under way. */
     if (conf->write_concurrency > 0 && conf->write_concurrency < args.flush_items)
         args.flush_items = conf->write_concurrency;
     if (number > 0) {
-        args.place_id = s->identities.backups[number - 1].id;
+        args.places = backend->receives ? &s->places : NULL; /* no check without writes */
+        args.primary_kind = &backend_tiered;
+        args.primary = s->primary;
         args.has_replica = true;
         args.conf = conf;
         backend_args_of(conf, backend, &args.backend);
@@ -83,8 +97,8 @@ descriptors_needed(const struct conf *conf)
 }
 
 /*
- * Clients, and as many that have not greeted yet.  Half of the descriptors that
- * are left is kept free for those that come faster than they are shut out.
+ * Clients, and the same number of connections without a greeting.  Half of the remaining
+ * descriptors stays free, because clients may connect faster than the server can refuse them.
  */
 static size_t
 connections_max(const struct conf *conf)
@@ -135,7 +149,7 @@ start_router(struct server *s, struct report *report)
     return s->router ? DONE : REFUSED;
 }
 
-/* ---- hearing ------------------------------------------------------------------------ */
+/* ---- messages ----------------------------------------------------------------------- */
 
 static void
 hear_signal(struct server *s)
@@ -145,6 +159,8 @@ hear_signal(struct server *s)
     while (read(s->signals, &info, sizeof info) == sizeof info) {
         if (info.ssi_signo == SIGHUP)
             s->wants_reload = true;
+        else if (info.ssi_signo == SIGCHLD)
+            http_reap(&s->http);
         else
             s->is_stopping = true;
     }
@@ -175,6 +191,7 @@ run(struct server *s, struct report *report)
         s->conf->endpoint, s->conf->primary.place, s->conf->backup_count,
         s->conf->backup_count == 1 ? "" : "s");
     fflush(stdout);
+    notify_ready();
     while (outcome == DONE && !s->is_stopping) {
         struct envelope *envelope = NULL;
 
@@ -183,17 +200,19 @@ run(struct server *s, struct report *report)
             outcome = reload(s, s->asked_count > 0 ? s->asked[--s->asked_count] : 0, report);
             continue;
         }
-        outcome = server_hear(s, -1, &envelope, report);
+        outcome = server_hear(s, http_keep(&s->http, s->conf), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == CONFIGURE)
             outcome = reload(s, envelope_message(envelope)->configure.request, report);
+        else if (envelope && envelope_message(envelope)->tag == TAKE_PLACE)
+            outcome = reload_accepting(s, &envelope_message(envelope)->take_place, report);
         envelope_close(&envelope);
     }
     return outcome;
 }
 
 /*
- * Sockets that cannot be made end the program in the middle of something; so
- * what is needed at most is asked for before the first of them.
+ * A socket that cannot be created ends the program at once.  So check the largest need before the
+ * first socket.
  */
 enum outcome
 server_check_descriptors(const struct conf *conf, struct report *report)
@@ -209,15 +228,59 @@ server_check_descriptors(const struct conf *conf, struct report *report)
         conf->backup_count, needed, (uint64_t) limit.rlim_cur);
 }
 
+/* Renews the lease from now on, because the check of the primary's marker may take long. */
+static enum outcome
+take_lease(struct server *s, struct report *report)
+{
+    enum outcome outcome = s->renewer ? DONE : bucket_lease_take(&s->lease, s->conf, report);
+
+    if (outcome != DONE || s->renewer || !s->lease)
+        return outcome;
+    s->renewer = actor_start(&bucket_lease_actor, "lease", s->lease, report);
+    return s->renewer ? DONE : REFUSED;
+}
+
+static enum outcome
+try_primary(struct server *s, struct report *report)
+{
+    const enum outcome outcome = take_lease(s, report);
+
+    return outcome == DONE
+        ? primary_begin(s->conf, &s->workspace, &s->places.primary, &s->since, report)
+        : outcome;
+}
+
+/* Tries again, because a disk may be mounted late. */
+static enum outcome
+begin_primary(struct server *s, struct report *report)
+{
+    struct envelope *envelope = NULL;
+    struct report untold;
+    enum outcome outcome = try_primary(s, report);
+
+    while (outcome == RETRY && !s->is_stopping) {
+        LOG(WARN, "primary_away", "reason=%s again_ms=%d", log_quote(report->text), AGAIN_MS);
+        server_hear(s, AGAIN_MS, &envelope, &untold);
+        envelope_close(&envelope);
+        if (!s->is_stopping)
+            outcome = try_primary(s, report);
+    }
+    return outcome;
+}
+
 static enum outcome
 start(struct server *s, struct report *report)
 {
     enum outcome outcome = workspace_open(&s->workspace, s->conf, report);
 
     if (outcome == DONE)
+        outcome = restore_check_ended(s->workspace.directory, report);
+    if (outcome == DONE)
+        outcome = begin_primary(s, report);
+    if (outcome == DONE)
         outcome = workers_reach(&s->workers, s->conf, false, report);
     if (outcome == DONE)
-        outcome = identities_check(s->conf, s->workspace.directory, &s->identities, report);
+        outcome = places_know(s->conf, s->workspace.directory, &s->places, report);
     if (outcome == DONE)
         outcome = server_start_store(s, 0, &s->conf->primary, report);
     if (outcome == DONE)
@@ -231,7 +294,7 @@ start(struct server *s, struct report *report)
     return outcome;
 }
 
-/* The router's last word to the journal asks for it. */
+/* Waits for the checkpoint that the router's last message requests. */
 static void
 await_finish(struct server *s)
 {
@@ -257,6 +320,8 @@ stop(struct server *s)
     uint64_t by_ms = clock_ms() + STOP_MS;
     bool has_served = s->router != NULL;
 
+    http_leave(&s->http);
+    http_stop(&s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
     actor_stop(&s->router);
     actor_stop(&s->encryption);
@@ -269,10 +334,15 @@ stop(struct server *s)
         actor_stop(&s->stores[i]);
     for (size_t i = s->conf->backup_count; i-- > 0;)
         actor_stop(&s->replicas[i]);
+    actor_stop(&s->renewer);
+    bucket_lease_free(&s->lease);
     workspace_close(&s->workspace);
 }
 
-/* The strings that the router, the reader and the primary's store keep are our own. */
+/*
+ * The router, the reader and the primary's store outlive a configuration, so the server owns their
+ * strings.
+ */
 static struct server *
 server_new(struct conf *conf, const char *named)
 {
@@ -285,6 +355,7 @@ server_new(struct conf *conf, const char *named)
     keys_hold(s->primary.sealed.keys);
     s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
+    http_init(&s->http);
     s->inbox = inbox_open("supervisor");
     pthread_mutex_init(&s->loan.mutex, NULL);
     return s;
@@ -303,22 +374,26 @@ server_free(struct server *s)
     free(s);
 }
 
-/* Before any thread there is. */
+/* Call before any thread starts, because threads inherit the signal mask. */
 static int
 open_signals(void)
 {
     sigset_t set;
 
-    zsys_handler_set(NULL); /* czmq is not to catch our signals */
+    zsys_handler_set(NULL); /* stop czmq from catching signals */
     sigemptyset(&set);
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGHUP);
+    sigaddset(&set, SIGCHLD);
     pthread_sigmask(SIG_BLOCK, &set, NULL);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Who hangs in a place that nobody needs any more would keep the libraries from ending. */
+/*
+ * An actor that still hangs would block the normal end of the libraries, so the process exits
+ * directly.
+ */
 static void
 end_late(struct server *s, enum outcome outcome)
 {
@@ -331,14 +406,14 @@ end_late(struct server *s, enum outcome outcome)
     _exit(outcome == DONE ? EXIT_SUCCESS : EXIT_FAILURE);
 }
 
-/* There is content of files in memory, as it is before it is sealed. */
+/* The memory contains file content before encryption, and the keys. */
 static void
 forbid_dumps(void)
 {
     const struct rlimit none = { 0, 0 };
 
     setrlimit(RLIMIT_CORE, &none);
-    prctl(PR_SET_DUMPABLE, 0); /* also to a program that takes dumps */
+    prctl(PR_SET_DUMPABLE, 0); /* also forbids dumps by other programs */
 }
 
 enum outcome

@@ -2,19 +2,18 @@
 #define CLI_KNARRD_SERVE_H
 
 /*
- * serve - the server, from its configuration to its end.
+ * serve - runs the server, from the configuration to the end.
  *
  *     lock ──▶ places ──▶ stores ──▶ reader ──▶ journal ──SERVING──▶ router ──▶ ready
  *
- * Actors start in this order and stop in the reverse one: nobody is ever told
- * anything by one that has not heard all that it was to hear.
+ * Actors start in this order and stop in reverse order, so a receiver always outlives its senders.
  */
 
 #include "conf/conf.h"
 
 /*
- * Returns when told to stop (DONE), or why it could not start or go on.  `named` is
- * what --config gave, or NULL: it is read again on SIGHUP, and then *conf is another.
+ * DONE after a request to stop; else the report has the reason.  `named` is the argument of
+ * --config, or NULL.  SIGHUP reads the configuration again and replaces *conf.
  */
 enum outcome serve(struct conf **conf, const char *named, struct report *);
 

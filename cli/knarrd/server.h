@@ -2,82 +2,91 @@
 #define CLI_KNARRD_SERVER_H
 
 /*
- * server - all that runs, and in which order.
+ * server - the running actors, and the order of their start.
  *
  *     serve.c         the primary's store, the reader, replication, the router
- *     replication.c   the journal, and a store and perhaps a replica for each backup
- *     reload.c        replication with another configuration, while the rest goes on
+ *     replication.c   the journal, and a store and a replica for each backup
+ *     reload.c        replaces replication, while the rest continues
  *
- * Only the supervisor's thread, which is the program's first, is in here.
+ * Only the supervisor uses this structure, in the program's first thread.
  */
 
 #include "actors/loan.h"
 #include "actors/router.h"
 #include "cli/knarrd/caches.h"
+#include "cli/knarrd/http.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/workers.h"
 #include "cli/knarrd/workspace.h"
 
 struct server {
-    struct conf *conf; /* that is followed */
-    const char *named; /* what --config gave, or NULL */
+    struct conf *conf; /* in use */
+    const char *named; /* the argument of --config, or NULL */
     struct workspace workspace;
     struct workers workers;
-    struct identities identities;
+    struct known_places places;
+    uint64_t since;              /* change numbers continue above this number */
     struct backend_args primary; /* as a tiered place */
-    struct loan loan;            /* of its store's handle */
+    struct loan loan;            /* lends the store's handle to the journal */
+    struct bucket_lease *lease;  /* NULL: the primary is not in a bucket */
+    struct actor *renewer;       /* renews the lease; or NULL */
+
+    struct http http; /* the gateway */
 
     struct inbox *inbox;
     int signals;
-    bool is_stopping;  /* a signal wants it */
-    bool wants_reload; /* another one */
+    bool is_stopping;  /* after a signal */
+    bool wants_reload; /* after SIGHUP */
 
     struct actor *stores[1 + BACKUPS_MAX];
-    struct actor *replicas[BACKUPS_MAX]; /* NULL: it serves no reads */
+    struct actor *replicas[BACKUPS_MAX]; /* serve reads from backups */
     struct actor *reader, *journal, *router;
-    struct actor *encryption; /* NULL: the primary is not encrypted */
-    struct actor *scribe; /* NULL: the primary is in no directory, and nobody else will read it */
-    struct router_args router_args; /* the router looks into them again after a reload */
+    struct actor *encryption;       /* NULL: the primary is not encrypted */
+    struct actor *scribe;           /* NULL: the primary is in memory */
+    struct router_args router_args; /* the router reads them again after a reload */
 
     /* replication.c */
-    struct actor **late; /* they did not stop when they were to, and may hang for ever */
+    struct actor **late; /* did not stop in time, and may hang for ever */
     size_t late_count;
     bool was_replaced;
 
     /* reload.c */
-    struct caches caches;   /* held while their stores are replaced */
-    struct envelope **told; /* by the journal that ended: who waits */
+    struct caches caches;   /* open while the stores are replaced */
+    struct envelope **told; /* from the old journal: the waiting clients */
     size_t told_count;
-    uint64_t *asked; /* requests for a reload that came during one */
+    uint64_t *asked; /* requests for a reload that came during a reload */
     size_t asked_count;
-    uint64_t pause; /* number of the last one */
+    uint64_t pause;             /* number of the last pause */
+    struct acceptance accepted; /* for the next start of replication; or an empty name */
 };
 
 /* serve.c */
 /*
- * One message, or NULL when none came in time or a signal did.  A FATAL ends here: RETRY,
- * and the report says why.
+ * Waits for one message.  NULL: a timeout, or a signal.  A FATAL message becomes RETRY, with the
+ * reason.
  */
 enum outcome server_hear(struct server *, int timeout_ms, struct envelope **, struct report *);
 enum outcome server_start_store(struct server *, size_t number, const struct conf_backend *,
     struct report *);
 void server_set_router_args(struct server *);
-/* Are there enough for this configuration? */
+/* REFUSED: the limit of file descriptors is too low. */
 enum outcome server_check_descriptors(const struct conf *, struct report *);
 
 /* replication.c */
-/* Until the journal has recovered.  What was started stays when it fails. */
+/* Returns after the recovery of the journal.  After a failure, the started actors stay. */
 enum outcome replication_start(struct server *, struct report *);
-/* Those that do not finish in time are left behind. */
+/* Actors that do not stop in time are left behind. */
 void replication_stop(struct server *, uint64_t by_ms);
-/* True if all that were late have ended by then. */
+/* True if all late actors have ended. */
 bool replication_await_late(struct server *, uint64_t by_ms);
 
 /* reload.c */
 /*
- * Read the configuration and follow it.  `request` is the router's number of who
- * asked, or 0.  Not DONE: the server cannot go on.
+ * Reads the configuration and uses it.  `request`: the router's number for the client's request, or
+ * 0.  Not DONE: the server must end.
  */
 enum outcome reload(struct server *, uint64_t request, struct report *);
+/* Also lets a backup use the current content of its place. */
+enum outcome reload_accepting(struct server *, const struct message_take_place *, struct report *);
 
 #endif

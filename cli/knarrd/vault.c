@@ -1,16 +1,16 @@
 /*
- * vault - the root key in HashiCorp Vault, where OpenViking keeps it, too.
+ * vault - the root key in HashiCorp Vault, in the same secret as OpenViking's key.
  *
  *     GET   /v1/{kv}/data/{secret}          {"encrypted_root_key": base64("vault:v1:...")}
- *     POST  /v1/{transit}/decrypt/{key}     {"ciphertext": "vault:v1:..."} ──▶ the root key, in base64
+ *     POST  /v1/{transit}/decrypt/{key}     {"ciphertext": "vault:v1:..."} ──▶ base64(root key)
  *
- * Without /data/ where the KV engine has version 1.  Vault's own key never leaves it; what it
- * encrypts, the root key, is here in memory while the server runs.  Those that are retired are
- * in the same secret, in a field of ours, `knarr_retired`; so a rotation is one write, and with
- * KV version 2 it fails if somebody else wrote meanwhile.
+ * KV version 1 has no /data/ in the path.  Vault's own key never leaves Vault.  The root key stays
+ * in the server's memory while the server runs.  Retired keys are in the same secret, in the field
+ * `knarr_retired`, so a rotation is one write.  With KV version 2, the write fails if another
+ * client has changed the secret in the meantime.
  *
- * $VAULT_CACERT and $VAULT_NAMESPACE mean what they mean to Vault's own tools.  Source: Vault's
- * HTTP API documentation, of the transit engine and of both KV engines.
+ * $VAULT_CACERT and $VAULT_NAMESPACE mean the same as for Vault's own tools.  Source: Vault's HTTP
+ * API documentation, of the transit engine and of both KV engines.
  */
 
 #include "cli/knarrd/keeper.h"
@@ -31,7 +31,7 @@ enum {
     STALL_MS = 10000,
     ANSWER_MAX = 1 << 20,
     BASE64_KEY = (KEY_BYTES + 2) / 3 * 4,
-    CIPHERTEXT_MAX = 4096, /* some hundred bytes, in fact */
+    CIPHERTEXT_MAX = 4096, /* usually some hundred bytes */
 };
 
 struct vault {
@@ -64,7 +64,7 @@ vault_fini(struct vault *self)
 
 /* ---- asking ------------------------------------------------------------------------------ */
 
-/* What Vault says of an error: {"errors": ["permission denied"]}. */
+/* The text of an error: {"errors": ["permission denied"]}. */
 static const char *
 complaint(const json_t *answer)
 {
@@ -96,8 +96,8 @@ refused(const struct vault *self, int status, const json_t *answer, const char *
 }
 
 /*
- * The answer's `data`, or NULL if it has none; json_decref() it.  There may be keys in what
- * is sent and received, so neither stays in memory.
+ * Sends a request.  `data` is the answer's `data`, or NULL; json_decref() it.  Requests and answers
+ * may contain keys, so the function wipes both.
  */
 static enum outcome
 ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data,
@@ -148,7 +148,7 @@ nonsense(const struct vault *self, const char *what, struct report *report)
         self->conf->address, what, self->conf->kv_mount_point, self->conf->encrypted_root_key_key);
 }
 
-/* Base64 of the text that Vault's encryption gives. */
+/* Decrypts a stored root key: base64 of Vault's ciphertext. */
 static enum outcome
 decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
     struct report *report)
@@ -180,7 +180,10 @@ decrypt(const struct vault *self, const json_t *kept, uint8_t root[KEY_BYTES],
     return outcome;
 }
 
-/* The engine and its key, if the token may make them; if not, what follows says what is missing. */
+/*
+ * Creates the engine and its key, if the token may do so.  If not, the next request reports the
+ * error.
+ */
 static void
 prepare_transit(const struct vault *self)
 {
@@ -203,7 +206,7 @@ prepare_transit(const struct vault *self)
     free(key);
 }
 
-/* A new root key as it is kept. */
+/* Creates a root key, encrypted for the secret. */
 static enum outcome
 make_root(const struct vault *self, json_t **kept, struct report *report)
 {
@@ -233,7 +236,7 @@ make_root(const struct vault *self, json_t **kept, struct report *report)
     return outcome;
 }
 
-/* ---- the secret -------------------------------------------------------------------------------- */
+/* ---- the secret -------------------------------------------------------------------------- */
 
 static char *
 secret_path(const struct vault *self)
@@ -242,7 +245,7 @@ secret_path(const struct vault *self)
         self->conf->kv_version == 2 ? "data/" : "", self->conf->encrypted_root_key_key);
 }
 
-/* Its fields, and the number of this version of it; json_decref() them. */
+/* The fields and the version of the secret; json_decref() the fields. */
 static enum outcome
 read_secret(const struct vault *self, json_t **fields, json_int_t *version, struct report *report)
 {
@@ -252,7 +255,7 @@ read_secret(const struct vault *self, json_t **fields, json_int_t *version, stru
 
     free(path);
     *version = json_integer_value(
-        json_object_get(json_object_get(data, "metadata"), "version")); /* else 0 */
+        json_object_get(json_object_get(data, "metadata"), "version")); /* 0 for KV version 1 */
     *fields = json_incref(self->conf->kv_version == 2 ? json_object_get(data, "data") : data);
     json_decref(data);
     return outcome;
@@ -274,7 +277,7 @@ write_secret(const struct vault *self, json_t *take_fields, json_int_t version,
     return outcome;
 }
 
-/* ---- keeping the key ---------------------------------------------------------------------------- */
+/* ---- keeping the key --------------------------------------------------------------------- */
 
 static enum outcome
 open_all(const struct vault *self, const json_t *fields, struct keys **keys, struct report *report)
@@ -338,7 +341,7 @@ vault_make(const struct conf *conf, struct report *report)
     return outcome;
 }
 
-/* The new fields, from the old ones, which keep what others put there. */
+/* Moves the current key to the retired keys, and adds a new key.  Fields of other programs stay. */
 static enum outcome
 retire(const struct vault *self, json_t *fields, struct report *report)
 {
@@ -373,7 +376,7 @@ vault_rotate(const struct conf *conf, struct report *report)
 
     vault_init(&self, conf);
     outcome = read_secret(&self, &fields, &version, report);
-    if (outcome == DONE) /* only one that opens is worth keeping */
+    if (outcome == DONE) /* the current key must be readable before it is retired */
         outcome = open_all(&self, fields, &keys, report);
     if (outcome == DONE)
         outcome = retire(&self, fields, report);

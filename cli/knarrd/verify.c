@@ -1,3 +1,7 @@
+/*
+ * One backup and the primary, side by side.
+ */
+
 #include "cli/knarrd/verify.h"
 
 #include "actors/plan.h"
@@ -8,8 +12,8 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "cli/knarrd/child.h"
 #include "cli/knarrd/identity.h"
-#include "cli/knarrd/workers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -114,13 +118,7 @@ difference(const struct entry *here, const struct entry *there)
 {
     if (here->is_directory != there->is_directory)
         return there->is_directory ? "a directory, not a file" : "a file, not a directory";
-    if (here->is_directory)
-        return NULL;
-    if (here->size != there->size)
-        return "size";
-    if (copy_mtime_ns(here->mtime_ns) != copy_mtime_ns(there->mtime_ns))
-        return "time";
-    return here->mode != there->mode ? "mode" : NULL;
+    return entry_difference(here, there);
 }
 
 /* Policies keep it from this backup. */
@@ -150,6 +148,7 @@ read_piece(const struct place_side *side, const char *path, uint64_t offset, cha
         .length = PIECE_BYTES };
     const enum outcome outcome = backend_read(side->waited, side->walked, &reading, report);
 
+    child_beat();
     *got = reading.got;
     return outcome == DONE;
 }
@@ -298,6 +297,7 @@ doubt(struct comparison *self, const char *path)
 static void
 step(struct comparison *self, struct place_side *side)
 {
+    child_beat();
     side->has_next = walk_next(&side->walk) == WALK_ENTRY;
     if (side->walk.outcome == DONE || self->outcome != DONE)
         return;
@@ -342,6 +342,24 @@ is_clear(const struct comparison *self)
         !is_excluded(self, self->primary.walk.path, here) && !self->options->reads_content;
 }
 
+/*
+ * A directory in the root that the primary does not have is no account of ours.  It may hold somebody's
+ * photos, so it is named, and is no difference.
+ */
+static bool
+pass_over_unknown(struct comparison *self)
+{
+    struct walk *walk = &self->copy.walk;
+    uint64_t uncounted = 0;
+
+    if (!walk->entry.is_directory || strchr(walk->path + 1, '/'))
+        return false;
+    tell(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
+    walk_prune(walk);
+    step(self, &self->copy);
+    return true;
+}
+
 static void
 compare(struct comparison *self)
 {
@@ -351,6 +369,8 @@ compare(struct comparison *self)
         const int which = order(self);
         const struct walk *walk = which > 0 ? &self->copy.walk : &self->primary.walk;
 
+        if (which > 0 && pass_over_unknown(self))
+            continue;
         self->files += which <= 0 && !walk->entry.is_directory;
         if (which != 0 ? counts(self, &walk->entry) : !is_clear(self))
             doubt(self, walk->path);
@@ -374,7 +394,7 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct pl
     enum outcome outcome;
 
     if (strcmp(backend->kind, "local") == 0 && disk->statat(AT_FDCWD, backend->place, &found) != 0)
-        return report_errno(report, errno, "cannot open %.200s",
+        return report_errno_at(report, errno, backend->place, "cannot open %.200s",
             backend->place); /* a look makes none */
     side->kind = backend_kind_of(conf, backend);
     side->waited = waited_kind(side->kind);
@@ -420,10 +440,25 @@ compare_one(struct comparison *self)
     return self->outcome;
 }
 
-/* False if there is a difference, or nobody knows. */
-static bool
+static void
+tell_summary(const struct comparison *self)
+{
+    const char *failure = *self->report->text ? self->report->text : NULL;
+    json_t *line;
+
+    if (!self->paths) {
+        print_summary(self, failure);
+        return;
+    }
+    line = summary(self, failure);
+    json_dumpf(line, stdout, JSON_COMPACT);
+    putchar('\n');
+    json_decref(line);
+}
+
+bool
 verify_one(const struct conf *conf, const struct verify_options *options, unsigned backup,
-    json_t *all)
+    const char *trouble)
 {
     struct comparison *self = memory_new(sizeof *self);
     struct report report = { CAUSE_NONE, "" };
@@ -432,53 +467,18 @@ verify_one(const struct conf *conf, const struct verify_options *options, unsign
     self->conf = conf;
     self->options = options;
     self->backup = backup;
-    self->paths = all ? json_array() : NULL;
+    self->paths = options->wants_json ? json_array() : NULL;
     self->report = &report;
     for (size_t i = 0; i < 2 && options->reads_content; i++)
         self->pieces[i] = memory_new(PIECE_BYTES);
-    is_same = compare_one(self) == DONE && self->missing + self->extra + self->different == 0;
-    if (all)
-        json_array_append_new(all, summary(self, *report.text ? report.text : NULL));
-    else
-        print_summary(self, *report.text ? report.text : NULL);
+    if (trouble)
+        report_set(&report, RETRY, CAUSE_NONE, "%s", trouble);
+    is_same =
+        !trouble && compare_one(self) == DONE && self->missing + self->extra + self->different == 0;
+    tell_summary(self);
     json_decref(self->paths);
     free(self->pieces[0]);
     free(self->pieces[1]);
     free(self);
     return is_same;
-}
-
-static bool
-verify_all(const struct conf *conf, const struct verify_options *options)
-{
-    json_t *all = options->wants_json ? json_array() : NULL;
-    bool is_same = true;
-
-    for (unsigned i = 0; i < conf->backup_count; i++)
-        is_same = verify_one(conf, options, i, all) && is_same;
-    if (all) {
-        json_dumpf(all, stdout, JSON_COMPACT);
-        putchar('\n');
-    }
-    json_decref(all);
-    return is_same;
-}
-
-enum outcome
-verify(const struct conf *conf, const struct verify_options *options, struct report *report)
-{
-    struct visit visit;
-    bool is_same = false;
-    enum outcome outcome;
-
-    if (!(place_kind(conf->primary.kind)->traits & KEEPS_OVER_RESTART))
-        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "only its server knows what a primary in memory has");
-    outcome = visit_open(&visit, conf, report);
-    if (outcome == DONE)
-        is_same = verify_all(conf, options);
-    visit_close(&visit);
-    if (outcome == DONE && !is_same)
-        return report_set(report, REFUSED, CAUSE_NONE, "%s", "");
-    return outcome;
 }

@@ -2,17 +2,18 @@
 #define CLI_KNARRD_VERIFY_H
 
 /*
- * verify - has each backup what the primary has?  Nothing is changed, and it does not matter whether
- * a server runs.
+ * verify - compares every backup with the primary, with or without a running server, and changes
+ * nothing.
  *
- * The two trees are gone through side by side, as they are listed.  Where the lists do not say that all is
- * well, both places are asked of the path: so what was written in between is no difference.
+ * The lists of both trees are compared side by side.  After a difference, verify looks at the path
+ * on both places again, so a change in the meantime is no difference.
  *
- *     missing      it is to be there, as the policies say, and is not
- *     extra        it is there, and is not to be
- *     different    it has another size, time or mode; or with `reads_content`, other bytes
+ *     missing      the backup lacks a file that the policies give to the backup
+ *     extra        the backup has a file that the policies do not give to the backup
+ *     different    another size, time or mode; with `reads_content` also other bytes
  *
- * No object of a store is read for that, but with `reads_content` those whose hash does not tell.
+ * Objects in a store are read only with `reads_content`, and only if their hashes cannot be
+ * compared.
  */
 
 #include "conf/conf.h"
@@ -21,7 +22,17 @@ struct verify_options {
     bool reads_content, wants_json;
 };
 
-/* Says what it finds.  DONE: there is no difference.  REFUSED, with an empty report: there is one. */
+/*
+ * Prints the differences.  DONE: no difference.  REFUSED with an empty report: there are
+ * differences.
+ */
 enum outcome verify(const struct conf *, const struct verify_options *, struct report *);
+
+/*
+ * verify.c: compares one backup, and prints the differences and a summary.  `trouble`: the reason
+ * if the backup cannot be compared; or NULL.  False: a difference, or an unknown state.
+ */
+bool verify_one(const struct conf *, const struct verify_options *, unsigned backup,
+    const char *trouble);
 
 #endif

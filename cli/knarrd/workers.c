@@ -8,10 +8,10 @@
 
 #include <poll.h>
 
-/* One that has just lost its server lets go of that first, and dials again; it may be far away. */
+/* A worker needs time to notice the loss of its server, and to connect again from far away. */
 enum { COMING_MS = 12000, AGAIN_MS = 100 };
 
-/* A server ran here before, which may have ended right now. */
+/* True if a server has used the workspace before, perhaps until now. */
 static bool
 has_journal(const struct conf *conf)
 {
@@ -23,9 +23,21 @@ has_journal(const struct conf *conf)
     return is_there;
 }
 
+static void
+tell_order(struct hub *hub, const struct conf *conf)
+{
+    const char *names[BACKUPS_MAX];
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        names[i] = conf->backups[i].name;
+    hub_know(hub, names, conf->backup_count);
+}
+
 enum outcome
 workers_reach(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
 {
+    if (self->hub)
+        tell_order(self->hub, conf);
     if (self->hub || self->address || !conf->worker_endpoint)
         return DONE;
     self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
@@ -38,6 +50,8 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
                              .own_endpoint = self->address,
                              .is_successor = has_journal(conf) },
         report);
+    if (self->hub)
+        tell_order(self->hub, conf);
     return self->hub ? DONE : REFUSED;
 }
 

@@ -2,8 +2,8 @@
 #define CLI_KNARRD_WORKERS_H
 
 /*
- * workers - the way to backups that workers have: they connect to the server that runs, or to
- * whatever else of ours looks at their places while none does.
+ * workers - connects places on workers.  A worker connects to the running server.  Without a
+ * server, the worker connects to the command that needs the place.
  */
 
 #include "actors/hub.h"
@@ -11,24 +11,27 @@
 #include "conf/conf.h"
 
 struct workers {
-    struct hub *hub; /* ours; NULL: there is no such backup, or the server has it */
-    char *address;   /* of the server's, for other programs of this user */
+    struct hub *hub; /* NULL: no place is on a worker, or the server has the hub */
+    char *address;   /* of the server's hub, for other programs of the same user */
 };
 
-/* `is_served`: a server runs.  Doing it again is harmless. */
+/* `is_served`: a server runs.  Further calls are harmless. */
 enum outcome workers_reach(struct workers *, const struct conf *, bool is_served, struct report *);
-/* The same for who looks at their places once: it waits until they are there, if no server has them already. */
+/* The same for a command.  Without a server, also waits until the workers have connected. */
 enum outcome workers_visit(struct workers *, const struct conf *, bool is_served, struct report *);
-/* After all handles are closed. */
+/* Call after all handles are closed. */
 void workers_leave(struct workers *);
 
-/* A look at all places, beside a server or without one: then none can start as long as it takes. */
+/*
+ * Access to all places for one command, with or without a server.  Places on workers keep a server
+ * from starting until visit_close().
+ */
 struct visit {
     struct workspace workspace;
     struct workers workers;
 };
 
 enum outcome visit_open(struct visit *, const struct conf *, struct report *);
-void visit_close(struct visit *); /* likewise */
+void visit_close(struct visit *); /* call after all handles are closed */
 
 #endif

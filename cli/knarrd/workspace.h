@@ -2,10 +2,10 @@
 #define CLI_KNARRD_WORKSPACE_H
 
 /*
- * workspace - the directory {workspace}/.knarr, held by one process.
+ * workspace - the directory {workspace}/.knarr, used by one process at a time.
  *
- *     lock       held by flock while a server (or a command that changes the
- *                catalog) runs; holds its pid, for people
+ *     lock       a flock by the server, or by a command that changes the catalog;
+ *                contains the pid
  *     journal/   catalog.db   knarr.sock
  */
 
@@ -14,11 +14,16 @@
 struct workspace {
     char *directory; /* {workspace}/.knarr */
     int lock;
-    uint64_t run; /* different at every opening */
+    int primary;  /* the primary's directory, locked against other workspaces; or -1 */
+    bool is_new;  /* workspace_close() removes the new directory */
+    uint64_t run; /* different for every call of workspace_open() */
 };
 
-/* Creates what is missing.  REFUSED if another process holds it. */
+/* Creates missing directories.  REFUSED: another process uses the workspace. */
 enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
 void workspace_close(struct workspace *);
+/* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */
+enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
+    struct report *);
 
 #endif

@@ -427,6 +427,29 @@ a_file_stays_that_is_no_longer_redirected(void)
     journal_end();
 }
 
+/* Else two changes would have one name, and a backup would take the older one for the newer. */
+static void
+a_number_is_never_used_twice(void)
+{
+    enum { CHANGES = 3 };
+    uint64_t last = 0;
+
+    journal_begin();
+    commit_mkdirs(CHANGES);
+    for (unsigned i = 0; i < CHANGES; i++)
+        last = journal_hear(to_primary)->apply.seq;
+    journal_stop(); /* without a checkpoint */
+    journal_open();
+    for (unsigned i = 0; i < CHANGES; i++)
+        say_applied(0, journal_hear(to_primary)->apply.attempt);
+    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    say_applied(0, journal_hear(to_primary)->apply.attempt); /* stages go */
+    check(journal_hear(to_supervisor)->tag == SERVING);
+    check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
+    journal_end();
+}
+
 /* Else OpenViking would find no such file after a crash; and then nor would we. */
 static void
 a_checkpoint_has_the_maps_of_all_its_changes(void)
@@ -469,6 +492,7 @@ what_cannot_be_read_is_not_all_right(void)
 }
 
 static const struct test tests[] = {
+    { "a number is never used twice", a_number_is_never_used_twice },
     { "what cannot be read is not taken for all right", what_cannot_be_read_is_not_all_right },
     { "a checkpoint has the maps of all its changes",
         a_checkpoint_has_the_maps_of_all_its_changes },

@@ -12,9 +12,8 @@ enum { WINDOW = 100 };
 static void
 end_order(enum outcome outcome)
 {
-    ledger_ended(ledger, 0, ledger_order.attempt, outcome,
-        outcome == DONE ? CAUSE_NONE : CAUSE_NO_SPACE,
-        view_of(outcome == DONE ? "" : "no space left"));
+    ledger_ended(ledger, 0, ledger_order.attempt, outcome, outcome == DONE ? CAUSE_NONE : CAUSE_IO,
+        view_of(outcome == DONE ? "" : "input/output error"));
 }
 
 /* Nothing else is owed, so nothing else succeeds. */
@@ -28,12 +27,12 @@ fail_until_it_counts_as_down(unsigned probes)
 }
 
 static void
-a_file_that_is_too_large_holds_up_no_other(void)
+a_file_that_fails_holds_up_no_other(void)
 {
     uint64_t then;
 
     begin_ledger(WINDOW);
-    promise(1, PUT, "/large", NULL);
+    promise(1, PUT, "/bad", NULL);
     fail_until_it_counts_as_down(8);
     then = clock_ms();
     promise(2, REMOVE, "/old", NULL);
@@ -42,17 +41,17 @@ a_file_that_is_too_large_holds_up_no_other(void)
     end_order(DONE);
     check(!ledger_is_down(ledger, 0));
     await_order();
-    check(strcmp(ledger_order.path, "/large") == 0);
+    check(strcmp(ledger_order.path, "/bad") == 0);
     end_order(DONE);
     end_ledger();
 }
 
 static void
-files_that_are_too_large_take_turns_with_others(void)
+files_that_fail_take_turns_with_others(void)
 {
     begin_ledger(WINDOW);
-    promise(1, PUT, "/large", NULL);
-    promise(2, PUT, "/larger", NULL);
+    promise(1, PUT, "/bad", NULL);
+    promise(2, PUT, "/worse", NULL);
     fail_until_it_counts_as_down(8);
     promise(3, REMOVE, "/old", NULL);
     await_order();
@@ -62,23 +61,26 @@ files_that_are_too_large_take_turns_with_others(void)
     end_ledger();
 }
 
-/* Each probe would be another of them, and all would fail. */
+/* It costs least. */
 static void
-where_no_space_is_left_files_are_removed_first(void)
+the_smallest_file_is_the_probe(void)
 {
-    char path[] = "/large0";
+    const uint64_t sizes[] = { 900, 800, 700, 600, 500, 4, 300 };
+    char path[] = "/0";
 
     begin_ledger(WINDOW);
-    for (uint64_t seq = 1; seq < 10; seq++) {
-        path[6] = (char) ('0' + seq);
-        promise(seq, PUT, path, NULL);
-    }
+    promise(1, PUT, "/a", NULL);
+    promise(2, PUT, "/b", NULL);
+    promise(3, PUT, "/c", NULL);
     while (ledger_next(ledger, 0, &ledger_order))
         end_order(RETRY);
     check(ledger_is_down(ledger, 0));
-    promise(10, REMOVE, "/old", NULL);
+    for (uint64_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        path[1] = (char) ('0' + i);
+        promise_file(4 + i, path, sizes[i]);
+    }
     await_order();
-    check(strcmp(ledger_order.path, "/old") == 0);
+    check(strcmp(ledger_order.path, "/5") == 0 && ledger_order.size == 4);
     end_order(DONE);
     end_ledger();
 }
@@ -124,12 +126,39 @@ nothing_is_due_while_a_tree_waits_for_another_one(void)
     end_ledger();
 }
 
+/* The new mode is under way by then, and brings no content. */
+static void
+a_file_that_differs_is_no_failure_if_it_changes_meanwhile(void)
+{
+    const char *path, *after;
+    uint64_t compared, size;
+
+    begin_ledger(WINDOW);
+    ledger_resync(ledger, 0, "/d", 1);
+    await_order();
+    check(ledger_walk(ledger, 0, &path, &after));
+    ledger_walk_found(ledger, 0, "/d/f", 7);
+    ledger_walk_paged(ledger, 0, false, view_of(""));
+    end_order(DONE);
+    await_order();
+    check(strcmp(ledger_order.path, "/d/f") == 0 && ledger_order.compares);
+    compared = ledger_order.attempt;
+    promise(2, CHMOD, "/d/f", NULL);
+    check(ledger_differs(ledger, 0, compared, &path, &size));
+    check(strcmp(path, "/d/f") == 0 && size == 7);
+    check(ledger_next(ledger, 0, &ledger_order));
+    check(ledger_order.kind == LAG_PATH && !ledger_order.compares);
+    end_order(DONE);
+    check(!ledger_next(ledger, 0, &ledger_order));
+    end_ledger();
+}
+
 static const struct test tests[] = {
-    { "a file that is too large holds up no other", a_file_that_is_too_large_holds_up_no_other },
-    { "files that are too large take turns with others",
-        files_that_are_too_large_take_turns_with_others },
-    { "where no space is left files are removed first",
-        where_no_space_is_left_files_are_removed_first },
+    { "a file that differs is no failure if it changes meanwhile",
+        a_file_that_differs_is_no_failure_if_it_changes_meanwhile },
+    { "a file that fails holds up no other", a_file_that_fails_holds_up_no_other },
+    { "files that fail take turns with others", files_that_fail_take_turns_with_others },
+    { "the smallest file is the probe", the_smallest_file_is_the_probe },
     { "nothing is due while a tree waits for another one",
         nothing_is_due_while_a_tree_waits_for_another_one },
     { "new files do not hurry a backup that is down",

@@ -1,7 +1,8 @@
 /*
  * The ledger against a model: a primary and a backup, both in memory, random
  * changes, a backup that fails, applies and then fails, reorders what may be
- * reordered, and a server that restarts from its last checkpoint.  However it
+ * reordered, and a server that restarts from its last checkpoint.  A restart may
+ * leave torn copies, and may compare the backup as a whole.  However it
  * went, what it does not lack is as the primary has it, and once faults end the
  * backup becomes equal to the primary, but for the files that it excludes.
  *
@@ -14,6 +15,7 @@
 #include "base/memory.h"
 #include "base/path.h"
 #include "tests/actors/support/model_change.h"
+#include "tests/actors/support/model_compare.h"
 #include "tests/actors/support/model_gone.h"
 #include "tests/actors/support/model_place.h"
 #include "tests/actors/support/still_clock.h"
@@ -27,7 +29,7 @@ enum { SEEDS = 60 };
 #else
 enum { SEEDS = 400 };
 #endif
-enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, IDLE_STEPS = 20000 };
+enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, OWED_MAX = 4096, IDLE_STEPS = 20000 };
 
 /* ---- the world ------------------------------------------------------------------- */
 
@@ -58,8 +60,10 @@ struct world {
     size_t promised_count, answered; /* of them; the ledger knows no others */
     struct order_copy sent[SENT_MAX];
     size_t sent_count;
-    unsigned failing;  /* percent of applies that fail */
-    unsigned refusing; /* percent of them that do for good */
+    unsigned failing;               /* percent of applies that fail */
+    unsigned refusing;              /* percent of them that do for good */
+    struct promised owed[OWED_MAX]; /* what comparisons found since the last checkpoint */
+    size_t owed_count;
     struct wait *wait; /* of one RENAME or REMOVE_TREE, or NULL */
     const struct promised *waited;
 };
@@ -111,6 +115,13 @@ close_ledger(struct world *w)
         drop_sent(w, 0); /* lost with the process; what was not begun never will be */
 }
 
+static void
+forget_owed(struct world *w)
+{
+    while (w->owed_count > 0)
+        free(w->owed[--w->owed_count].path);
+}
+
 static void answer(struct world *);
 
 /* Behind a flush of the primary, which is behind all that was promised. */
@@ -124,11 +135,31 @@ checkpoint(struct world *w)
     check(ledger_save(w->ledger, SIZE_MAX, &report) == DONE);
     check(catalog_checkpoint(w->catalog, w->next_seq - 1, &report) == DONE);
     w->checkpoint_seq = w->next_seq - 1;
+    forget_owed(w);
+}
+
+static enum outcome carry_out(struct world *, const struct order_copy *, enum cause *);
+
+/* What is under way may be there by now, in part. */
+static void
+cut_power(struct world *w)
+{
+    for (size_t i = 0; i < w->sent_count && (i == 0 || !w->sent[i].order.is_barrier); i++) {
+        const struct order_copy *copy = &w->sent[i];
+        enum cause cause = CAUSE_NONE;
+
+        if ((copy->order.kind == PUT || copy->order.kind == LAG_PATH) && !copy->order.compares &&
+            model_draw(2) && carry_out(w, copy, &cause) == DONE)
+            model_tear(w->backup, copy->path, copy->order.attempt);
+        if (copy->order.is_barrier)
+            return;
+    }
 }
 
 static void
 restart(struct world *w)
 {
+    cut_power(w);
     close_ledger(w);
     open_ledger(w);
     w->answered = w->promised_count;
@@ -143,6 +174,10 @@ restart(struct world *w)
     for (size_t i = 0; i < w->promised_count; i++)
         if (w->promised[i].promise.seq > w->checkpoint_seq && w->promised[i].was_noted)
             ledger_was_applied(w->ledger, 0, w->promised[i].path, w->promised[i].promise.seq);
+    for (size_t i = 0; i < w->owed_count; i++)
+        ledger_compare(w->ledger, 0, &w->owed[i].promise, NULL);
+    if (model_draw(4) == 0)
+        ledger_resync(w->ledger, 0, "/", w->next_seq++);
 }
 
 /* ---- clients --------------------------------------------------------------------- */
@@ -220,7 +255,7 @@ change_something(struct world *w)
         return;
     memset(p, 0, sizeof *p);
     snprintf(bytes, sizeof bytes, "%08" PRIu64 "%07" PRIu64, w->next_seq, w->next_seq);
-    change.seq = w->next_seq;
+    change.seq = change.mtime_ns = w->next_seq;
     model_look(w->primary, path, &entry);
     while (w->answered < w->promised_count && !may_overtake(w, &change, entry.is_directory))
         answer(w);
@@ -239,6 +274,7 @@ change_something(struct world *w)
     body_copy(&p->body, (struct view){ bytes, (size_t) change.size });
     if (!plan(w, p, &entry, &p->gets_it))
         p->promise.seq = 0; /* no record names this backup */
+    p->promise.is_excluded = p->is_compared;
     p->is_refused = model_draw(12) == 0;
     if (change.kind == REMOVE_TREE)
         p->gone = model_gone_note(w->primary, path);
@@ -289,11 +325,14 @@ carry_out(struct world *w, const struct order_copy *copy, enum cause *cause)
     };
     bool fetches = copy->order.kind == PUT && !copy->has_body && copy->order.size > 0;
 
+    if (copy->order.compares)
+        return model_compare(w->primary, w->backup, copy->path, copy->order.attempt, cause);
     if (copy->order.kind == LAG_PRUNE)
-        return model_prune(w->primary, w->backup, copy->path, copy->order.attempt, cause, on_passed,
-            w);
+        return model_prune(w->primary, w->backup, copy->path, copy->order.attempt,
+            copy->order.removes, cause, on_passed, w);
     if (copy->order.kind == LAG_PATH || fetches)
-        return model_path_by_state(w->primary, w->backup, copy->path, copy->order.attempt, cause);
+        return model_path_by_state(w->primary, w->backup, copy->path, copy->order.attempt,
+            copy->order.removes, cause);
     return model_apply(w->backup, change, body_view(&copy->body).at, cause);
 }
 
@@ -337,6 +376,28 @@ check_acknowledged(struct world *w)
         model_check_all_there(w->primary, w->backup, w->waited->to);
 }
 
+/* As the journal does when a comparison found another file. */
+static bool
+owes_copy(struct world *w, const struct order_copy *copy)
+{
+    struct promised *owed = &w->owed[w->owed_count];
+    const char *path;
+    uint64_t size;
+
+    if (!ledger_differs(w->ledger, 0, copy->order.attempt, &path, &size))
+        return false;
+    if (!path)
+        return true;
+    check(w->owed_count < OWED_MAX);
+    owed->path = memory_copy(path, strlen(path));
+    owed->promise = (struct promise){ .seq = w->promised_count > 0 ? w->next_seq - 1 : 0,
+        .kind = PUT,
+        .path = owed->path,
+        .size = size };
+    w->owed_count++;
+    return true;
+}
+
 static void
 end_order(struct world *w)
 {
@@ -357,6 +418,10 @@ end_order(struct world *w)
         cause = model_draw(2) ? CAUSE_IO : CAUSE_NO_SPACE;
     if (outcome == DONE && model_draw(100) < w->failing)
         outcome = RETRY, cause = CAUSE_IO; /* it was applied, and nobody knows */
+    if (outcome == RETRY && cause == CAUSE_CONFLICT && owes_copy(w, copy)) {
+        drop_sent(w, i);
+        return;
+    }
     seq = ledger_ended(w->ledger, 0, copy->order.attempt, outcome, cause,
         view_of("as the test wants"));
     for (size_t p = 0; seq > 0 && p < w->promised_count; p++)
@@ -457,6 +522,7 @@ run_seed(uint64_t seed)
         take_step(w, step);
     check_converges(w);
     close_ledger(w);
+    forget_owed(w);
     model_close(&w->primary);
     model_close(&w->backup);
     for (size_t i = 0; i < w->promised_count; i++) {

@@ -88,14 +88,17 @@ others_go_on(void)
 static void
 they_are_tried_again_when_their_time_has_come(void)
 {
+    uint64_t tried;
+
     begin_with_dead_paths();
     for (int round = 0; round < 3; round++) {
         check(ledger_due_ms(ledger) > clock_ms());
         still_clock_pass_ms(QUARANTINE_MS / 2);
-        check(refuse_all() == 0);
+        tried = refuse_all(); /* probes of their cause, and what slept since another time */
+        check(tried < DEAD / 2);
         still_clock_pass_ms(QUARANTINE_MS / 2 + 1);
         check(ledger_due_ms(ledger) <= clock_ms());
-        check(refuse_all() == DEAD && lacks_so_many(DEAD));
+        check(tried + refuse_all() >= DEAD && lacks_so_many(DEAD));
     }
     still_clock_pass_ms(QUARANTINE_MS + 1);
     while (ledger_next(ledger, 0, &ledger_order))

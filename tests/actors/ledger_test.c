@@ -207,6 +207,8 @@ only_what_may_not_be_listed_is_tried_again(void)
     check(ledger_next(ledger, 0, &order) && ledger_walk(ledger, 0, &path, &after));
     check(ledger_walk_closed(ledger, 0, "/d", view_of("no")));
     check(!ledger_passed(ledger, 0, order.attempt, "/d", true, view_of("no")));
+    ledger_walk_paged(ledger, 0, false, view_of("")); /* all is counted, and then compared */
+    check(ledger_walk(ledger, 0, &path, &after));
     ledger_walk_paged(ledger, 0, false, view_of(""));
     end_well(order.attempt);
     while (!ledger_next(ledger, 0, &order))

@@ -2,6 +2,7 @@
 
 #include "actors/place.h"
 
+#include "base/fault.h"
 #include "tests/check.h"
 
 #include <unistd.h>
@@ -41,7 +42,7 @@ mark(struct place *place)
 {
     const struct backend_args args = { .name = "b1", .place = flaky_place };
 
-    return place_mark(backend_kind_find("flaky"), &args, place, &report);
+    return place_mark(backend_kind_find("flaky"), &args, NULL, place, &report);
 }
 
 static void
@@ -50,8 +51,9 @@ a_mark_is_kept(void)
     struct place first, second;
 
     set_up();
-    check(mark(&first) == DONE && first.id[0] && first.is_empty);
-    check(mark(&second) == DONE && strcmp(first.id, second.id) == 0 && second.is_empty);
+    check(mark(&first) == DONE && first.marker.id[0] && first.is_empty);
+    check(
+        mark(&second) == DONE && strcmp(first.marker.id, second.marker.id) == 0 && second.is_empty);
     clean_up();
 }
 
@@ -86,16 +88,33 @@ what_cannot_be_marked_has_no_id(void)
     for (size_t i = 0; i < sizeof failures / sizeof *failures; i++) {
         set_up();
         order(failures[i]);
-        check(mark(&place) == RETRY && place.id[0] == '\0');
+        check(mark(&place) == RETRY && place.marker.id[0] == '\0');
         order("");
-        check(mark(&place) == DONE && place.id[0]);
+        check(mark(&place) == DONE && place.marker.id[0]);
         clean_up();
     }
+}
+
+/* Else a power cut could take a life from the primary's marker that a backup's marker has. */
+static void
+a_mark_is_durable_even_where_files_are_not(void)
+{
+    const struct backend_args args = { .name = "b1", .place = directory, .is_careless = true };
+    struct place place;
+
+    set_up();
+    fault_plan("call=syncfs do=EIO");
+    check(place_mark(backend_kind_find("local"), &args, NULL, &place, &report) == RETRY);
+    check(!place.marker.id[0]);
+    fault_plan(NULL);
+    check(place_mark(backend_kind_find("local"), &args, NULL, &place, &report) == DONE);
+    clean_up();
 }
 
 static const struct test tests[] = {
     { "a mark is made once and found again", a_mark_is_kept },
     { "the guard of OpenViking is kept, and put back", openvikings_guard_is_kept_and_put_back },
+    { "a mark is durable even where files are not", a_mark_is_durable_even_where_files_are_not },
     { "a place that cannot be marked has no id until it can", what_cannot_be_marked_has_no_id },
 };
 

@@ -4,8 +4,6 @@
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
-enum { SOON_MS = 100 };
-
 #define PLACE "7d1c1e5a-0000-4000-8000-000000000001"
 #define OTHER "7d1c1e5a-0000-4000-8000-000000000002"
 
@@ -59,7 +57,7 @@ a_new_place_gets_what_is_written_from_then_on(void)
 {
     journal_begin_with(called("b1"), 1, JOURNAL_CONCURRENCY);
     say_placed("b1", OTHER);
-    check(!inbox_wait(to_backup, -1, SOON_MS));
+    check(!journal_hear_soon(to_backup));
     journal_end();
 }
 

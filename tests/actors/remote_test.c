@@ -278,6 +278,21 @@ who_is_killed_leaves_no_lock(void)
     free((char *) (uintptr_t) args.place);
 }
 
+static void
+the_address_of_a_hub_is_copied(void)
+{
+    const struct backend_args args = { .name = "subject", .is_reader = true };
+    char address[] = HUB_ENDPOINT;
+    struct backend *backend;
+    struct report report;
+
+    remote_reach(address);
+    strcpy(address, "inproc://nobody");
+    check(remote_kind.open(&backend, &args, &report) == DONE);
+    check(strcmp(backend->hub, HUB_ENDPOINT) == 0);
+    remote_kind.close(&backend);
+}
+
 /* ---- a place that fails ------------------------------------------------------------------------ */
 
 static _Atomic bool is_away;
@@ -349,6 +364,7 @@ a_place_that_a_worker_could_not_open_is_opened_anew(void)
 #include "tests/backends/support/contract.def"
 
 static const struct test tests[] = {
+    { "the address of a hub is copied", the_address_of_a_hub_is_copied },
     { "who is killed leaves no lock", who_is_killed_leaves_no_lock },
     { "a place that a worker could not open is opened anew",
         a_place_that_a_worker_could_not_open_is_opened_anew },

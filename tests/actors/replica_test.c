@@ -210,6 +210,77 @@ many_at_once_do_not_disturb_each_other(void)
     end();
 }
 
+/* ---- what is there ------------------------------------------------------------------------------------- */
+
+/* The names of the page, such as "/a /d/". */
+static bool
+lists(const char *path, const char *after, uint64_t limit, const char *names, bool has_more)
+{
+    const struct message_browsed *m;
+    struct message message;
+    char found[256] = "";
+    struct view page;
+
+    say((struct message){ .tag = BROWSE,
+        .browse = { .request = 7,
+            .path = view_of(path),
+            .after = view_of(after),
+            .limit = limit } });
+    envelope_close(&heard);
+    heard = inbox_wait(router, -1, PATIENCE_MS);
+    check(heard && envelope_message(heard)->tag == BROWSED);
+    m = &envelope_message(heard)->browsed;
+    page = body_view(envelope_body(heard));
+    while (message_next(&page, &message)) {
+        const struct message_entry *entry = &message.entry;
+
+        check(message.tag == ENTRY && entry->mtime_ns > 0);
+        snprintf(found + strlen(found), sizeof found - strlen(found), "%.*s%s ", VIEW(entry->uri),
+            entry->is_directory ? "/" : "");
+    }
+    check(m->request == 7 && m->more == has_more);
+    return m->outcome == DONE && strcmp(found, names) == 0;
+}
+
+static void
+a_directory_is_listed_in_pages_without_internal_names(void)
+{
+    char path[128];
+
+    begin("");
+    check(!lists("/", "", 9, "", false) && envelope_message(heard)->browsed.outcome == RETRY);
+    snprintf(path, sizeof path, "%s/place/d", directory);
+    check(mkdir(path, 0755) == 0);
+    put_file("place/b", "bb", 2);
+    put_file("place/.knarr-place", "id", 2);
+    put_file("place/d/c", "ccc", 3);
+    say_opened(true);
+    check(lists("/", "", 9, "/a /b /d/ ", false));
+    check(lists("/", "", 3, "/a /b ", true)); /* the first name is internal */
+    check(view_is(envelope_message(heard)->browsed.next, "b"));
+    check(lists("/", "b", 3, "/d/ ", false));
+    check(lists("/d", "", 9, "/d/c ", false));
+    check(lists("/d/c", "", 0, "/d/c ", false));
+    check(lists("/d", "", 0, "/d/ ", false));
+    check(!lists("/none", "", 0, "", false));
+    check(envelope_message(heard)->browsed.cause == CAUSE_NOT_FOUND);
+    end();
+}
+
+static void
+a_place_that_is_ahead_is_read_by_name_only(void)
+{
+    begin("");
+    say((struct message){ .tag = OPENED, .opened = { .is_open = true, .ahead = true } });
+    ask(1, "/a", 0, 100);
+    check(hear()->outcome == RETRY);
+    say((struct message){ .tag = CONSULT,
+        .consult = { .path = view_of("/a"), .length = 100, .named = true } });
+    check(is_heard("hello"));
+    check(lists("/", "", 9, "/a ", false));
+    end();
+}
+
 /* ---- a kind that ends late, as one behind a network does ---------------------------------------------- */
 
 static const struct backend_kind *local;
@@ -309,6 +380,9 @@ static const struct test tests[] = {
     { "parts come with what is known of the whole", parts_come_with_what_is_known_of_the_whole },
     { "what is not there is told, and no failure", what_is_not_there_is_told_and_no_failure },
     { "many at once do not disturb each other", many_at_once_do_not_disturb_each_other },
+    { "a directory is listed in pages, without internal names",
+        a_directory_is_listed_in_pages_without_internal_names },
+    { "a place that is ahead is read by name only", a_place_that_is_ahead_is_read_by_name_only },
     { "a read may end late, or with the place", a_read_may_end_late_or_with_the_place },
     { "after a failure the place is opened anew", after_a_failure_the_place_is_opened_anew },
     { "another place is not read", another_place_is_not_read },

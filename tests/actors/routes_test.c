@@ -300,8 +300,10 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
 
     begin_filling(true);
     check(who("/a", 0, 0) == OPERATORS);
-    check(journal_hear(to_backup)->tag == APPLY); /* what it has and the primary has not is to go */
+    check(journal_hear(to_backup)->tag == APPLY); /* what it has and the primary has not is found */
     attempt = envelope_message(journal_heard)->apply.attempt;
+    check(!envelope_message(journal_heard)->apply.removes);
+    find("/a"); /* counted, and then compared */
     find("/a");
     applied(1, attempt);
     check(journal_hear(to_backup)->tag == APPLY &&
@@ -336,7 +338,24 @@ a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
     end();
 }
 
+/* What the backup has there may be from before the policy. */
+static void
+who_shall_not_have_a_file_may_not_answer(void)
+{
+    journal_excludes = "{\"type\": \"FileExtensionPolicy\", \"extensions\": [\"log\"]}";
+    begin();
+    change(PUT, "/a.log", "");
+    catch_up();
+    change(PUT, "/a", "");
+    catch_up();
+    check(who("/a.log", 0, 0) == OPERATORS && who("/a.log", LATER_MS, 0) == OPERATORS);
+    check(who("/a", 0, 0) == (BACKUP | OPERATORS));
+    end();
+    journal_excludes = "";
+}
+
 static const struct test tests[] = {
+    { "who shall not have a file may not answer", who_shall_not_have_a_file_may_not_answer },
     { "a copy that is made anew does not stand for a change under way",
         a_copy_made_anew_does_not_stand_for_a_change_under_way },
     { "the first change after a start is not taken for what a backup is filled with",

@@ -71,6 +71,8 @@ tell(struct message message, struct body *take_body)
     return count;
 }
 
+static bool tells_removals = true;
+
 /* A page with what "b1" lacks; "b2" has all. */
 static uint64_t
 tell_sheet(struct message_sheet sheet, const char *const *names)
@@ -85,7 +87,10 @@ tell_sheet(struct message_sheet sheet, const char *const *names)
             bytes + used, sizeof bytes - used);
     for (; names && *names; names++)
         used += message_pack(&(struct message){ .tag = OWED,
-                                 .owed = { .name = view_of(*names), .seq = 7, .failures = 2 } },
+                                 .owed = { .name = view_of(*names),
+                                     .seq = 7,
+                                     .failures = 2,
+                                     .removes = tells_removals } },
             bytes + used, sizeof bytes - used);
     body_init(&body);
     body_copy(&body, (struct view){ bytes, used });
@@ -141,6 +146,22 @@ a_log_appears_whole_when_it_is_published(void)
     publish(8);
     check(has("x/.sync_log.json", NULL));
     check(has("_system/.multiwrite.global.json", "{\"version\":1,\"next_seq\":8}"));
+    end();
+}
+
+/* OpenViking would remove the last copy. */
+static void
+a_file_that_nobody_removed_is_not_told_as_removed(void)
+{
+    static const char *const names[] = { "gone", NULL };
+
+    begin("mkdir x");
+    tells_removals = false;
+    tell_sheet((struct message_sheet){ .directory = view_of("/x"), .first = true, .last = true },
+        names);
+    tells_removals = true;
+    publish(0);
+    run("! grep -s Remove x/.sync_log.json");
     end();
 }
 
@@ -271,6 +292,8 @@ a_log_goes_at_once_if_its_directory_went_meanwhile(void)
 
 static const struct test tests[] = {
     { "a log appears whole when it is published", a_log_appears_whole_when_it_is_published },
+    { "a file that nobody removed is not told as removed",
+        a_file_that_nobody_removed_is_not_told_as_removed },
     { "a directory that is lacked whole is told by all its names",
         a_directory_that_is_lacked_whole_is_told_by_all_its_names },
     { "a directory that went is not made again", a_directory_that_went_is_not_made_again },

@@ -170,6 +170,30 @@ one_file_is_searched_in_pages_too(void)
 }
 
 static void
+scopes_without_files_are_empty(void)
+{
+    static const enum search_kind kinds[] = { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP };
+    struct search search;
+
+    begin();
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        struct search_args args = { .kind = kinds[i], .pattern = view_of("a") };
+
+        args.path = view_of("/new");
+        check(all(args, 1000000) == 1 && !*gathered);
+        args.path = view_of("/default/agent");
+        check(all(args, 1000000) == 1 && !*gathered);
+        args.path = view_of("/default/resources/none");
+        check(search_open(&search, kind, backend, &args, &report) == DONE);
+        while (search_run(&search) == SEARCH_GOES_ON)
+            ;
+        check(search.outcome == REFUSED && search.report.cause == CAUSE_NOT_FOUND);
+        search_close(&search);
+    }
+    end();
+}
+
+static void
 a_search_too_hard_is_refused(void)
 {
     struct search_args args = { .kind = SEARCH_GREP,
@@ -193,6 +217,7 @@ static const struct test tests[] = {
     { "what may not be listed is named, and the rest goes on",
         what_may_not_be_listed_is_named_and_the_rest_goes_on },
     { "one file is searched in pages, too", one_file_is_searched_in_pages_too },
+    { "scopes without files are empty", scopes_without_files_are_empty },
     { "a search too hard is refused", a_search_too_hard_is_refused },
 };
 

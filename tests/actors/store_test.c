@@ -199,6 +199,60 @@ a_prune_leaves_what_nobody_may_look_at(void)
     stop();
 }
 
+static void
+a_comparison_removes_no_file(void)
+{
+    set_up();
+    start(1, "local", 0, 1);
+    put(1, "/t/a/old", "x");
+    put(2, "/t/file", "x");
+    check(applied(1)->outcome == DONE && applied(2)->outcome == DONE);
+    apply((struct message_apply){ .attempt = 3, .kind = APPLY_PRUNE, .path = view_of("/") }, "");
+    fetched(3, "/");
+    no_chunk(3, REFUSED, CAUSE_IS_A_DIRECTORY);
+    fetched(3, "/t");
+    no_chunk(3, REFUSED, CAUSE_IS_A_DIRECTORY);
+    for (int names = 0; names < 3; names++) { /* the directory, and the two files */
+        const bool is_file = !view_is(fetched_any()->path, "/t/a");
+
+        no_chunk(3, REFUSED, CAUSE_NOT_FOUND);
+        if (is_file)
+            check(extra(3)->size == 1);
+    }
+    check(applied(3)->outcome == DONE && holds("/t/a/old", "x") && holds("/t/file", "x"));
+    stop();
+}
+
+/* It was removed while the backup was not configured, and no change would remove the copy. */
+static void
+a_comparison_removes_empty_directories(void)
+{
+    static const char *const directories[] = { "/t/d", "/t/d/e" };
+
+    set_up();
+    start(1, "local", 0, 1);
+    put(1, "/t/file", "x");
+    check(applied(1)->outcome == DONE);
+    for (size_t i = 0; i < 2; i++) {
+        char *path = memory_print("%s%s", place, directories[i]);
+
+        check(mkdir(path, 0755) == 0);
+        free(path);
+    }
+    apply((struct message_apply){ .attempt = 3, .kind = APPLY_PRUNE, .path = view_of("/t") }, "");
+    fetched(3, "/t");
+    no_chunk(3, REFUSED, CAUSE_IS_A_DIRECTORY);
+    for (int names = 0; names < 3; names++) {
+        const bool is_file = view_is(fetched_any()->path, "/t/file");
+
+        no_chunk(3, REFUSED, CAUSE_NOT_FOUND);
+        if (is_file)
+            check(extra(3)->size == 1);
+    }
+    check(applied(3)->outcome == DONE && !stands("/t/d") && holds("/t/file", "x"));
+    stop();
+}
+
 /* Else what is in it stays for good if the file goes before it has come. */
 static void
 prune_removes_a_directory_where_the_primary_has_a_file(void)
@@ -339,7 +393,7 @@ a_place_is_told_to_be_open_at_first(void)
 }
 
 static void
-a_place_opens_again_for_readers(void)
+a_place_opens_again_when_the_journal_asks(void)
 {
     struct inbox *replica;
     struct envelope *heard;
@@ -353,8 +407,11 @@ a_place_opens_again_for_readers(void)
     put(1, "/f", "x");
     check(applied(1)->outcome == RETRY);
     order("");
-    heard = inbox_wait(replica, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == OPENED);
+    do {
+        say(&(struct message){ .tag = REACH }, "");
+        heard = inbox_wait(replica, -1, 100);
+    } while (!heard);
+    check(envelope_message(heard)->tag == OPENED);
     check(envelope_message(heard)->opened.is_open);
     envelope_close(&heard);
     stop();
@@ -402,6 +459,8 @@ no_two_stores_write_to_a_place(void)
 }
 
 static const struct test tests[] = {
+    { "a comparison removes no file", a_comparison_removes_no_file },
+    { "a comparison removes empty directories", a_comparison_removes_empty_directories },
     { "a barrier waits for all before and holds up all behind", barriers_are_kept },
     { "one flush makes many durable", one_flush_for_many },
     { "a change that cannot begin is answered, and nothing else harmed",
@@ -423,7 +482,7 @@ static const struct test tests[] = {
     { "a backup tells that it is there, whatever the journal heard before",
         a_place_is_told_to_be_open_at_first },
     { "a place opens again for who reads there, also when no change comes",
-        a_place_opens_again_for_readers },
+        a_place_opens_again_when_the_journal_asks },
     { "no two stores write to one place", no_two_stores_write_to_a_place },
     { "a backup that is told to stop drops what waits", a_backup_that_stops_drops },
 };

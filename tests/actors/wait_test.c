@@ -62,6 +62,32 @@ a_wait_that_ends_leaves_the_others_held(void)
     }
 }
 
+/* Of two backups, one refuses the name; that is the end only if both are wanted. */
+static void
+a_wait_ends_when_too_many_backups_refuse_for_good(void)
+{
+    struct wait_link *a = NULL, *b = NULL, *other = NULL;
+    struct wait *wait = wait_for_both();
+
+    wait_hold(wait, 0, &a);
+    wait_hold(wait, 0, &other);
+    wait_hold(wait, 1, &b);
+    wait_blame(a, 0, CAUSE_PERMISSION_DENIED, view_of("no rights"));
+    check(wait_can_end(wait));
+    wait_blame(a, 0, CAUSE_INVALID_PATH, view_of("too long"));
+    check(wait_can_end(wait)); /* the other path may still arrive */
+    wait_release(&other, 0);
+    check(!wait_can_end(wait));
+    wait->required = 1;
+    check(wait_can_end(wait));
+    wait_release(&a, 0);
+    wait->required = 2;
+    check(wait_can_end(wait));
+    wait_release(&b, 1);
+    check(wait_is_met(wait));
+    wait_free(wait);
+}
+
 static void
 a_mark_whose_waits_have_ended_holds_nothing(void)
 {
@@ -80,6 +106,8 @@ a_mark_whose_waits_have_ended_holds_nothing(void)
 
 static const struct test tests[] = {
     { "a wait is met when all that hold it let go", a_wait_is_met_when_all_that_hold_it_let_go },
+    { "a wait ends when too many backups refuse for good",
+        a_wait_ends_when_too_many_backups_refuse_for_good },
     { "a wait that ends leaves the others held", a_wait_that_ends_leaves_the_others_held },
     { "a mark whose waits have ended holds nothing", a_mark_whose_waits_have_ended_holds_nothing },
 };

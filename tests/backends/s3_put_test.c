@@ -79,11 +79,44 @@ what_comes_without_a_size_has_room_in_so_many_parts(void)
     answers_close(&store);
 }
 
+static unsigned put_count; /* of the file */
+
+/* Another server put an object there since. */
+static struct said
+say_other(const struct http_call *call)
+{
+    if (call->method == HTTP_HEAD && put_count > 0)
+        return (struct said){ .status = 200, .tag = "\"2\"" };
+    if (call->method == HTTP_PUT && !strstr(call->url, "/a/") && put_count++ == 0)
+        return (
+            struct said){ .status = 412, .body = "<Error><Code>PreconditionFailed</Code></Error>" };
+    return say(call);
+}
+
+static void
+a_put_that_yields_replaces_nothing_of_others(void)
+{
+    struct change change = { .kind = PUT, .path = "/a", .size = 1, .mode = 0644, .yields = true };
+    struct backend *store;
+
+    for (int yields = 1; yields >= 0; yields--) {
+        store = open_store(8 << 20);
+        answers.to = say_other;
+        put_count = 0;
+        change.yields = yields;
+        check(answers_do(store, change, "x") == (yields ? RETRY : DONE));
+        check(!yields || answers.report.cause == CAUSE_CONFLICT);
+        answers_close(&store);
+    }
+}
+
 static const struct test tests[] = {
     { "what no object can have is refused before it comes",
         what_no_object_can_have_is_refused_before_it_comes },
     { "what comes without a size is refused when there is no part left for it",
         what_comes_without_a_size_has_room_in_so_many_parts },
+    { "a PUT that yields replaces nothing that others put there",
+        a_put_that_yields_replaces_nothing_of_others },
 };
 
 TEST_MAIN(tests)

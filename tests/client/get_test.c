@@ -233,7 +233,7 @@ gives_up(void)
 static void
 what_a_read_needs_is_asked_and_who_had_it_is_told(void)
 {
-    const struct knarr_need need = { KNARR_NO_OLDER, 500, 7 };
+    const struct knarr_need need = { .consistency = KNARR_NO_OLDER, .stale_ms = 500, .min_seq = 7 };
     struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
     struct taken taken = { .at = 0 };
     struct knarr_result result = get_bytes(&file, &taken, 0, UINT64_MAX);
@@ -242,7 +242,23 @@ what_a_read_needs_is_asked_and_who_had_it_is_told(void)
     check(strcmp(result.source, "cache") == 0 && result.stale_ms == 70 && result.seq == 8);
 }
 
+static void
+a_version_that_is_wanted_comes_or_nothing(void)
+{
+    for (uint64_t wanted = 1; wanted <= 2; wanted++) {
+        const struct knarr_need need = { .version = wanted };
+        struct file file = { .size = 3 * CHUNK_BYTES, .need = &need };
+        struct taken taken = { .at = 0 };
+        struct knarr_result result = get_bytes(&file, &taken, 500, UINT64_MAX);
+
+        check(result.outcome == (wanted == 1 ? KNARR_DONE : KNARR_RETRY));
+        check(wanted == 1 ? result.version == 1 : strcmp(result.cause, "conflict") == 0);
+        check(taken.at == (wanted == 1 ? file.size : 500));
+    }
+}
+
 static const struct test tests[] = {
+    { "a version that is wanted comes, or nothing", a_version_that_is_wanted_comes_or_nothing },
     { "what a read needs is asked, and who had it is told",
         what_a_read_needs_is_asked_and_who_had_it_is_told },
     { "any part of any file comes whole and in order", whole_and_parts },

@@ -37,8 +37,12 @@ what_is_not_json_is_refused(void)
     static const struct row rows[] = {
         { "nothing", "", "1: : not valid JSON" },
         { "a list", "[\n]", "1: : a list is not an object" },
-        { "a comment", "{\n// no\n}", "2: : not valid JSON" },
-        { "a comma too many", "{\"server\": {},\n}", "2: : not valid JSON" },
+        { "a comment without an end", "{\n/* no }",
+            "2: : the comment that begins here has no end" },
+        { "half a comment", "{\n/ no\n}", "2: : not valid JSON" },
+        { "a comma alone", "{\n,}", "2: : not valid JSON" },
+        { "two commas at the end", "{\"server\": {},\n,}", "2: : not valid JSON" },
+        { "a comma without a value", "{\"server\":\n,}", "2: : not valid JSON" },
         { "cut off", "{\"storage\":\n{", "2: : not valid JSON" },
         { "something behind", "{}\n{}", "2: : not valid JSON" },
         { "a line break in a text", "{\n\"grep\": \"a\nb\"}", "2: : not valid JSON" },
@@ -124,11 +128,19 @@ sections_are_checked(void)
         { "no flag", "\"storage\": {\"skip_process_lock\": 0}",
             "2: storage.skip_process_lock: 0 is not true or false" },
         { "port", "\"server\": {\"port\": 70000}",
-            "2: server.port: 70000 is not between 1 and 65535" },
+            "2: server.port: 70000 is not between 0 and 65535" },
         { "port", "\"server\": {\"port\": \"1933\"}", "2: server.port: '1933' is not a whole" },
         { "auth mode", "\"server\": {\"auth_mode\": \"apikey\"}",
             "2: server.auth_mode: 'apikey' is not 'dev', 'api_key' or 'trusted'; did you mean "
             "'api_key'?" },
+        { "for others, without a key", "\"server\": {\"host\": \"0.0.0.0\"}",
+            "2: server.host: '0.0.0.0' can be reached by others: set server.root_api_key" },
+        { "for others, without a key", "\"server\": {\"host\": \"::\", \"auth_mode\": \"trusted\"}",
+            "2: server.host: '::' can be reached by others: set server.root_api_key" },
+        { "a mode without its key", "\"server\": {\"auth_mode\": \"api_key\"}",
+            "2: server.auth_mode: 'api_key' needs a key: set server.root_api_key" },
+        { "no list", "\"server\": {\"cors_origins\": \"*\"}",
+            "2: server.cors_origins: a list is needed" },
         { "an empty key", "\"server\": {\"root_api_key\": \"\"}",
             "2: server.root_api_key: the key is empty" },
         { "no key", "\"server\": {\"root_api_key\": 5}",
@@ -375,7 +387,7 @@ a_socket_path_of_108_bytes_is_too_long(void)
         parsed = parse_text(json);
         check((parsed.outcome == DONE) == (length == 107));
         check(length == 107 || strstr(parsed.problems.at[0].text, "is 108 bytes long"));
-        check(length == 107 || strstr(parsed.problems.at[0].text, "'ipc:///run/knarr.sock'"));
+        check(length == 107 || strstr(parsed.problems.at[0].text, "'ipc:///run/knarr/knarr.sock'"));
         parsed_free(&parsed);
     }
 }

@@ -27,6 +27,12 @@ struct row {
                                     "\"max_size_mb\":5,\"target\":[" target "]}]}}}"
 
 static const struct row rows[] = {
+    { "{\"server\":{\"root_api_key\":\"a\"}}",
+        "{\"server\":{\"root_api_key\":\"b\",\"port\":80,\"cors_origins\":[\"x\",\"y\"]}}",
+        "server.port: 1933 -> 80; server.root_api_key: (not shown) -> (another); "
+        "server.cors_origins:  -> x, y; " },
+    { "{}", "{\"server\":{\"root_api_key\":\"a\"}}",
+        "server.auth_mode: dev -> api_key; server.root_api_key:  -> (not shown); " },
     { REDIRECTING("\"a\""), REDIRECTING("\"b\",\"a\""),
         "storage.agfs.redirects: redirects[0]: FileOverSizePolicy 5 MiB to a -> "
         "redirects[0]: FileOverSizePolicy 5 MiB to b and a; " },

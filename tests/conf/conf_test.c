@@ -118,7 +118,7 @@ every_problem_is_listed_at_once(void)
                                       "        { \"name\": \"a\", \"backend\": \"s3\" },\n"
                                       "        { \"name\": \"a\", \"backend\": \"lcoal\" }\n"
                                       "      ] } } },\n"
-                                      "\"server\": { \"port\": 0, \"new_in_openviking\": 1 }\n"
+                                      "\"server\": { \"port\": 70000, \"new_in_openviking\": 1 }\n"
                                       "}");
 
     check(parsed.outcome == REFUSED);
@@ -135,7 +135,7 @@ every_problem_is_listed_at_once(void)
             "11: storage.agfs.backups.items[1].name: duplicate backup name 'a': items[0] has it",
             "11: storage.agfs.backups.items[1].backend: 'lcoal' is not a backend; 'local', "
             "'s3', 'memory' and 'remote' are; did you mean 'local'?",
-            "13: server.port: 0 is not between 1 and 65535",
+            "13: server.port: 70000 is not between 0 and 65535",
             "13: server.new_in_openviking: warning: 'new_in_openviking' is not known here", NULL });
     parsed_free(&parsed);
 }

@@ -126,6 +126,32 @@ each_backup_is_encrypted_or_not(void)
     parsed_free(&parsed);
 }
 
+/* A line of an example is a comment that begins as JSON does. */
+static void
+switch_examples_on(char *text)
+{
+    for (char *at = text; (at = strstr(at, "//")); at += 2)
+        if (strchr("{\"}", at[2 + strspn(at + 2, " ")]))
+            memset(at, ' ', 2);
+}
+
+static void
+the_installed_configuration_loads_with_and_without_its_examples(void)
+{
+    char *text = read_data("../../../packaging/ov.conf");
+    struct parsed parsed = parse_text(text);
+
+    expect_problems(&parsed, (const char *const[]){ NULL });
+    check(strcmp(parsed.conf->workspace, "/var/lib/knarr") == 0 && parsed.conf->backup_count == 0);
+    parsed_free(&parsed);
+    switch_examples_on(text);
+    parsed = parse_text(text);
+    expect_problems(&parsed, (const char *const[]){ NULL });
+    check(parsed.conf->backup_count == 2 && parsed.conf->curve_dir);
+    parsed_free(&parsed);
+    free(text);
+}
+
 static const struct test tests[] = {
     { "the minimal configuration loads", the_minimal_configuration_loads },
     { "an object store loads", an_object_store_loads },
@@ -135,6 +161,8 @@ static const struct test tests[] = {
     { "a redirect to an object store loads, but for that", a_redirect_to_an_object_store_loads },
     { "a cache excludes what is large or packed", a_cache_excludes_what_is_large_or_packed },
     { "each backup is encrypted, or not", each_backup_is_encrypted_or_not },
+    { "the installed configuration loads, with and without its examples",
+        the_installed_configuration_loads_with_and_without_its_examples },
 };
 
 TEST_MAIN(tests)

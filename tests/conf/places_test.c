@@ -40,8 +40,14 @@ static enum relation
 relation(const char *a, const char *b)
 {
     char *a_absolute = places_absolute(a), *b_absolute = places_absolute(b);
-    enum relation found = places_relation(a_absolute, b_absolute);
+    struct location a_location, b_location;
+    enum relation found;
 
+    location_find(&a_location, a_absolute, root);
+    location_find(&b_location, b_absolute, root);
+    found = location_compare(&a_location, &b_location);
+    location_fini(&a_location);
+    location_fini(&b_location);
     free(a_absolute);
     free(b_absolute);
     return found;
@@ -128,6 +134,28 @@ a_bind_mount_is_seen_through(void)
     leave();
 }
 
+/* A place there may hang: its links are not followed, as the last line shows. */
+static void
+other_file_systems_are_not_looked_at(void)
+{
+    if (geteuid() != 0)
+        return;
+    enter_new_directory();
+    make("data");
+    make("disk");
+    if (mount("none", "disk", "tmpfs", 0, NULL) == 0) {
+        make("disk/a");
+        check(symlink("a", "disk/link") == 0);
+        check(symlink("disk", "way") == 0);
+        check(relation("disk/a", "data") == APART);
+        check(relation("way/a", "disk/a") == SAME);
+        check(relation("disk/a/b", "way") == INSIDE);
+        check(relation("disk/link", "disk/a") == APART);
+        check(umount("disk") == 0);
+    }
+    leave();
+}
+
 static void
 home_and_working_directory_make_a_path_absolute(void)
 {
@@ -160,12 +188,37 @@ home_and_working_directory_make_a_path_absolute(void)
     leave();
 }
 
+static void
+the_service_and_its_clients_mean_one_place(void)
+{
+    static const struct {
+        const char *file, *given, *wanted;
+    } rows[] = {
+        { "/etc/openviking/ov.conf", "./data", "/var/lib/knarr/data" },
+        { "/etc/openviking/ov.conf", "~/.openviking/data", "/var/lib/knarr/.openviking/data" },
+        { "/etc/openviking/ov.conf", "~", "/var/lib/knarr" },
+        { "/etc/openviking/ov.conf", "/srv/data", "/srv/data" },
+        { "/etc/openviking/ov.conf", "~root/data", "/root/data" },
+        { "ov.conf", "~/data", "/home/ann/data" },
+    };
+
+    check(setenv("HOME", "/home/ann", 1) == 0);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char *path = places_given(rows[i].file, rows[i].given);
+
+        check(strcmp(path, rows[i].wanted) == 0);
+        free(path);
+    }
+}
+
 static const struct test tests[] = {
+    { "the service and its clients mean one place", the_service_and_its_clients_mean_one_place },
     { "names are compared part by part", names_are_compared_part_by_part },
     { "a link is followed where it exists", a_link_is_followed_where_it_exists },
     { "a link that leads to what is not there yet is followed",
         a_link_that_leads_to_what_is_not_there_yet_is_followed },
     { "a bind mount is seen through", a_bind_mount_is_seen_through },
+    { "other file systems are not looked at", other_file_systems_are_not_looked_at },
     { "home and working directory make a path absolute",
         home_and_working_directory_make_a_path_absolute },
 };

@@ -63,9 +63,52 @@ what_is_no_key_is_passed_over(void)
     leave_directory();
 }
 
+static void
+a_copy_is_known_by_its_key(void)
+{
+    struct roster roster = { NULL, 0 };
+    char first[41], second[41];
+
+    enter_new_directory();
+    put("far", first);
+    put("server", second);
+    check(system("cp far far~ && cp server near") == 0);
+    roster_refresh(&roster, ".");
+    check(roster.count == 4 && roster_has(&roster, first) && roster_has(&roster, second));
+    check(!roster_twin(&roster, 0) && strcmp(roster_twin(&roster, 1)->file, "./far") == 0);
+    check(!roster_twin(&roster, 2) && strcmp(roster_twin(&roster, 3)->file, "./near") == 0);
+    roster_clear(&roster);
+    leave_directory();
+}
+
+static void
+a_refresh_knows_what_is_new(void)
+{
+    struct roster roster = { NULL, 0 };
+    char key[41];
+
+    enter_new_directory();
+    put("far", key);
+    put("near", key);
+    roster_refresh(&roster, ".");
+    check(roster.count == 2 && roster.keys[0].is_new && roster.keys[1].is_new);
+    check(remove("near") == 0);
+    put("near", key);
+    roster_refresh(&roster, ".");
+    check(roster.count == 2 && !roster.keys[0].is_new && roster.keys[1].is_new);
+    check(roster_has(&roster, key));
+    check(remove("near") == 0);
+    roster_refresh(&roster, ".");
+    check(roster.count == 1 && !roster_has(&roster, key));
+    roster_clear(&roster);
+    leave_directory();
+}
+
 static const struct test tests[] = {
     { "a backup has the keys in its files, and no others",
         a_backup_has_the_keys_in_its_files_and_no_others },
+    { "a copy is known by its key", a_copy_is_known_by_its_key },
+    { "a refresh knows what is new", a_refresh_knows_what_is_new },
     { "what is no key is passed over", what_is_no_key_is_passed_over },
 };
 

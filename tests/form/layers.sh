@@ -1,5 +1,5 @@
 #!/bin/sh
-# cli > client > transport > base and actors > {transport, backends, conf} > base:
+# cli and gateway > client > transport > base and actors > {transport, backends, conf} > base:
 # no include points up or sideways.
 set -eu
 status=0
@@ -20,6 +20,7 @@ only conf base
 only transport base
 only backends base
 only client transport base
+only gateway client conf base
 only actors transport backends conf base
 only cli client transport actors conf backends base
 exit $status

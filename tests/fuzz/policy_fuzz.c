@@ -61,6 +61,13 @@ takes(const struct rule *rule, const char *name, uint64_t size)
 
 /* ---- a trial ---------------------------------------------------------------------------------- */
 
+/* Python takes "[:" for the beginning of a set.  PCRE2 expects the name of a class. */
+static bool
+pcre2_reads_otherwise(const char *text)
+{
+    return strstr(text, "[:") || strstr(text, "[.") || strstr(text, "[=");
+}
+
 static void
 add_pattern(struct trial *trial, const char *text)
 {
@@ -74,6 +81,10 @@ add_pattern(struct trial *trial, const char *text)
         return;
     }
     must(list.count > 0 && list.count <= EXTENSIONS_MAX);
+    if (pcre2_reads_otherwise(text)) {
+        extensions_free(&list);
+        return;
+    }
     policies_begin(&trial->policies, trial->count, memory_print(":%s", text));
     policies_add_extensions(trial->policies, &list);
     extensions_free(&list);

@@ -13,13 +13,14 @@ cmake --install "$build" --prefix "$place" >"$place/log"
 "$place/bin/openviking" --version
 "$place/bin/knarrd" --version
 "$place/bin/knarr-worker" --version
+"$place/bin/knarr-gateway" --version
 "$place/bin/openviking-server" --version
 [ -s "$place/lib/systemd/system/knarr.service" ]
 grep -q "^ExecStart=$place/bin/knarrd " "$place/lib/systemd/system/knarr.service"
-for page in man1/knarr.1 man5/ov.conf.5 man8/knarrd.8 man8/knarr-worker.8; do
+for page in man1/knarr.1 man1/knarr-gateway.1 man5/ov.conf.5 man8/knarrd.8 man8/knarr-worker.8; do
     [ -s "$place/share/man/$page" ]
 done
-for text in README.md LICENSE OPERATIONS.md PROTOCOL.md minimal.conf; do
+for text in README.md LICENSE OPERATIONS.md HTTP.md PROTOCOL.md minimal.conf monitoring/knarr.rules.yml; do
     [ -s "$place/share/doc/knarr/$text" ]
 done
 
@@ -48,7 +49,7 @@ package=$(echo "$place"/deb/knarr_*.deb)
 dpkg-deb --field "$package" Depends | grep -q libczmq4
 dpkg-deb --ctrl-tarfile "$package" | tar -t | grep -q postinst
 dpkg-deb --extract "$package" "$place/root"
-for file in bin/knarr bin/knarrd bin/knarr-worker lib/systemd/system/knarr-worker@.service bin/openviking bin/openviking-server lib/systemd/system/knarr.service \
+for file in bin/knarr bin/knarrd bin/knarr-worker bin/knarr-gateway lib/systemd/system/knarr-worker@.service bin/openviking bin/openviking-server lib/systemd/system/knarr.service \
     lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8; do
     [ -s "$place/root/usr/$file" ]
 done

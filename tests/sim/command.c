@@ -1,10 +1,16 @@
 #include "tests/sim/command.h"
 
-#include "actors/hub.h"
-#include "actors/remote.h"
-
 #include <stdio.h>
 #include <stdlib.h>
+
+void __wrap_remote_reach(const char *hub);
+
+/* The command shares its memory with the server, which opens handles meanwhile. */
+void
+__wrap_remote_reach(const char *hub)
+{
+    (void) hub;
+}
 
 json_t *command_run(enum outcome (*command)(const struct conf *, struct report *))
 {
@@ -20,7 +26,6 @@ json_t *command_run(enum outcome (*command)(const struct conf *, struct report *
         abort();
     stdout = open_memstream(&said, &length);
     command(conf, &report);
-    remote_reach(HUB_ENDPOINT); /* else the server would use what the command did */
     fclose(stdout);
     stdout = out;
     found = json_loads(said, 0, NULL);

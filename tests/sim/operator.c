@@ -22,6 +22,7 @@ enum {
     LEFT_MS = 20000,
     VISIT_MS = 600000, /* for clients to read everything */
     ARRANGE_ID = 2,
+    PRUNE_ID = 3,
 };
 
 static enum { AWAITING, ARRANGING, VISITING } task; /* VISITING: all backups have everything */
@@ -187,6 +188,26 @@ check_arranged(void)
         life_end(END_KILL);
 }
 
+/*
+ * A backup that was away does not hear what was removed meanwhile, so some files are held there.  The
+ * operator removes them: then it has to be equal to the primary.
+ */
+static bool
+prune(const struct message_lag *lag)
+{
+    if (lag->missing > 0)
+        world_complain("I13 missing",
+            "%.*s has %" PRIu64 " files that are gone from the primary, and nobody removed them",
+            VIEW(lag->backup), lag->missing);
+    if (lag->held == 0)
+        return false;
+    sim_say(view_of("op"),
+        &(struct message){ .tag = PRUNE, .prune = { .id = PRUNE_ID, .backup = lag->backup } },
+        NULL);
+    least_pending = UINT64_MAX; /* the backup has something to do again */
+    return true;
+}
+
 static void
 hear_status(struct envelope *envelope)
 {
@@ -198,6 +219,12 @@ hear_status(struct envelope *envelope)
     while (message_next(&lags, &m))
         if (m.tag == LAG)
             is_at_rest = hear_lag(&m.lag, waited_ms) && is_at_rest;
+    if (*world->rule)
+        life_end(END_BROKEN);
+    lags = body_view(envelope_body(envelope));
+    while (is_at_rest && message_next(&lags, &m))
+        if (m.tag == LAG)
+            is_at_rest = !prune(&m.lag);
     if (*world->rule)
         life_end(END_BROKEN);
     if (!is_at_rest)

@@ -15,8 +15,9 @@ enum { MS_NS = 1000000 };
 
 struct look {
     const struct backend_kind *kind;
-    struct backend_args args; /* with strings of its own */
-    bool marks, has_ended, is_given_up;
+    struct backend_args args;    /* with strings of its own */
+    const struct marker *wanted; /* NULL: it only looks */
+    bool has_ended, is_given_up;
     struct place place;
     enum outcome outcome;
     struct report report;
@@ -27,8 +28,9 @@ look(void *arg)
 {
     struct look *self = arg;
 
-    self->outcome = self->marks ? place_mark(self->kind, &self->args, &self->place, &self->report)
-                                : place_look(self->kind, &self->args, &self->place, &self->report);
+    self->outcome = self->wanted
+        ? place_mark(self->kind, &self->args, self->wanted, &self->place, &self->report)
+        : place_look(self->kind, &self->args, &self->place, &self->report);
     self->has_ended = true;
 }
 
@@ -41,6 +43,8 @@ look_beside(const struct look *given, uint64_t patience_ns)
 
     *self = *given;
     backend_args_keep(&self->args, &given->args);
+    if (given->wanted)
+        self->wanted = memory_copy(given->wanted, sizeof *given->wanted);
     sim_thread_new(look, self, 0);
     while (!self->has_ended && sim_now_ns() < until_ns)
         poll(NULL, 0, 1);
@@ -61,18 +65,18 @@ look_here(struct look *self, uint64_t patience_ns)
 }
 
 enum outcome
-patient_look(const struct backend_kind *kind, const struct backend_args *args, bool marks,
-    int patience_ms, struct place *place, struct report *report)
+patient_look(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
 {
     const uint64_t patience_ns = (uint64_t) patience_ms * MS_NS;
-    struct look here = { .kind = kind, .args = *args, .marks = marks }, *ended = &here;
+    struct look here = { .kind = kind, .args = *args, .wanted = wanted }, *ended = &here;
 
     if (settings_waits(&world->script.settings))
         ended = look_beside(&here, patience_ns);
     else
         look_here(&here, patience_ns);
     if (ended->is_given_up) {
-        *place = (struct place){ .id = "" };
+        *place = (struct place){ .is_empty = false };
         return report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
             args->place);
     }

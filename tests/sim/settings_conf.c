@@ -112,17 +112,17 @@ settings_conf(const struct settings *s)
     acks = s->is_sync
         ? memory_print("\"write_ack_count\": %u, \"write_ack_timeout_ms\": 3000, ", s->acks)
         : memory_copy("", 0);
-    text = memory_print(
-        "{%s\"storage\": {\"workspace\": \"/d0/data\", \"agfs\": {%s, %s"
-        "\"backups\": {\"sync_type\": \"%s\", %s\"retry_interval_ms\": 50, "
-        "\"retry_backoff_base_ms\": 10, \"retry_max_retries_per_round\": 1, "
-        "\"retry_quarantine_after_failures\": %" PRIu64 ", \"write_concurrency\": %" PRIu64
-        ", \"items\": [%s]}, "
-        "\"knarr\": {\"endpoint\": \"ipc:///d0/socket\", %s%s\"journal_segment_bytes\": 262144, "
-        "\"journal_body_bytes\": %" PRIu64 ", \"checkpoint_interval_ms\": %" PRIu64
-        ", \"backup_window_items\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
-        ", \"backup_flush_delay_ms\": %" PRIu64 ", \"backup_flush_items\": %" PRIu64
-        ", \"breaker_max_ms\": %" PRIu64 ", \"quarantine_ms\": %" PRIu64 "}}}}\n",
+    text = memory_print("{%s\"storage\": {\"workspace\": \"/d0/data\", \"agfs\": {%s, %s"
+                        "\"backups\": {\"sync_type\": \"%s\", %s\"retry_interval_ms\": 50, "
+                        "\"retry_backoff_base_ms\": 10, \"retry_max_retries_per_round\": 1, "
+                        "\"retry_quarantine_after_failures\": %" PRIu64
+                        ", \"write_concurrency\": %" PRIu64 ", \"items\": [%s]}, "
+                        "\"knarr\": {\"http\": false, \"endpoint\": \"ipc:///d0/socket\", "
+                        "%s%s\"journal_segment_bytes\": 262144, "
+                        "\"journal_body_bytes\": %" PRIu64 ", \"checkpoint_interval_ms\": %" PRIu64
+                        ", \"backup_window_items\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
+                        ", \"backup_flush_delay_ms\": %" PRIu64 ", \"backup_flush_items\": %" PRIu64
+                        ", \"breaker_max_ms\": %" PRIu64 ", \"quarantine_ms\": %" PRIu64 "}}}}\n",
         s->seals
             ? "\"encryption\": {\"enabled\": true, \"local\": {\"key_file\": \"" SETTINGS_KEY_FILE
               "\"}}, "

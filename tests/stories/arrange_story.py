@@ -99,7 +99,7 @@ def damaged_long_ago(place):
 
 
 def new_backup(place):
-    """What was there before it comes to it, a directory without a file, too."""
+    """Without a command: also a directory without a file."""
     old, new = backup("old", place.path("old")), backup("new", place.path("new"))
     place.configure([old])
     place.start()
@@ -108,10 +108,9 @@ def new_backup(place):
     place.in_sync()
     place.configure([old, new])
     same(json.loads(place.knarr("reload", "--json"))["status"], "done")
-    has(place.knarr("verify", code=1), "new: 1 files, ", "empty")
-    apply(place, "--wait")
     place.in_sync()
     has(place.knarr("verify"), "new: 1 files, 0 missing, 0 extra, 0 different")
+    same(apply(place, "--wait"), {"status": "done", "moved": 0})
 
 
 def heed_modes():

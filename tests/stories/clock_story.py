@@ -128,8 +128,10 @@ def no_retry_storm(place):
     place.say("control", "change fail retry io path=bad")
     place.write("viking://resources/bad", "bad")
     until(lambda: place.status()["quarantined"] == 1, "one path in quarantine")
+    time.sleep(1)  # until the waits have grown to 400 ms
     with Turning(place):
-        same(failures_in(place, 2)[0], 0)
+        failures, seconds = failures_in(place, 2)
+    assert 1 <= failures <= seconds / 0.4 + 1, (failures, seconds)
     place.say("control", "change down")
     for i in range(5):
         place.write("viking://resources/f%d" % i, "b")

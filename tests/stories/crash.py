@@ -61,6 +61,7 @@ def configuration(directory, backups, acks, durability="power", ack_timeout_ms=5
                 "redirects": redirects,
                 "knarr": {
                     "endpoint": "ipc://" + os.path.join(directory, "socket"),
+                    "http": False,
                     "durability": durability,
                     "journal_segment_bytes": 1 << 20,
                     "breaker_max_ms": 50,
@@ -126,7 +127,8 @@ class Lane:
     # ---- the server ----------------------------------------------------------------
 
     def start(self, fault=None, kill_after=None, under=()):
-        """True when it serves; False when it ended before, as after so many seconds.
+        """True when it serves; False when it ended before, as after so many seconds, or waits for
+        a primary that fails again and again.
 
         `under` is a command in front of the server's; it must become the server."""
         environment = dict(os.environ)
@@ -155,7 +157,11 @@ class Lane:
         end = time.monotonic() + PATIENCE_SECONDS
         said = b""
         while b"ready" not in said:
-            if not select.select([self.server.stdout], [], [], max(0, end - time.monotonic()))[0]:
+            if not select.select([self.server.stdout], [], [], 1)[0]:
+                if self.awaits_primary():
+                    return False
+                if time.monotonic() < end:
+                    continue
                 raise Broken("the server was not ready within %d s: %s"
                              % (PATIENCE_SECONDS, self.last_words()))
             more = os.read(self.server.stdout.fileno(), 4096)
@@ -172,6 +178,16 @@ class Lane:
         with open(self.log.name, "rb") as file:
             file.seek(self.log_start)
             return [line.decode() for line in file.read().splitlines() if line.startswith(b"fault: ")]
+
+    def awaits_primary(self):
+        """The server has asked the primary at least twice, and will ask again."""
+        return self.times_said("primary_away") > 1
+
+    def times_said(self, event):
+        """How often the log has this event since the last start."""
+        with open(self.log.name, "rb") as file:
+            file.seek(self.log_start)
+            return file.read().count(b" %s " % event.encode())
 
     def wait_for_death(self, seconds):
         try:
@@ -270,14 +286,14 @@ class Lane:
         """All that a client gets from the server, as the primary would have it; False if a
         fault came in between."""
         shutil.rmtree(self.primary, ignore_errors=True)
-        os.makedirs(os.path.join(self.primary, "default"))
+        os.makedirs(self.primary)
+        if not os.path.isdir(os.path.join(self.directory, "data", "viking", "default", "resources")):
+            return True  # a client gets an empty directory, which no place has before the first write
+        os.mkdir(os.path.join(self.primary, "default"))
         client = [self.program("knarr"), "--endpoint", self.endpoint]
         got = subprocess.run([*client, "get", "-r", "viking://resources",
                               os.path.join(self.primary, "default", "resources")],
                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        if "NOT_FOUND" in got.stderr:
-            os.rmdir(os.path.join(self.primary, "default"))
-            return True
         told = subprocess.run([*client, "tree", "--all", "--json", "viking://resources"],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True)
         if got.returncode == 0 and told.returncode == 0:

@@ -2,6 +2,7 @@
 """Clients on other machines: over tcp, encrypted, and only those whose keys the server knows."""
 
 import os
+import shutil
 import socket
 import sys
 import threading
@@ -103,6 +104,25 @@ def other_files(place):
     has(place.refused(*away(place, "stranger"), "read", URI), "does not know our key")
 
 
+def copied(place):
+    """An editor leaves copies, and so does a program that synchronises the directory."""
+    def copy(name, to):
+        shutil.copy(place.path("keys", name), place.path("keys", to))
+
+    set_up(place)
+    copy("laptop", "laptop~")
+    copy("server", "server.bak")
+    place.start()
+    has(place.said(), "key_twice", "keys/laptop\" other=", "keys/laptop~\"", "keys/server.bak\"")
+    place.write(URI, SECRET)
+    copy("laptop", "laptop.sync-conflict-1")
+    same(place.knarr(*away(place, "laptop"), "read", URI), SECRET)
+    has(place.said(), "keys/laptop.sync-conflict-1\"")
+    place.knarr("reload")
+    has(place.run("doctor").stdout.decode(), "WARN  ", "keys/laptop~ has the key of ", "keys/server.bak has")
+    same(place.stop(), 0)
+
+
 def impostor(place):
     """A client believes only the server that it knows."""
     set_up(place)
@@ -160,6 +180,7 @@ main([
     ("a client whose key the server knows is served from anywhere", known),
     ("nobody else is, and keys come and go while it serves", unknown),
     ("what is no key in the directory does no harm", other_files),
+    ("a copy of a key is a warning", copied),
     ("a client speaks with no other server", impostor),
     ("nobody on the way can read what is said", unreadable),
     ("without a key of its own that is secret, no server starts", refused_start),

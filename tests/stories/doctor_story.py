@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -75,6 +76,7 @@ def fresh(place):
     for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Places",
                   "Disk"):
         same(checks[label]["status"], "PASS", checks[label])
+    same(checks["Backup b1 disk"]["status"], "WARN", "both are on one disk here")
     same(sorted(os.listdir(place.directory)), ["log", "ov.conf"])
 
 
@@ -83,7 +85,7 @@ def used(place):
     fill(place)
     before = snapshot(place.path("data")), snapshot(place.path("b1"))
     checks = examine(place, 0)
-    assert all(check["status"] == "PASS" for check in checks.values()), checks
+    same([label for label in checks if checks[label]["status"] != "PASS"], ["Backup b1 disk"])
     same((snapshot(place.path("data")), snapshot(place.path("b1"))), before)
 
 
@@ -108,14 +110,14 @@ def running(place):
 
 
 def as_text(place):
-    place.configure()
+    place.configure([])
     out = place.knarr("doctor")
     same(out.splitlines()[:2], ["", "OpenViking Doctor"])
     same(out.splitlines()[-1], "All checks passed.")
     has(out, "  Config: ", "PASS  ")
     os.makedirs(place.path("data/.knarr"), 0o755)
     out = place.knarr("doctor")
-    has(out, "WARN  ", "      Fix: chmod 700 ")
+    has(out, "WARN  ", "      Fix: chmod 710 ")
     same(out.splitlines()[-1], "1 warning(s). Review the suggestions above.")
     place.write_conf("{")
     out = place.knarr("doctor", code=1)
@@ -266,6 +268,88 @@ def full_disk(place):
         subprocess.run(["umount", place.path("b1")], check=True)
 
 
+def small_backup(place):
+    """The files that are there do not fit; those that are excluded need no room."""
+    place.configure([])
+    place.start()
+    place.knarr("write", "viking://resources/large.zip", "--from-file", place.say("large", "x" * 300000))
+    same(place.stop(), 0)
+    os.makedirs(place.path("b1"))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200k", "none", place.path("b1")], check=True)
+    try:
+        place.configure()
+        checks = finds(place, "Backup b1 room", "WARN", "there is room for 0.000 GB")
+        assert "Backup b1 disk" not in checks, checks
+        place.configure([backup("b1", place.path("b1"), excludes=[
+            {"type": "FileExtensionPolicy", "extensions": ["zip"]}])])
+        assert "Backup b1 room" not in examine(place, 0)
+    finally:
+        subprocess.run(["umount", place.path("b1")], check=True)
+
+
+def not_mounted(place):
+    """In a world of its own, where nothing is mounted below /mnt."""
+    def look(conf, before):
+        place.configure([backup("b1", conf)])
+        done = subprocess.run(
+            ["unshare", "-m", "sh", "-ec", "mount -t tmpfs none /mnt; mkdir /mnt/disk; %s; exec "
+             "%s/knarrd doctor --json" % (before, place.programs)],
+            cwd=place.directory, capture_output=True, env=place.environment())
+        same(done.returncode, 0, done.stdout + done.stderr)
+        return {check["label"]: check for check in json.loads(done.stdout)["checks"]}
+
+    has(look("/mnt/disk/copies", "true")["Backup b1 mount"]["detail"], "nothing is mounted at /mnt/disk")
+    assert "Backup b1 mount" not in look("/mnt/disk/copies", "mount -t tmpfs none /mnt/disk")
+    assert "Backup b1 mount" not in look("/mnt/disk/copies", "touch /mnt/disk/file")
+    if os.path.exists("/etc/fstab"):
+        table = place.say("fstab", "/dev/sdz1 %s ext4 defaults 0 2" % place.path("disk"))
+        checks = look(place.path("disk/copies"), "mount --bind %s /etc/fstab" % table)
+        has(checks["Backup b1 mount"]["detail"], "disk is in /etc/fstab, and nothing is mounted there")
+
+
+def port_in_use(place):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        endpoint = "tcp://127.0.0.1:%d" % other.getsockname()[1]
+        place.configure(knarr={"endpoint": endpoint})
+        finds(place, "Port", "FAIL", endpoint, "in use")
+    finds(place, "Port", "PASS", "is free")
+
+
+def system_directories(place):
+    """What a system puts at the top of a disk is nobody's file, also where the server may not read it."""
+    place.configure()
+    os.chown(place.directory, NOBODY, NOBODY)
+    for name in ("lost+found", "System Volume Information"):
+        os.makedirs(place.path("b1", name), 0o700)
+    os.chown(place.path("b1"), NOBODY, NOBODY)
+    checks = examine(place, 0, user=NOBODY)
+    same([label for label in checks if checks[label]["status"] != "PASS"], ["Backup b1 disk"])
+    has(checks["Backup b1 identity"]["detail"], "and empty")
+    os.makedirs(place.path("data/viking/default"))
+    subprocess.run(["chown", "-R", str(NOBODY), place.path("data")], check=True)
+    done = place.run("verify", user=NOBODY, group=NOBODY, extra_groups=[])
+    has(done.stdout.decode(), "0 extra")
+    os.makedirs(place.path("b1/photos/2020"))
+    with open(place.path("b1/photos/2020/a"), "w"):
+        pass
+    done = place.run("verify", user=NOBODY, group=NOBODY, extra_groups=[])
+    has(done.stdout.decode(), "unknown    b1  \"/photos\"", "0 extra")
+
+
+def by_its_server(place):
+    """The server's words stand for a look at the backup's place."""
+    control = place.say("control", "")
+    place.configure([flaky("b1", place.path("b1"), control)])
+    place.start()
+    place.write("viking://resources/a", "a", "--wait")
+    finds(place, "Backup b1", "PASS", "the server says: idle, pending: 0")
+    place.say("control", "all down")
+    place.write("viking://resources/b", "b")
+    until(lambda: place.status()["state"] == "down", "the server knows it")
+    finds(place, "Backup b1", "FAIL", "the server says: ")
+    has(place.knarr("verify", code=1), "b1: not compared: ")
+
+
 def small_disk(place):
     place.configure()
     os.makedirs(place.path("data"))
@@ -300,15 +384,14 @@ def by_marker(place):
     fill(place)
     shutil.copytree(place.path("b1"), place.path("b2"))
     place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))])
-    checks = finds(place, "Places", "FAIL", "'b1'", "'b2'", "same place")
-    has(checks["Backup b2 identity"]["detail"], "knarrd backup rename b1 b2")
+    finds(place, "Backup b2 identity", "FAIL", "is the place of 'b1'")
 
 
 def other_place(place):
     place.configure([backup("b1", place.path("b1"))])
     fill(place)
     os.rename(place.path("b1"), place.path("gone"))
-    finds(place, "Backup b1 identity", "FAIL", "is not where it was", "knarrd backup accept b1")
+    finds(place, "Backup b1 identity", "FAIL", "there is nothing of 'b1'", "knarr accept b1")
     assert not os.path.exists(place.path("b1"))
 
 
@@ -317,7 +400,7 @@ def wrong_marker(place):
     fill(place)
     with open(place.path("b1/.knarr-place"), "w") as file:
         file.write("00000000-0000-4000-8000-000000000000")
-    finds(place, "Backup b1 identity", "FAIL", "is not where it was")
+    finds(place, "Backup b1 identity", "FAIL", "belongs to the workspace at")
 
 
 def encrypted(place):
@@ -354,10 +437,11 @@ def stale_temporaries(place):
 
 
 def set_aside(place):
-    """The server deletes it when it starts."""
+    """The server deletes it when it starts; doctor only tells."""
     place.configure()
     fill(place)
     os.makedirs(place.path("b1/.knarr~187aa8b5c0ffee00/sub"))
+    finds(place, "Backup b1 leftovers", "WARN", "temporaries: 1")
     place.start()
     same(os.path.exists(place.path("b1/.knarr~187aa8b5c0ffee00")), False)
     place.stop()
@@ -399,6 +483,11 @@ stories = [
     ("a backup whose parent cannot be made is a failure", missing_parent),
     ("a backend that fails at one thing is told by it", each_step),
     ("a full disk is a failure", full_disk),
+    ("a backup with too little room for the primary's files is a warning", small_backup),
+    ("a disk that is not mounted is a warning", not_mounted),
+    ("a port that another program has is a failure", port_in_use),
+    ("what systems put at the top of a disk is no finding", system_directories),
+    ("beside a server, its words stand for a look at the backup", by_its_server),
     ("a workspace on a small disk is a failure", small_disk),
     ("two names for one place by a link are a failure", by_link),
     ("two names for one place by a bind mount are a failure", by_bind_mount),
@@ -407,7 +496,7 @@ stories = [
     ("a backup with another marker is a failure", wrong_marker),
     ("an encrypted place under a plain configuration is a failure", encrypted),
     ("what a crash left behind is a warning", stale_temporaries),
-    ("a tree that was set aside goes when the server starts", set_aside),
+    ("a tree that was set aside goes when the server starts, not before", set_aside),
     ("a place that everybody can change is a warning", world_writable),
     ("too few open files are a warning", few_files),
 ]

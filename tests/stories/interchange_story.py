@@ -108,11 +108,11 @@ def it_starts_as_it_is(place):
     same(place.knarr("read", "viking://resources/had.txt"), "had")
     receipt = json.loads(place.knarr("write", "viking://resources/next.txt", "--content", "next",
                                      "--json"))
-    same(receipt["seq"], 10)
+    same(receipt["seq"], 11)  # 10 is the comparison of b1
     comes(lambda: place.status()["pending"], 1)
     same(place.status()["quarantined"], 1)
     theirs = tree(place.path("b1/default/resources"))
-    same(theirs, {b"had.txt": b"b1's",  # b1 had acked it, so nobody looked
+    same(theirs, {b"had.txt": b"had",  # b1 had acked another one: the comparison finds that
                   b"lagging.txt": b"lagging", b"quarantined.txt": b"b1's",
                   b"prepared.txt": b"prepared", b"unheard.txt": b"unheard", b"next.txt": b"next",
                   b"new": None, b"new/x.txt": b"moved"})
@@ -120,7 +120,7 @@ def it_starts_as_it_is(place):
     same(content_of(place.path("b1/default/resources/quarantined.txt")), b"quarantined")
     comes(lambda: logs(place), {})
     same(place.stop(), 0)
-    same(next_seq(place), 11)
+    same(next_seq(place), 12)
 
 
 def what_it_took_over_outlives_a_crash(place):
@@ -138,9 +138,7 @@ def what_it_took_over_outlives_a_crash(place):
     place.say("control", "")
     place.start()
     place.knarr("sync", "retry", "--wait")
-    ours = tree(in_primary(place, "default"))
-    ours[b"resources/had.txt"] = b"b1's"
-    same(tree(place.path("b1/default")), ours)
+    same(tree(place.path("b1/default")), tree(in_primary(place, "default")))
 
 
 # ---- and back -----------------------------------------------------------------------------------
@@ -164,16 +162,16 @@ def openviking_finds_what_is_lacked(place):
     place.knarr("rm", "viking://resources/c.txt")
     place.knarr("sync", "wait", "--on", "b2")
     same(place.stop(), 0)
-    same(next_seq(place), 7)
+    same(next_seq(place), 9)
     same(logs(place), {
         "default/resources": {"a.txt": ("SyncFile", ["b1"]), "c.txt": ("Remove", ["b1"]),
                               "d": ("RemoveAll", ["b1"]), "e": ("Mkdir", ["b1"])},
         "default/resources/e": {"b.txt": ("SyncFile", ["b1"])}})
     text = content_of(in_primary(place, "default/resources/e/.sync_log.json")).decode()
-    same(text, '{"entries":{"b.txt":{"latest_seq":4,"primary_committed":true,'
+    same(text, '{"entries":{"b.txt":{"latest_seq":6,"primary_committed":true,'
                '"op":{"type":"SyncFile","size":1},"backends":{'
                '"b1":{"acked_seq":0,"retry_failures":0,"quarantined":false},'
-               '"b2":{"acked_seq":4,"retry_failures":0,"quarantined":false}}}}}')
+               '"b2":{"acked_seq":6,"retry_failures":0,"quarantined":false}}}}}')
 
 
 def a_tree_that_was_compared_is_told_at_the_stop(place):
@@ -187,7 +185,7 @@ def a_tree_that_was_compared_is_told_at_the_stop(place):
     put(in_primary(place, "default/resources/d/a.txt"), "a")
     put(in_primary(place, "default/resources/d/.sync_log.json"), "torn")
     place.start()
-    comes(lambda: place.status()["oldest_uri"], "viking://resources/d/a.txt")
+    comes(lambda: place.status()["pending"], 4)  # three directories and the file
     same(place.stop(), 0)
     same(logs(place)["default/resources/d"], {"a.txt": ("SyncFile", ["b1"])})
 
@@ -199,16 +197,17 @@ def what_openviking_did_meanwhile_is_taken_over(place):
     place.write("viking://resources/b.txt", "b")
     place.in_sync()
     same(place.stop(), 0)
-    same(next_seq(place), 3)
+    same(next_seq(place), 4)  # 1 is the comparison of b1
     put(in_primary(place, "default/resources/a.txt"), "OpenViking's")
     put(in_primary(place, "default/resources/b.txt"), "not told")
-    put_log(place, "default/resources", {"a.txt": entry(3, size("OpenViking's"), {})})
-    put_next(place, 4)
+    put_log(place, "default/resources", {"a.txt": entry(4, size("OpenViking's"), {})})
+    put_next(place, 5)
     place.start()
     place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a.txt": b"OpenViking's", b"b.txt": b"b"})
+    same(tree(place.path("b1/default/resources")), {b"a.txt": b"OpenViking's",
+                                                    b"b.txt": b"not told"})
     same(json.loads(place.knarr("write", "viking://resources/c", "--content", "c", "--json"))["seq"],
-         4)
+         6)  # 5 is another one
 
 
 def after_a_crash_the_logs_become_current(place):
@@ -216,7 +215,7 @@ def after_a_crash_the_logs_become_current(place):
     place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
     place.start()
     place.write("viking://resources/x/a.txt", "a")
-    comes(lambda: list(logs(place)), ["default", "default/resources", "default/resources/x"][2:])
+    comes(lambda: "default/resources/x" in logs(place), True)
     place.write("viking://resources/y/b.txt", "b")
     place.knarr("mv", "viking://resources/x", "viking://resources/z")
     place.stop(signal.SIGKILL)
@@ -236,7 +235,7 @@ def a_log_does_not_outlive_the_move_of_its_directory(place):
     place.configure([flaky("b1", place.path("b1"), control)], knarr={"checkpoint_interval_ms": 3000})
     place.start()
     place.write("viking://resources/x/a.txt", "a")
-    comes(lambda: list(logs(place)), ["default/resources/x"])
+    comes(lambda: "default/resources/x" in logs(place), True)
     place.say("control", "")
     place.knarr("mv", "viking://resources/x", "viking://resources/z")
     place.knarr("sync", "retry", "--wait")
@@ -296,7 +295,8 @@ def hostile_metadata_stops_nothing(place):
     place.start()
     place.in_sync()
     same(tree(place.path("b1")), tree(in_primary(place)))
-    same(sorted(os.listdir(place.path("b1"))), [".knarr-place", "backend_meta.json", "default"])
+    same(sorted(os.listdir(place.path("b1"))), [".knarr-keeps", ".knarr-place", "backend_meta.json",
+                                               "default"])
     for name in directories:
         place.write("viking://resources/%s/b.txt" % name, "b")
     place.in_sync()
@@ -334,27 +334,34 @@ def hostile_maps_stop_nothing(place):
 
 
 def a_large_directory_is_written_of_by_its_lag(place):
+    """Also while b1 is compared as a whole, file by file."""
     count = 100000
+    there = place.path("b1/default/resources/many")
     directory = in_primary(place, "default/resources/many")
     os.makedirs(directory)
+    os.makedirs(there)
     for i in range(count):
-        os.close(os.open("%s/%d" % (directory, i), os.O_CREAT | os.O_WRONLY, 0o644))
+        for path in [directory, there] if i % 1000 else [directory]:
+            os.close(os.open("%s/%d" % (path, i), os.O_CREAT | os.O_WRONLY, 0o644))
+            os.utime("%s/%d" % (path, i), (1, 1))
     put_log(place, "default/resources/many",
             {str(i): entry(i + 1, size(""), {"b1": i + 1 if i % 1000 else 0}) for i in range(count)})
     put_next(place, count + 1)
     control = place.say("control", "change fail retry io")
     place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
     place.start()
-    comes(lambda: len(logs(place)["default/resources/many"]), count // 1000)
+    comes(lambda: len(logs(place)["default/resources/many"]) < 1000, True)
     for i in range(20):
         place.write("viking://resources/many/%d" % i, "changed")
     same(place.stop(), 0)
-    same(len(logs(place)["default/resources/many"]), count // 1000 + 19)
+    lacked = logs(place)["default/resources/many"]
+    same([str(i) in lacked for i in range(20)], [True] * 20)
+    assert count // 1000 + 19 <= len(lacked) < 1000, len(lacked)
     place.say("control", "")
     place.start()
     place.in_sync()
     comes(lambda: logs(place), {})
-    same(len(os.listdir(place.path("b1/default/resources/many"))), count // 1000 + 19)
+    same(len(os.listdir(there)), count)
 
 
 # ---- names ---------------------------------------------------------------------------------------------

@@ -285,11 +285,13 @@ def who_acknowledges(place):
 
 
 def nobody_gets_it(place):
-    """A copy that is asked for and that no policy allows is missed; --wait waits for none."""
+    """Nobody is waited for, whatever the configuration says; only a copy that is asked for is missed."""
     place.configure([dict(backup("b1", place.path("b1")), excludes=[extensions("zip")])],
                     sync_type="sync", write_ack_count=1)
     place.start()
-    has(place.refused("write", ROOT + "a.zip", "--content", "x"),
+    place.write(ROOT + "b.zip", "x")
+    has(place.knarr("explain", ROOT + "b.zip"), "waits for no backup")
+    has(place.refused("write", ROOT + "a.zip", "--content", "x", "--acks", "1"),
         "sync write quorum failed: 0/0 backups succeeded (required 1)",
         "the primary has the change as seq", "b1: excluded: excludes[0]")
     same(place.knarr("read", ROOT + "a.zip"), "x")
@@ -300,12 +302,14 @@ def nobody_gets_it(place):
 def counted(place):
     excluding(place, extensions("zip"))
     place.start()
+    place.in_sync()
+    before = [place.status(name)["applied"] for name in ("some", "all")]  # a new backup is compared
     put(place, "f.txt", 1)
     for i in range(3):
         put(place, "f%d.zip" % i, 1)
     same((place.status("some")["excluded"], place.status("all")["excluded"]), (3, 0))
-    # Where nothing was, nothing is compared: the backup hears of one file only.
-    same((place.status("some")["applied"], place.status("all")["applied"]), (1, 4))
+    # The backup hears of one file only.
+    same([place.status(name)["applied"] - count for name, count in zip(("some", "all"), before)], [1, 4])
 
 
 def explained(place):

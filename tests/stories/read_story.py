@@ -211,8 +211,15 @@ def half_way(place):
     same((reads(place)["failures"] > 0, hits(place) < 60), (True, True))
 
 
+def not_served(place, name):
+    same(place.status("b1")["held"], 1)
+    for consistency in ("fresh", "any", "600000"):
+        has(place.refused("read", ROOT + name, "--consistency", consistency), "NOT_FOUND")
+
+
 def made_whole(place):
-    """What a place had before it became a backup that serves reads is not served."""
+    """What a place had before it became a backup that serves reads is not served. What the primary does not have is held:
+    it stays there, and no read gets it, however old an answer may be."""
     place.configure([])
     place.start()
     place.write(ROOT + "a", "ours")
@@ -230,6 +237,7 @@ def made_whole(place):
             same(read(place, "a"), "ours")
             has(place.refused("read", ROOT + "gone"), "NOT_FOUND")
             place.in_sync()
+            not_served(place, "gone")
         else:
             place.write(ROOT + "a", "more")
             place.write(ROOT + "a", "ours")
@@ -239,7 +247,8 @@ def made_whole(place):
     place.start()
     place.in_sync()
     same((read(place, "a"), hits(place)), ("ours", 1))
-    same(sorted(tree(place.path("b1/default/resources"))), [b"a"])
+    not_served(place, "gone")
+    same(tree(place.path("b1/default/resources")), {b"a": b"ours", b"gone": b"old"})
 
 
 def any_version(place):

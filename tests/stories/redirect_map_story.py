@@ -9,7 +9,7 @@ import time
 
 from disk_story import MIB, Mounted
 from read_story import reading
-from redirect_story import ROOT, ZIP, away, extensions, files, has_only, kept_by_both, put, read_from, redirecting, rule, seen
+from redirect_story import ROOT, ZIP, away, extensions, files, has_only, put, read_from, redirecting, rule, seen
 from support import content_of, flaky, main, replace, same, until
 
 QUICK = {"checkpoint_interval_ms": 100}
@@ -27,7 +27,8 @@ def told_to_openviking(place):
     for name in ("a.zip", "b.pdf", "c.txt", "d/e.zip"):
         put(place, name, 3)
     away(place, "a.zip", "b.pdf", "d/e.zip")
-    kept_by_both(place, 3)
+    for name in ("a.zip", "b.pdf", "d/e.zip"):
+        read_from(place, name, "one, two")
     same(place.stop(), 0)
     found = entries_of(place)
     same((found["version"], sorted(found["entries"])), (1, ["a.zip", "b.pdf"]))
@@ -183,7 +184,7 @@ def kept_elsewhere(place):
     redirecting(place, ZIP)
     put(place, "a.zip", 3)
     away(place, "a.zip")
-    kept_by_both(place, 1)
+    read_from(place, "a.zip", "one, two")
     same(place.stop(), 0)
 
 
@@ -209,6 +210,18 @@ def under_another_name(place):
     same(entries_of(place)["entries"], {"a.zip": {"targets": ["uno", "two"]}})
 
 
+def told_later(place):
+    """A target keeps the file long after the other one, and no client changes anything since."""
+    redirecting(place, ZIP, knarr=QUICK)
+    place.say("one.control", "link fail retry io")
+    put(place, "a.zip", 3)
+    has_only(place, "primary")
+    until(lambda: os.path.exists(place.path(MAP)), "the map is written")
+    same(entries_of(place)["entries"], {"a.zip": {"targets": ["two"]}})
+    place.say("one.control", "")
+    until(lambda: entries_of(place)["entries"] == {"a.zip": {"targets": ["one", "two"]}}, "the map has both targets")
+
+
 stories = [
     ("OpenViking is told what is redirected", told_to_openviking),
     ("what is redirected outlives the loss of all but the places", without_the_catalog),
@@ -219,6 +232,7 @@ stories = [
     ("nor when the server was killed then", behind_a_crash),
     ("nor with one that makes no sense", that_makes_no_sense),
     ("maps have the new name of a backup", under_another_name),
+    ("a map is written again when one more target keeps a file", told_later),
 ]
 
 if __name__ == "__main__":

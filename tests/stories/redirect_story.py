@@ -46,7 +46,7 @@ def has_only(place, where, *names):
     """The files that a place has, sooner or later."""
     def found():
         there = place.on_primary() if where == "primary" else files_in(place.path(where, "default/resources"))
-        return sorted(name for name in there if not name.endswith(".redirect.json"))
+        return sorted(there)
 
     until(lambda: found() == sorted(names), "%s has just %s" % (where, list(names)))
 

@@ -53,23 +53,24 @@ def nobody_notices(place):
 
 
 def transfers_go_on(place):
-    """Uploads, and downloads in pieces, also while backups begin to serve reads, or end to."""
+    """An upload and a download in pieces, while a backup begins to serve reads, and ends to. Each reload is in the middle of
+    both: the clients wait for the rest of their pipes."""
     place.configure([local(place, "b1")])
     place.start()
-    bodies = [os.urandom(96 << 20) for _ in range(2)]
-    for number, body in enumerate(bodies):
-        with open(place.path("source%d" % number), "wb") as file:
-            file.write(body)
-    place.knarr("put", place.path("source0"), ROOT + "there", "--wait")
-    clients = [place.begin("put", place.path("source1"), ROOT + "new"),
-               place.begin("get", ROOT + "there", place.path("copy"))]
-    reloads = 0
-    while any(client.poll() is None for client in clients):
-        reloads += 1
-        reload(place, local(place, "b1", **(WITH_READS if reloads % 2 else {})))
-    same([client.returncode for client in clients], [0, 0])
-    assert reloads > 1 and content_of(place.path("copy")) == bodies[0]
-    assert content_of(place.path("data/viking/default/resources/new")) == bodies[1]
+    pieces = [os.urandom(12 << 20) for _ in range(8)]
+    place.knarr("put", "-", ROOT + "there", "--wait", stdin=b"".join(pieces))
+    upload = place.begin("put", "-", ROOT + "new")
+    download = place.begin("get", ROOT + "there", "-")
+    for number, piece in enumerate(pieces):
+        upload.stdin.write(piece)
+        upload.stdin.flush()
+        same(download.stdout.read(len(piece)) == piece, True, "piece %d" % number)
+        if piece is not pieces[-1]:
+            same([client.poll() for client in (upload, download)], [None, None])
+            reload(place, local(place, "b1", **({} if number % 2 else WITH_READS)))
+    for client in (upload, download):
+        same((client.communicate(timeout=PATIENCE_SECONDS), client.returncode), ((b"", b""), 0))
+    same(content_of(place.path("data/viking/default/resources/new")) == b"".join(pieces), True, "the upload")
 
 
 def waits_go_on(place):
@@ -133,7 +134,7 @@ def backups_come_and_go(place):
     reload(place, local(place, "b2"))
     place.write(ROOT + "third", "x", "--wait")
     same(names(place, "b1"), ["first", "second"])
-    same(names(place, "b2"), ["second", "third"])
+    until(lambda: names(place, "b2") == ["first", "second", "third"], "it has the older files, too")
     reload(place, local(place, "b1"), local(place, "b2"))  # back again: as a whole
     place.in_sync()
     same(names(place, "b1"), ["first", "second", "third"])
@@ -265,16 +266,15 @@ def needs_a_restart(place):
     place.stop()
     place.start()
     place.write(ROOT + "b", "x", "--wait")
-    same(names(place, "b2"), ["b"])
+    until(lambda: names(place, "b2") == ["a", "b"], "it has both")
 
 
 def another_name(place):
-    """Found when the old journal has ended already: the server goes on as it was."""
+    """The marker tells that it is the same place."""
     place.configure([local(place, "b1")])
     place.start()
     place.write(ROOT + "a", "x", "--wait")
-    place.configure([backup("new", place.path("b1"))])
-    has(place.refused("reload"), "knarrd backup rename b1 new")
+    same(reload(place, backup("new", place.path("b1")))["status"], "done")
     place.write(ROOT + "b", "x", "--wait")
     same(names(place, "b1"), ["a", "b"])
 
@@ -370,7 +370,7 @@ stories = [
     ("a file that went is not there again when policies change back", removed_files_stay_removed),
     ("a wrong file changes nothing, and all that is wrong is told", wrong_files),
     ("what needs a restart is named, and nothing else is changed", needs_a_restart),
-    ("a backup that is not the one it was called changes nothing", another_name),
+    ("a backup with another name goes on where it was", another_name),
     ("a backup that gets another name while it is down keeps what it has", another_name_while_down),
     ("a plan tells what would change, and changes nothing", plans),
     ("a server that is killed in a reload loses nothing", killed_in_a_reload),

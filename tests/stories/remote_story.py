@@ -205,7 +205,7 @@ def not_mounted(place):
     worker = Worker(place)
     for i in range(2):
         place.write(ROOT + "b%d" % i, "2")
-        until(lambda: "is not the place that was there" in place.status("far")["reason"], "it is refused")
+        until(lambda: "there is nothing of 'far'" in place.status("far")["reason"], "it is refused")
         same(place.status("far")["pending"], i + 1)
         same(os.listdir(place.path("far")), [])
         if i == 0:
@@ -477,16 +477,15 @@ def redirected(place):
 
 
 def looked_at(place):
-    """doctor probes through the worker, beside the server and without it."""
+    """doctor asks the server; without one it probes through the worker."""
     place.configure([FAR])
     place.start()
     worker = Worker(place)
     place.write(ROOT + "a", "1", "--wait")
-    for _ in range(2):
-        found = place.run("doctor", name="knarrd").stdout.decode()
-        has(found, "remote at far: a probe was written, read, overwritten", "Backup far space")
-        if len(place.servers) > 1:
-            same(place.stop(), 0)
+    has(place.run("doctor", name="knarrd").stdout.decode(), "the server says: idle")
+    same(place.stop(), 0)
+    found = place.run("doctor", name="knarrd").stdout.decode()
+    has(found, "remote at far: a probe was written, read, overwritten", "Backup far space")
     same(worker.stop(), 0)
     looking = subprocess.Popen([os.path.join(place.programs, "knarrd"), "doctor"], cwd=place.directory,
                                env=place.environment(), stdout=subprocess.PIPE)
@@ -548,6 +547,33 @@ def known_by_its_key(place):
     place.knarr("worker", "allow", "far", "--", public_key(place, "far-key"))
     until(lambda: place.status("far")["pending"] == 0, "it is again")
     same(content_of(place.path("far/default/resources/a")), b"2")
+
+
+def one_key(place):
+    """Somebody copied a key file: the first backup in ov.conf has the key, and the other one tells why it is down."""
+    port, = free_ports(1)
+    place.configure([FAR, {"name": "near", "backend": "remote"}],
+                    knarr={"worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": place.path("keys")})
+    place.knarr("keygen", place.path("key"))
+    place.knarr("worker", "allow", "far", place.path("key"))
+    has(place.run("worker", "allow", "near", place.path("key")).stderr.decode(), "keys/far", "keys/near")
+    place.start()
+    for name in ("near", "far"):
+        Worker(place, "tcp://127.0.0.1:%d" % port, name, key=place.path("key"),
+               server_key=place.path("keys/server"), backup=backup(name, place.path(name)))
+    place.write(ROOT + "a", "1")
+    until(lambda: place.status("far")["pending"] == 0, "the first is in sync")
+    until(lambda: place.status("near")["state"] == "down", "the other is down")
+    has(place.status("near")["reason"], "keys/near holds the same key as ", "keys/far, so only 'far' has it")
+    same(os.path.exists(place.path("near/default")), False)
+    place.knarr("reload")
+    has(place.run("doctor").stdout.decode(), "keys/near has the key of ")
+    place.knarr("keygen", place.path("other"))
+    place.knarr("worker", "revoke", "near")
+    place.knarr("worker", "allow", "near", place.path("other"))
+    Worker(place, "tcp://127.0.0.1:%d" % port, "near", key=place.path("other"),
+           server_key=place.path("keys/server"), backup=backup("near", place.path("near")))
+    place.in_sync()
 
 
 def several_keys(place):
@@ -891,6 +917,7 @@ if __name__ == "__main__":
         ("doctor looks at its place through the worker", looked_at),
         ("a worker has the backup that its key is for, and no other", known_by_its_key),
         ("a backup may have several keys, which come and go one by one", several_keys),
+        ("of two backups with one key the first has it", one_key),
         ("a worker's key opens nothing to clients", both_have_keys),
         ("a worker's region needs no open port", apart(outbound_only)),
         ("what goes far may go compressed", apart(compressed)),

@@ -241,7 +241,7 @@ def status_moves(place):
     """The lag grows while it is down, and nothing is left of it afterwards."""
     one_flaky(place)
     place.start()
-    same(place.status()["state"], "idle")
+    until(lambda: place.status()["state"] == "idle", "idle")
     place.say("control", "change down")
     place.write("viking://resources/a", "abc")
     first = until(lambda: place.status()["pending"] == 1 and place.status(), "one is pending")
@@ -288,7 +288,8 @@ def coalesced(place):
 def one_bad_path(place):
     """One path fails for ever: it is quarantined, with its reason, and costs the others nothing."""
     one_flaky(place, retry_quarantine_after_failures=2, retry_max_retries_per_round=1,
-              knarr={"quarantine_ms": 600000})
+              knarr={"quarantine_ms": 600000, "breaker_max_ms": 600000},
+              retry_backoff_base_ms=60000)
     place.start()
     place.say("control", "change fail retry io path=bad")
     place.write("viking://resources/bad", "bad")

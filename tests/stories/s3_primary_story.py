@@ -5,6 +5,8 @@ import concurrent.futures
 import json
 import os
 import shutil
+import signal
+import socket
 import sys
 import threading
 import time
@@ -18,12 +20,19 @@ from proxy import Proxy
 from read_story import reading
 from s3_story import ROOT, objects, store
 from services import Ceph
-from support import backup, files_in, has, main, same, until
+from support import Place, backup, files_in, has, is_internal, main, same, seconds_of, until
 
 AT_ONCE = 6
 BACKLOG = 400
 PATIENCE_SECONDS = 20
+SILENT_SECONDS = 15  # of a lease, until another machine may take the primary
 DENIED = lambda ask: (403, [], b"<?xml version='1.0'?><Error><Code>AccessDenied</Code></Error>")
+
+
+def files_of(service):
+    """The names of all files in the bucket, but for what is internal."""
+    names = [key for key in objects(service) if key and key[-1] != "/"]
+    return [name for name in names if not is_internal(os.fsencode(os.path.basename(name)))]
 
 
 def side_by_side(place):
@@ -54,7 +63,7 @@ def beside_a_list(place):
         place.configure([backup("one", place.path("one"))],
                         agfs={"backend": "s3", "s3": store(proxy)["s3"],
                               "redirects": [redirect.rule(redirect.extensions(r"\.bin"), "one")]})
-        place.on_primary = lambda: [name for name in objects(service) if name and name[-1] != "/"]
+        place.on_primary = lambda: files_of(service)
         place.start()
         place.write(ROOT + "d/a", "before")
         asked, answer = threading.Event(), threading.Event()
@@ -158,11 +167,70 @@ def other_on_a_backup(place):
     same(open(place.path("one/default/resources/c.txt")).read(), "xxxxx")
 
 
+def leases(service):
+    return [key for key in service.objects("") if key.endswith(".knarr-lease")]
+
+
+def another(place, service, host=None):
+    """A server with a workspace of its own for the same primary, on this machine or as on another one."""
+    other = Place(place.programs, os.path.join(place.directory, "other"))
+    other.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
+    if host:
+        rename = "hostname %s && exec \"$@\"" % host
+        other.before = ["unshare", "--uts", "sh", "-c", rename, "sh"]
+    return other
+
+
+def one_server(place):
+    """Only one server uses a primary.  Another machine takes over when the first server is dead, and the same machine at once."""
+    with Ceph() as service:
+        place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
+        place.start()
+        place.write(ROOT + "a", "x")
+        os.mkdir(place.path("other"))
+        other = another(place, service, "elsewhere")
+        try:
+            refused = other.spawn()
+            same(refused.wait(PATIENCE_SECONDS), 1)
+            has(other.said(), "another server (%s:%s) uses" % (socket.gethostname(), place.path("data")))
+            same(place.knarr("read", ROOT + "a"), "x")
+            place.stop(signal.SIGKILL)
+            same(seconds_of(place.start) < SILENT_SECONDS, True)
+            place.stop(signal.SIGKILL)
+            same(SILENT_SECONDS <= seconds_of(other.start) < 25, True)
+            has(other.said(), "it has 15 s to answer")
+            same(other.knarr("read", ROOT + "a"), "x")
+            same(other.stop(), 0)
+            same(leases(service), [])
+        finally:
+            other.close()
+
+
+def frozen(place):
+    """A server that another one replaced meanwhile ends when it wakes up."""
+    with Ceph() as service:
+        place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
+        first = place.start()
+        os.mkdir(place.path("other"))
+        other = another(place, service, "elsewhere")
+        try:
+            first.send_signal(signal.SIGSTOP)
+            other.start()
+            first.send_signal(signal.SIGCONT)
+            same(first.wait(PATIENCE_SECONDS), 1)
+            has(place.said(), "another server (elsewhere:%s) uses" % other.path("data"))
+            other.write(ROOT + "a", "x")
+            same(len(leases(service)), 1)
+        finally:
+            first.send_signal(signal.SIGCONT)
+            other.close()
+
+
 def in_a_bucket(story):
     def tell(place):
         with Ceph() as service:
             place.primary = {"backend": "s3", "s3": store(service)["s3"]}
-            place.on_primary = lambda: [name for name in objects(service) if name and name[-1] != "/"]
+            place.on_primary = lambda: files_of(service)
             story(place)
     return tell
 
@@ -178,6 +246,8 @@ if __name__ == "__main__":
           ("nobody waits while a directory is listed", beside_a_list),
           ("a directory that the service does not list holds up nothing else", beside_a_closed_one),
           ("clients read while a backup is filled", beside_a_backlog),
+          ("one server uses a primary, and another machine follows a dead server", one_server),
+          ("a server that was replaced while it was frozen ends", frozen),
           ("a forecast counts the files of a bucket", forecast),
           ("what is only in a bucket outlives the loss of all that was known of it", only_in_a_bucket)] +
          [(sentence, in_a_bucket(story)) for sentence, story in stories if story in HERE])

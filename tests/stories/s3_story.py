@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -535,9 +536,9 @@ def faults(place, service):
         place.knarr("rm", "-r", ROOT + "large")
         clients = place.workload("--threads", "8")
         time.sleep(15)
+        until(lambda: set(proxy.failed) == set(FAULTS), "each fault has happened")
         proxy.judge = lambda method, path: None
         place.judge(clients)
-        same(set(proxy.failed), set(FAULTS))
         same_as(place, service)
 
 
@@ -684,7 +685,7 @@ def is_over(asked):
 
 
 def asked(place, proxy, command):
-    """"2 HEAD, PUT", and "-" if nothing was asked."""
+    """"2 HEAD, PUT", and "-" if nothing was asked; without the lease of the primary, which is renewed every 5 s."""
     proxy.count()
     place.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     place.in_sync()
@@ -693,6 +694,8 @@ def asked(place, proxy, command):
         time.sleep(0.5)
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
+        if ".knarr-lease" in request:
+            continue
         counts["LIST" if "list-type" in request else request.split()[0]] += times
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"
 
@@ -710,6 +713,7 @@ def requests(place, service):
                 place.write(ROOT + name, "before", "--wait")
             found.append([asked(place, proxy, command) for command in OPERATIONS.values()])
             same(place.stop(), 0)
+            shutil.rmtree(place.path("data"))  # a workspace keeps its primary
     with open(os.path.join(os.path.dirname(__file__), "..", "..", "docs", "PERFORMANCE.md")) as file:
         told = [line.split(" | ")[:3] for line in file if line.startswith("| ")]
     same([row for row in zip(OPERATIONS, *found) if ["| " + row[0], *row[1:]] not in told], [])

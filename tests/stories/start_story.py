@@ -43,7 +43,7 @@ def fails(place, code, *parts):
 
 def guide(place):
     place.write_conf(GUIDE)
-    has(place.knarr("doctor", name="openviking-server"), "All checks passed.")
+    has(place.knarr("doctor", name="openviking-server"), "1 warning(s)")  # both are on one disk
     place.start("openviking-server")
     place.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
                 "multi-write check", "--wait", name="openviking")
@@ -62,7 +62,7 @@ def guide(place):
 
 
 def guide_history(place):
-    """"Multi-write only replicates writes that happen after it is enabled.\""""
+    """Other than in the guide, a new backup gets the older files, too."""
     place.configure([])
     place.start()
     place.write("viking://resources/old", "old")
@@ -70,7 +70,8 @@ def guide_history(place):
     place.configure()
     place.start()
     place.write("viking://resources/new", "new", "--wait")
-    same(tree(place.path("b1/default/resources")), {b"new": b"new"})
+    place.in_sync()
+    same(tree(place.path("b1/default/resources")), {b"old": b"old", b"new": b"new"})
 
 
 def guide_recovers(place):
@@ -158,7 +159,6 @@ def with_one_write(place, items):
 def renamed(place):
     with_one_write(place, [backup("old", place.path("b"))])
     place.configure([backup("new", place.path("b"))])
-    fails(place, 1, "knarrd backup rename old new")
     same(place.run("backup", "rename", "old", "new").returncode, 0)
     place.start()
     place.write("viking://resources/b", "two", "--wait")
@@ -179,38 +179,6 @@ def renamed_while_down(place):
     same(place.stop(), 0)
     configure("new", "")
     until(lambda: tree(place.path("b/default/resources")) == {b"a": b"one"}, "it has all")
-
-
-def moved(place):
-    with_one_write(place, [backup("b", place.path("b"))])
-    place.configure([backup("b", place.path("elsewhere"))])
-    fails(place, 1, "is not where it was", "knarrd backup accept b")
-    same(place.run("backup", "accept", "b", name="knarrd").returncode, 0)
-    place.start()
-    place.write("viking://resources/b", "two", "--wait")
-    # A new, empty backup: only what was written since is owed to it.
-    same(tree(place.path("elsewhere/default/resources")), {b"b": b"two"})
-    same(tree(place.path("b/default/resources")), {b"a": b"one"})
-
-
-def swapped(place):
-    both = [backup("b1", place.path("p1")), backup("b2", place.path("p2"))]
-    with_one_write(place, both)
-    place.configure([backup("b1", place.path("p2")), backup("b2", place.path("p1"))])
-    fails(place, 1, "was called 'b2' until now")
-    place.configure(both)
-    place.start()
-
-
-def lost(place):
-    """The directory is gone, as when a disk was not mounted: never filled silently."""
-    with_one_write(place, [backup("b", place.path("b"))])
-    os.rename(place.path("b"), place.path("unmounted"))
-    fails(place, 1, "is not where it was")
-    os.rmdir(place.path("b"))  # what the look at it has made
-    os.rename(place.path("unmounted"), place.path("b"))
-    place.start()
-    place.write("viking://resources/b", "two", "--wait")
 
 
 def catalog_set_aside(place):
@@ -257,6 +225,7 @@ def rename_mistakes(place):
         done = place.run("backup", "rename", *words, name="knarrd")
         same((done.returncode, why in done.stderr), (1, True), done.stderr)
     same(place.run("backup", "rename", "b", name="knarrd").returncode, 2)
+    same(place.run("accept", name="knarrd").returncode, 2)
     same(place.run("backup", "accept", "nobody", name="knarrd").returncode, 1)
     place.start()
     done = place.run("backup", "accept", "b", name="knarrd")
@@ -278,7 +247,7 @@ def no_such_command(place):
 
 
 def server_help(place):
-    for words in ("doctor", "backup rename OLD NEW", "backup accept NAME", "--config"):
+    for words in ("doctor", "accept NAME|primary", "backup rename OLD NEW", "--config"):
         has(place.knarr("--help", name="knarrd"), words)
 
 
@@ -421,8 +390,12 @@ def says_ready(place):
     server = place.spawn()
     line = server.stdout.readline().decode()
     assert re.match(r"knarrd \S+ is ready at ipc://", line), line
-    mode = os.stat(place.path("data/.knarr/knarr.sock")).st_mode & 0o777
-    assert mode & 0o077 == 0 or os.stat(place.path("data/.knarr")).st_mode & 0o077 == 0
+    same(place.stop(), 0)
+    for umask, others in ((0o077, 0), (0o022, 0), (0o002, 0), (0, 0), (0o007, 0o070)):  # the last: as the package's service
+        place.as_user = {"umask": umask}
+        place.start()
+        same(os.stat(place.path("data/.knarr/knarr.sock")).st_mode & 0o077, others, "umask %03o" % umask)
+        same(place.stop(), 0)
 
 
 def without_backups(place):
@@ -466,17 +439,14 @@ def restarts_unnoticed(place):
 
 stories = [
     ("the guide's text works word by word", guide),
-    ("what was there before is not replicated, as the guide says", guide_history),
+    ("what was there before is replicated, too", guide_history),
     ("the guide's other examples load", guide_recovers),
     ("a broken configuration is status 2 with every problem, and makes nothing", all_problems),
     ("a missing configuration is status 2", no_file),
     ("a problem names the file that it is in", other_file),
     ("a second server on a workspace is refused", second_instance),
-    ("a backup's new name is noticed, and accepted when told", renamed),
+    ("a backup gets a new name when told", renamed),
     ("a backup that got its new name while it was down gets all", renamed_while_down),
-    ("a backup's new place is noticed, and begins anew when told", moved),
-    ("two backups that changed places are noticed", swapped),
-    ("a backup whose directory is gone is noticed", lost),
     ("a catalog that was set aside is made anew", catalog_set_aside),
     ("a backup that was left out for a while is made equal", left_out),
     ("mistakes in backup commands are told", rename_mistakes),

@@ -21,9 +21,10 @@ import sys
 import tempfile
 import time
 
-# The mutants, of whom many hang, are given less.
+# How long one step may take.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
 END_SECONDS = 20
+DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")
 LOG_BYTES = 6000  # of its end, told with a failure
 
 
@@ -71,6 +72,9 @@ class Place:
         self.servers = []
         self.clients = []
         self.server_environment = {}
+        self.as_user = {}  # or nobody(): servers are not root
+        self.before = []  # a command that runs the server
+        self.disks = []
         # s3_primary_story.py has another one.
         self.primary = {"backend": "local"}
         self.on_primary = lambda: files_in(self.path("data/viking/default/resources"))
@@ -88,9 +92,9 @@ class Place:
 
     # ---- the configuration -------------------------------------------------------------
 
-    def configure(self, items=None, knarr=None, agfs=None, **backups):
-        """One backup "b1" in b1/ unless told otherwise; quick retries."""
-        settings = {"breaker_max_ms": 200, "journal_segment_bytes": 1 << 20,
+    def configure(self, items=None, knarr=None, agfs=None, server=None, **backups):
+        """One backup "b1" in b1/ unless told otherwise; quick retries; no HTTP."""
+        settings = {"http": False, "breaker_max_ms": 200, "journal_segment_bytes": 1 << 20,
                     "read_patience_ms": PATIENCE_SECONDS * 1000, **(knarr or {})}
         if items is None:
             items = [backup("b1", self.path("b1"))]
@@ -99,8 +103,8 @@ class Place:
             both["backups"] = {"retry_interval_ms": 50, "retry_backoff_base_ms": 10,
                                "write_ack_timeout_ms": PATIENCE_SECONDS * 1000,
                                "items": items, **backups}
-        self.write_conf(json.dumps({"storage": {"workspace": self.path("data"), "agfs": both}},
-                                   indent=1))
+        self.write_conf(json.dumps({"server": server or {}, "storage": {
+            "workspace": self.path("data"), "agfs": both}}, indent=1))
 
     def write_conf(self, text):
         replace(self.conf, text)
@@ -114,11 +118,20 @@ class Place:
 
     def spawn(self, name="knarrd", more=()):
         server = subprocess.Popen(
-            [os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
+            [*self.before, os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log,
-            env={**self.environment(), **self.server_environment})
+            env={**self.environment(), **self.server_environment}, **self.as_user)
         self.servers.append(server)
         return server
+
+    def nobody(self):
+        os.chown(self.directory, 65534, 65534)
+        self.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
+
+    def disk(self, file_system, path):
+        """A new small disk, "exfat" or "ntfs", until the end."""
+        self.disks.append(path)
+        subprocess.run([DISK, file_system, path], check=True, stdout=subprocess.DEVNULL)
 
     def start(self, name="knarrd"):
         server = self.spawn(name)
@@ -242,6 +255,8 @@ class Place:
             end_gently(server)
             server.stdout.close()
         self.log.close()
+        for path in self.disks:
+            subprocess.run([DISK, "off", path], check=True)
 
 
 def end_gently(server):
@@ -292,15 +307,16 @@ def failed_operations(path, run=0):
 OPENVIKINGS = (b"backend_meta.json", b"_system", b".sync_log.json", b".redirect.json")
 
 
+def is_internal(name):
+    return name.startswith(b".knarr") or name in OPENVIKINGS
+
+
 def tree(directory):
     """All that is below, but for what is internal: {relative path: content, or None}."""
     found = {}
     for here, directories, files in os.walk(os.fsencode(directory)):
-        directories[:] = [d for d in directories
-                          if not d.startswith(b".knarr") and d not in OPENVIKINGS]
-        for name in directories + files:
-            if name.startswith(b".knarr") or name in OPENVIKINGS:
-                continue
+        directories[:] = [name for name in directories if not is_internal(name)]
+        for name in directories + [name for name in files if not is_internal(name)]:
             path = os.path.join(here, name)
             inside = os.path.relpath(path, os.fsencode(directory))
             try:

@@ -287,16 +287,14 @@ every_message_has_a_name_a_speaker_and_a_hearer(void)
 static void
 every_message_has_a_seed_for_the_fuzzer(void)
 {
-    static const char here[] = __FILE__;
-    int above = (int) (strstr(here, "transport/message_test.c") - here);
-
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         struct message message = every_message(tag, 2);
         size_t length = message_pack(&message, packed, HEADER_BYTES_MAX);
         char path[1024];
         FILE *file;
 
-        snprintf(path, sizeof path, "%.*sfuzz/corpus/message/%s", above, here, message_name(tag));
+        snprintf(path, sizeof path, "%s/fuzz/corpus/message/%s", TESTS_DIRECTORY,
+            message_name(tag));
         file = fopen(path, "rb");
         if (!file && getenv("KNARR_SEEDS")) {
             file = fopen(path, "wb");

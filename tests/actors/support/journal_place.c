@@ -6,7 +6,7 @@
 
 #include <czmq.h>
 
-enum { PATIENCE_MS = 60000, TOLD_MAX = 16 };
+enum { PATIENCE_MS = 60000, SOON_MS = 100, TOLD_MAX = 16 };
 
 char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
@@ -19,13 +19,27 @@ static size_t told_count;
 static zsock_t *mouth; /* what is said into it, the journal hears */
 struct envelope *journal_heard;
 
+static const struct message *
+hear(struct inbox *inbox, int patience_ms)
+{
+    do {
+        envelope_close(&journal_heard);
+        journal_heard = inbox_wait(inbox, -1, patience_ms);
+    } while (journal_heard && envelope_message(journal_heard)->tag == REACH);
+    return journal_heard ? envelope_message(journal_heard) : NULL;
+}
+
 const struct message *
 journal_hear(struct inbox *inbox)
 {
-    envelope_close(&journal_heard);
-    journal_heard = inbox_wait(inbox, -1, PATIENCE_MS);
-    check(journal_heard);
+    check(hear(inbox, PATIENCE_MS));
     return envelope_message(journal_heard);
+}
+
+const struct message *
+journal_hear_soon(struct inbox *inbox)
+{
+    return hear(inbox, SOON_MS);
 }
 
 void

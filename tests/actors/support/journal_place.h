@@ -27,7 +27,9 @@ void journal_stop(void);
 void journal_end(void);                /* and all that is there goes */
 void journal_run(const char *command); /* in its directory */
 
+/* But for REACH, which comes when it will. */
 const struct message *journal_hear(struct inbox *);
+const struct message *journal_hear_soon(struct inbox *); /* NULL: nothing comes */
 void journal_say(struct message);
 void journal_say_with(struct message, struct body *take_body);
 void journal_flushed(uint64_t ticket);

@@ -61,6 +61,13 @@ promise(uint64_t seq, enum change_kind kind, const char *path, struct wait *wait
 }
 
 void
+promise_file(uint64_t seq, const char *path, uint64_t size)
+{
+    ledger_promise(ledger, 0,
+        &(struct promise){ .seq = seq, .kind = PUT, .path = path, .size = size }, NULL);
+}
+
+void
 await_order(void)
 {
     for (unsigned tries = 0; !ledger_next(ledger, 0, &ledger_order); tries++) {

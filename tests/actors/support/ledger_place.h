@@ -17,6 +17,7 @@ void follow_ledger(uint64_t window_items); /* by another one that has what is sa
 void end_ledger(void);
 
 void promise(uint64_t seq, enum change_kind, const char *path, struct wait *);
+void promise_file(uint64_t seq, const char *path, uint64_t size);
 void await_order(void); /* the next one, however long that takes */
 
 #endif

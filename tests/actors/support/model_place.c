@@ -283,10 +283,10 @@ model_check_fresh(struct ledger *ledger, struct backend *primary, struct backend
     model_paths_free(paths);
 }
 
-/* The path is gone on the primary: it goes, and directories above it are made. */
+/* The path is gone on the primary: it goes if a change removed it, and directories above it are made. */
 static enum outcome
 absent(struct backend *primary, struct backend *backup, const char *path, uint64_t seq,
-    enum cause *cause)
+    bool removes, enum cause *cause)
 {
     struct change change = { .kind = REMOVE, .path = path, .seq = seq };
     struct view parent = path_parent(view_of(path));
@@ -295,7 +295,7 @@ absent(struct backend *primary, struct backend *backup, const char *path, uint64
     char *above = view_dup(parent);
 
     if (parent.length == 1 || (model_look(backup, above, &entry) && entry.is_directory)) {
-        outcome = model_apply(backup, change, NULL, cause);
+        outcome = removes ? model_apply(backup, change, NULL, cause) : DONE;
         free(above);
         return *cause == CAUSE_DIRECTORY_NOT_EMPTY ? DONE : outcome;
     }
@@ -316,7 +316,7 @@ absent(struct backend *primary, struct backend *backup, const char *path, uint64
 
 enum outcome
 model_path_by_state(struct backend *primary, struct backend *backup, const char *path, uint64_t seq,
-    enum cause *cause)
+    bool removes, enum cause *cause)
 {
     struct change change = { .kind = PUT, .path = path, .seq = seq };
     char bytes[MODEL_BYTES];
@@ -327,8 +327,10 @@ model_path_by_state(struct backend *primary, struct backend *backup, const char 
         return REFUSED;
     }
     if (!model_wants(primary, path, &entry))
-        return absent(primary, backup, path, seq, cause);
+        return absent(primary, backup, path, seq, removes || model_look(primary, path, &entry),
+            cause);
     change.mode = entry.mode;
+    change.mtime_ns = entry.mtime_ns;
     change.kind = entry.is_directory ? MKDIR : PUT;
     if (!entry.is_directory)
         change.size = model_content(primary, path, bytes);
@@ -337,7 +339,7 @@ model_path_by_state(struct backend *primary, struct backend *backup, const char 
 
 enum outcome
 model_prune(struct backend *primary, struct backend *backup, const char *path, uint64_t seq,
-    enum cause *cause,
+    bool removes, enum cause *cause,
     void (*passed)(void *context, uint64_t seq, const char *path, bool is_directory), void *context)
 {
     struct model_paths *paths = memory_new(sizeof *paths);
@@ -357,12 +359,13 @@ model_prune(struct backend *primary, struct backend *backup, const char *path, u
             continue;
         }
         change.path = paths->at[i];
-        if (!model_wants(primary, paths->at[i], &entry) || (is_file && entry.is_directory))
+        if (removes &&
+            (!model_wants(primary, paths->at[i], &entry) || (is_file && entry.is_directory)))
             outcome = model_apply(backup, change, NULL, cause);
     }
     model_paths_free(paths);
     if (outcome == DONE && !model_is_closed(view_of(path)) && !model_wants(primary, path, &entry))
-        outcome = absent(primary, backup, path, seq, cause);
+        outcome = absent(primary, backup, path, seq, removes, cause);
     return outcome;
 }
 

@@ -47,10 +47,10 @@ void model_check_fresh(struct ledger *, struct backend *primary, struct backend 
 
 /* The path as the primary has it by now; gone there, it goes here. */
 enum outcome model_path_by_state(struct backend *primary, struct backend *backup, const char *path,
-    uint64_t seq, enum cause *cause);
+    uint64_t seq, bool removes, enum cause *cause);
 /* What the primary has not, at and below the path. */
 enum outcome model_prune(struct backend *primary, struct backend *backup, const char *path,
-    uint64_t seq, enum cause *cause,
+    uint64_t seq, bool removes, enum cause *cause,
     void (*passed)(void *context, uint64_t seq, const char *path, bool is_directory),
     void *context);
 

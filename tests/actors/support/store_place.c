@@ -124,13 +124,20 @@ put(uint64_t attempt, const char *path, const char *content)
 void
 put_by_state(uint64_t attempt, const char *path)
 {
-    apply((struct message_apply){ .attempt = attempt, .kind = PUT, .path = view_of(path) }, "");
+    apply((struct message_apply){ .attempt = attempt,
+              .kind = PUT,
+              .path = view_of(path),
+              .removes = true },
+        "");
 }
 
 void
 prune(uint64_t attempt, const char *path)
 {
-    apply((struct message_apply){ .attempt = attempt, .kind = APPLY_PRUNE, .path = view_of(path) },
+    apply((struct message_apply){ .attempt = attempt,
+              .kind = APPLY_PRUNE,
+              .path = view_of(path),
+              .removes = true },
         "");
 }
 
@@ -171,6 +178,15 @@ passed(uint64_t attempt)
     check(last_heard && envelope_message(last_heard)->tag == PASSED);
     check(envelope_message(last_heard)->passed.attempt == attempt);
     return &envelope_message(last_heard)->passed;
+}
+
+const struct message_extra *
+extra(uint64_t attempt)
+{
+    hear(PATIENCE_MS);
+    check(last_heard && envelope_message(last_heard)->tag == EXTRA);
+    check(envelope_message(last_heard)->extra.attempt == attempt);
+    return &envelope_message(last_heard)->extra;
 }
 
 const struct message_flushed *

@@ -35,6 +35,8 @@ const struct message_flushed *flushed(uint64_t ticket);
 bool is_silent(void);
 /* What it passed over, which must come next. */
 const struct message_passed *passed(uint64_t attempt);
+/* What it holds, likewise. */
+const struct message_extra *extra(uint64_t attempt);
 /* Whether the place could be opened, which comes first. */
 const struct message_reached *reached(void);
 

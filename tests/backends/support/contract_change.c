@@ -10,7 +10,7 @@ contract_mkdir_makes_a_directory(const struct subject *subject)
         check(
             change(&scene, (struct change){ .kind = MKDIR, .path = "/a/b", .mode = 0750 }) == DONE);
     check(is_directory(&scene, "/a/b"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0750);
     check(names_are(&scene, "/a/b", ""));
     scene_end(&scene);
@@ -26,7 +26,7 @@ contract_mkdir_keeps_what_is_there(const struct subject *subject)
     check(change(&scene, (struct change){ .kind = MKDIR, .path = "/a", .mode = 0700 }) == DONE);
     check(is_file(&scene, "/a/f", "stays"));
     check(is_directory(&scene, "/a"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0700);
     scene_end(&scene);
 }
@@ -191,7 +191,7 @@ contract_link_makes_a_second_file(const struct subject *subject)
     check(link_file(&scene, "/a/f", "/b/c/g") == DONE);
     check(is_file(&scene, "/a/f", "text"));
     check(is_file(&scene, "/b/c/g", "text"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0600);
     check(names_are(&scene, "/b/c", "g|"));
     scene_end(&scene);
@@ -208,10 +208,10 @@ contract_linked_files_are_two(const struct subject *subject)
     check(link_file(&scene, "/f", "/h") == DONE);
     check(set_mode(&scene, "/g", 0600) == DONE);
     check(is_file(&scene, "/g", "text"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0600);
     check(is_file(&scene, "/f", "text"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0644);
     check(put(&scene, "/f", "new") == DONE);
     check(is_file(&scene, "/g", "text") && is_file(&scene, "/h", "text"));
@@ -289,12 +289,12 @@ contract_chmod_sets_modes(const struct subject *subject)
     for (size_t i = 0; i < 2 * sizeof modes / sizeof *modes; i++) {
         check(set_mode(&scene, "/a/f", modes[i / 2]) == DONE);
         check(is_file(&scene, "/a/f", "text"));
-        if (scene.kind->traits & KEEPS_MODE)
+        if (keeps_mode(&scene))
             check(scene.entry.mode == modes[i / 2]);
     }
     check(set_mode(&scene, "/a", 0711) == DONE);
     check(is_directory(&scene, "/a"));
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0711);
     check(set_mode(&scene, "/none", 0644) == REFUSED);
     check(scene.report.cause == CAUSE_NOT_FOUND);

@@ -179,7 +179,7 @@ compare(struct scene *scene)
             check(is_directory(scene, item->path));
         if (item->state == FILE_THERE)
             check(is_file(scene, item->path, item->text));
-        if (item->state != NOTHING && (scene->kind->traits & KEEPS_MODE))
+        if (item->state != NOTHING && keeps_mode(scene))
             check(scene->entry.mode == item->mode);
     }
 }
@@ -195,12 +195,14 @@ void
 contract_changes_repeat(const struct subject *subject)
 {
     static const uint32_t modes[] = { 0755, 0711, 0777, 0700 }; /* all let their owner in */
+    const char *const told = getenv("KNARR_TEST_STEPS");
+    const int steps = told ? atoi(told) : subject->steps ? subject->steps : STEPS;
     struct scene scene;
     uint64_t seed = 42;
 
     scene_begin(&scene, subject);
     model_reset();
-    for (int step = 0; step < (subject->steps ? subject->steps : STEPS); step++) {
+    for (int step = 0; step < steps; step++) {
         const struct change what = { .kind = (enum change_kind) draw(&seed, STUB),
             .path = items[draw(&seed, PATHS)].path,
             .to = items[draw(&seed, PATHS)].path,

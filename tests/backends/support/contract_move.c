@@ -14,7 +14,7 @@ contract_rename_moves_a_file(const struct subject *subject)
     check(is_nothing(&scene, "/a/f"));
     check(is_file(&scene, "/b", "text"));
     check(scene.entry.mtime_ns == mtime_ns);
-    if (scene.kind->traits & KEEPS_MODE)
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0600);
     scene_end(&scene);
 }

@@ -23,9 +23,10 @@ contract_put_makes_a_file(const struct subject *subject)
     check(act_wait(&act) == DONE);
     check(act.consumed == 5);
     check(is_file(&scene, "/f", "hello"));
-    check(scene.entry.size == 5);
-    check(scene.entry.mtime_ns == 1234567890987654321);
-    if (scene.kind->traits & KEEPS_MODE)
+    check(entry_difference(&scene.entry,
+              &(struct entry){ .size = 5, .mtime_ns = 1234567890987654321, .has_no_mode = true }) ==
+        NULL);
+    if (keeps_mode(&scene))
         check(scene.entry.mode == 0640);
     scene_end(&scene);
 }

@@ -52,11 +52,12 @@ int
 folder_count(const char *path)
 {
     DIR *stream = opendir(path);
+    const struct dirent *entry;
     int count = -2; /* "." and ".." */
 
     check(stream);
-    while (readdir(stream))
-        count++;
+    while ((entry = readdir(stream)) != NULL)
+        count += strcmp(entry->d_name, ".knarr-keeps") != 0; /* each local place has that */
     closedir(stream);
     return count;
 }

@@ -43,6 +43,13 @@ struct scene {
     size_t got;         /* by the last read */
 };
 
+/* Of the place; the entry of a lookup there knows. */
+static inline bool
+keeps_mode(const struct scene *scene)
+{
+    return scene->kind->traits & KEEPS_MODE && !scene->entry.has_no_mode;
+}
+
 void scene_begin(struct scene *, const struct subject *);
 void scene_end(struct scene *);
 struct backend *scene_open(struct scene *, bool is_reader); /* another handle */

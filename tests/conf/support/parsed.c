@@ -91,8 +91,7 @@ expect_problems(const struct parsed *parsed, const char *const *wanted)
 char *
 read_data(const char *name)
 {
-    const char *here = __FILE__, *cut = strstr(here, "/support/");
-    char *file = memory_print("%.*s/data/%s", (int) (cut - here), here, name);
+    char *file = memory_print("%s/conf/data/%s", TESTS_DIRECTORY, name);
     char *text = memory_new(65536);
     FILE *stream = fopen(file, "r");
 

@@ -1,0 +1,97 @@
+/*
+ * What the journal promises a backup: changes, those that a start finds again, and comparisons.
+ */
+
+#include "actors/ledger_internal.h"
+
+#include <string.h>
+
+static void
+promise_change(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned kind,
+    struct wait *wait)
+{
+    struct mark *old = ledger_known(ledger, b, p->path);
+    bool was_exact = !old || old->state == SENT || old->is_exact;
+    struct mark *mark = ledger_mark(ledger, b, p, kind);
+
+    if (mark)
+        mark->is_exact = was_exact;
+    ledger_hold(ledger, b, mark, wait);
+}
+
+void
+ledger_promise(struct ledger *ledger, unsigned backup, const struct promise *p, struct wait *wait)
+{
+    struct backup *b = &ledger->backups[backup];
+
+    if (!ledger_takes(p->kind)) /* the backup gets new content there */
+        catalog_held_delete(ledger->args.catalog, b->id, p->path);
+    if (p->kind == RENAME)
+        ledger_rename(ledger, b, p, wait);
+    else
+        promise_change(ledger, b, p, p->kind, wait);
+}
+
+void
+ledger_promise_again(struct ledger *ledger, unsigned backup, const struct promise *p)
+{
+    struct backup *b = &ledger->backups[backup];
+
+    if (p->kind == RENAME)
+        ledger_rename_by_state(ledger, b, p, NULL);
+    else
+        promise_change(ledger, b, p,
+            ledger_by_state(p->kind) | (ledger_takes(p->kind) ? REMOVES : 0), NULL);
+}
+
+void
+ledger_compare(struct ledger *ledger, unsigned backup, const struct promise *p, struct wait *wait)
+{
+    struct backup *b = &ledger->backups[backup];
+    /* A tree that was to go is still there, with all that is owed below it.  Nobody removes the root. */
+    const bool removes = (ledger_takes(p->kind) || p->is_excluded) && strcmp(p->path, "/") != 0;
+    unsigned kind = (p->kind == REMOVE_TREE ? LAG_TREE : LAG_PATH) | (removes ? REMOVES : 0);
+
+    if (p->kind == RENAME)
+        ledger_rename_by_state(ledger, b, p, wait);
+    else
+        ledger_hold(ledger, b, ledger_mark_state(ledger, b, p->path, p->seq, kind, p->size), wait);
+}
+
+void
+ledger_was_applied(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
+{
+    struct backup *b = &ledger->backups[backup];
+    struct mark *mark = ledger_find(b, path);
+
+    if (!mark || mark->seq > seq || !mark->is_exact ||
+        (mark->state != QUEUED && mark->state != RESTING) ||
+        (mark->first_seq < seq && ledger_by_state(mark->kind) != LAG_PATH))
+        return; /* of a tree that changed more than once, an earlier change may have failed */
+    ledger_unlist(b, mark);
+    ledger_forget(ledger, b, mark);
+    b->applied++;
+}
+
+/* Directories that this leaves empty go, too: so nothing may come there meanwhile. */
+void
+ledger_prune(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
+{
+    struct mark *mark =
+        ledger_mark_state(ledger, &ledger->backups[backup], path, seq, LAG_PATH | REMOVES, 0);
+
+    if (mark)
+        mark->is_barrier = true;
+}
+
+void
+ledger_resync(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
+{
+    struct backup *b = &ledger->backups[backup];
+    struct mark *mark = ledger_mark_state(ledger, b, path, seq, LAG_TREE, 0);
+
+    if (!mark || mark->state != QUEUED)
+        return;
+    ledger_unlist(b, mark); /* what it finds has to be known before anything is removed */
+    ledger_enqueue(b, mark, true);
+}

@@ -1,0 +1,86 @@
+/*
+ * A path that a comparison found: is the copy here equal, as far as the place can keep that?
+ *
+ *     FETCH of no bytes ──▶ CHUNK  equal here      done
+ *                                  another mode    set here
+ *                                  another file    CONFLICT, and the journal has it copied
+ *                                  nothing         done
+ */
+
+#include "actors/store_internal.h"
+
+#include "backends/request.h"
+
+#include <string.h>
+
+static const char *
+difference(const struct apply *apply)
+{
+    const struct change *there = &apply->change;
+    const struct entry *here = &apply->lookup.entry;
+
+    if (here->is_odd && !here->is_directory)
+        return "sealed otherwise";
+    return entry_difference(here,
+        &(struct entry){ .is_directory = there->kind == MKDIR,
+            .size = there->size,
+            .mtime_ns = there->mtime_ns,
+            .mode = there->mode });
+}
+
+static void
+set_mode(struct apply *apply)
+{
+    fetch_stop(apply);
+    apply->change.kind = CHMOD;
+    apply->change.hash = NULL;
+    apply_begin(apply);
+}
+
+static void
+on_compared(struct lookup *lookup, enum outcome outcome, const struct report *report)
+{
+    struct apply *apply =
+        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
+    const bool is_nothing = outcome != DONE &&
+        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
+    const char *differs = outcome == DONE ? difference(apply) : NULL;
+    struct report other;
+
+    if (differs && strcmp(differs, "mode") == 0) {
+        set_mode(apply);
+        return;
+    }
+    if (!differs && !is_nothing) {
+        apply_end(apply, outcome, report);
+        return;
+    }
+    report_set(&other, RETRY, CAUSE_CONFLICT, "%s: %s is not what the primary has",
+        apply->store->opened.name, path_excerpt(apply->path).text);
+    apply_end(apply, RETRY, &other);
+}
+
+/* What has gone meanwhile, or is excluded, needs no copy. */
+void
+compare_heard(struct apply *apply, const struct message_chunk *m, const struct report *report)
+{
+    const bool is_directory = m->cause == CAUSE_IS_A_DIRECTORY;
+    const bool is_gone = m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY;
+
+    if ((m->outcome == DONE && apply_is_excluded(apply, apply->path, m->size)) || is_gone) {
+        apply_end(apply, DONE, report);
+        return;
+    }
+    if (m->outcome != DONE && !is_directory) {
+        apply_end(apply, m->outcome, report);
+        return;
+    }
+    apply->change.kind = is_directory ? MKDIR : PUT;
+    apply->change.size = m->size;
+    apply->change.mode = (uint32_t) m->mode;
+    apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
+    apply->lookup = (struct lookup){ .path = apply->path,
+        .wants_odd = apply->store->opened.sealed.keys != NULL,
+        .ended = on_compared };
+    apply->store->kind->lookup(apply->store->backend, &apply->lookup);
+}

@@ -1,0 +1,311 @@
+/*
+ * Whose files are at a backup's place?  Only the backup's own store looks there, in its own thread, so
+ * a place that hangs stops nobody else.  A place that is not this backup's is neither read nor
+ * written; the journal hears why, and the place is judged again at each try to open it.
+ */
+
+#include "actors/store_internal.h"
+
+#include "backends/waited.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+enum {
+    WATCH_MS = 60000,   /* between two looks at the path of a directory that is open */
+    MARKING_MS = 10000, /* between two markers that differ in the highest change only */
+};
+
+/* Markers and guards are as they are stored. */
+static const struct backend_kind *
+stored_kind(const struct store *self)
+{
+    return self->opened.sealed.kind ? self->opened.sealed.kind : self->kind;
+}
+
+/* ---- files without a marker --------------------------------------------------------------- */
+
+struct search {
+    const struct backend_kind *kind; /* of the primary */
+    struct backend *primary;
+    bool has_others;
+};
+
+/* Accounts are directories at the top. */
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
+{
+    struct search *search = context;
+    char path[PATH_BYTES_MAX + 1];
+    struct entry ours;
+    struct report report;
+
+    snprintf(path, sizeof path, "/%s", name);
+    search->has_others = !path_is_internal(view_of(path)) &&
+        (!entry->is_directory ||
+            backend_look(search->kind, search->primary, path, &ours, &report) != DONE ||
+            !ours.is_directory);
+    return !search->has_others;
+}
+
+static enum outcome
+search_place(struct store *self, struct search *search, struct report *report)
+{
+    const struct backend_kind *kind = waited_kind(stored_kind(self));
+    struct backend_args args = self->opened;
+    struct backend *place;
+    enum outcome outcome;
+
+    args.is_reader = true;
+    outcome = kind->open(&place, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = backend_each(kind, place, "/", on_found, search, report);
+    kind->close(&place);
+    return outcome;
+}
+
+/* Has the place anything but copies of the primary's accounts, such as rclone makes? */
+static enum outcome
+find_others(struct store *self, bool *has_others, struct report *report)
+{
+    struct search search = { .kind = self->primary_kind };
+    struct backend_args args = self->primary;
+    enum outcome outcome;
+
+    args.is_reader = true;
+    outcome = search.kind->open(&search.primary, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = search_place(self, &search, report);
+    search.kind->close(&search.primary);
+    *has_others = search.has_others;
+    return outcome;
+}
+
+/* ---- the judgement ------------------------------------------------------------------------ */
+
+static void
+tell_placed(const struct store *self, const char *id)
+{
+    host_post(self->host, "journal",
+        &(struct message){
+            .tag = PLACED,
+            .placed = { view_of(self->opened.name), view_of(self->opened.place), view_of(id) },
+        },
+        NULL);
+}
+
+/* As the primary's marker is in this run, so that the two can be compared later. */
+static struct marker
+marker_wanted(const struct store *self, const struct marker *found)
+{
+    struct marker marker = self->places->primary;
+
+    memcpy(marker.id, found->id, sizeof marker.id);
+    memcpy(marker.name, self->places->backups[self->number - 1].name, sizeof marker.name);
+    marker.seq = found->seq;
+    marker.used_s = clock_wall_ns() / 1000000000;
+    return marker;
+}
+
+/* A disk that is full keeps the marker that it has: files can still be removed there. */
+static enum outcome
+write_marker(const struct store *self, enum verdict verdict, struct place *place,
+    struct report *report)
+{
+    const struct marker wanted = marker_wanted(self, &place->marker);
+    const struct place found = *place;
+    const enum outcome outcome =
+        place_mark(stored_kind(self), &self->opened, &wanted, place, report);
+
+    if (outcome == DONE || verdict != IS_OURS || report->cause != CAUSE_NO_SPACE)
+        return outcome;
+    *place = found;
+    place->marker = wanted; /* it is written with the next change that finds room */
+    return DONE;
+}
+
+static enum outcome
+take_place(struct store *self, enum verdict verdict, struct place *place, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    /* The look may have taken long: then another store has the place by now, and marks it. */
+    if (store_is_dropping(self))
+        return report_set(report, RETRY, CAUSE_BUSY, "%s: this store is to end", self->opened.name);
+    if (!place_is_fleeting(place->marker.id))
+        outcome = write_marker(self, verdict, place, report);
+    if (outcome == DONE)
+        outcome = place_check_shape(place, &self->opened, report);
+    return outcome;
+}
+
+static void
+log_name(const struct store *self, const struct marker *found)
+{
+    char text[2 * MARKER_NAME_BYTES + 32];
+
+    if (!found->name[0] || strcmp(found->name, self->opened.name) == 0)
+        return;
+    snprintf(text, sizeof text, "backup '%s' is called '%s' now", found->name, self->opened.name);
+    LOG(INFO, "backup_renamed", "reason=%s", log_quote(text));
+}
+
+static enum outcome
+judge(struct store *self, struct report *report)
+{
+    struct known_place *known = &self->places->backups[self->number - 1];
+    struct place place;
+    bool has_others = false;
+    enum verdict verdict;
+    enum outcome outcome = place_look(stored_kind(self), &self->opened, &place, report);
+
+    if (outcome == DONE && !place.marker.id[0] && !place.is_empty && !known->id[0])
+        outcome = find_others(self, &has_others, report);
+    if (outcome != DONE)
+        return outcome;
+    verdict = judge_backup(self->places, (unsigned) self->number - 1, self->opened.place, &place,
+        has_others, report);
+    self->is_ahead = verdict == IS_AHEAD;
+    if (verdict == IS_AWAY || verdict == IS_AHEAD)
+        return RETRY;
+    log_name(self, &place.marker);
+    outcome = take_place(self, verdict, &place, report);
+    if (outcome != DONE)
+        return outcome;
+    free(self->marker);
+    self->marker = memory_copy(&place.marker, sizeof place.marker);
+    self->marking_next_ms = clock_ms() + MARKING_MS;
+    memcpy(known->id, place.marker.id, sizeof known->id);
+    if (verdict == IS_NEW)
+        tell_placed(self, known->id);
+    return DONE;
+}
+
+/* Nobody else has written to the place since this store judged it. */
+static bool
+is_same(const struct marker *one, const struct marker *other)
+{
+    const struct life *last = marker_last_life(one), *other_last = marker_last_life(other);
+
+    return strcmp(one->id, other->id) == 0 && !last == !other_last &&
+        (!last || last->id == other_last->id);
+}
+
+enum outcome
+place_check(struct store *self, struct report *report)
+{
+    struct marker found;
+
+    self->is_ahead = false;
+    if (!self->places || !(self->kind->traits & KEEPS_OVER_RESTART))
+        return DONE;
+    if (self->marker &&
+        place_read_marker(stored_kind(self), &self->opened, &found, report) == DONE &&
+        is_same(self->marker, &found))
+        return DONE;
+    return judge(self, report);
+}
+
+/* ---- a directory that is open, and its path ------------------------------------------------- */
+
+/*
+ * A disk that was unmounted (umount -l), or a directory that was replaced, still takes changes by its old handle.
+ * Where the path leads to cannot be told if it cannot be opened: the handle is then opened anew, too.
+ */
+static bool
+leads_here(int directory, const char *path)
+{
+    const int now = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct stat opened, found;
+    bool is_same;
+
+    if (now < 0)
+        return false;
+    is_same = disk->stat(directory, &opened) != 0 || disk->stat(now, &found) != 0 ||
+        (opened.st_dev == found.st_dev && opened.st_ino == found.st_ino);
+    disk->close(now);
+    return is_same;
+}
+
+bool
+place_is_there(struct store *self)
+{
+    const struct backend_kind *kind = self->kind;
+    const int directory = self->places && kind->directory ? kind->directory(self->backend) : -1;
+
+    self->watch_ms = clock_ms() + WATCH_MS;
+    if (directory < 0 || self->opened.place[0] != '/' || leads_here(directory, self->opened.place))
+        return true;
+    report_set(&self->down, RETRY, CAUSE_IO, "%s: %.200s is another directory now",
+        self->opened.name, self->opened.place);
+    return false;
+}
+
+/* ---- the highest change ---------------------------------------------------------------------- */
+
+struct marking {
+    struct change change; /* first */
+    struct store *store;
+    char text[MARKER_TEXT_BYTES];
+};
+
+static void
+on_marked(struct change *change, enum outcome outcome, const struct report *report)
+{
+    (void) outcome; /* the next one says more */
+    (void) report;
+    place_forget_marking(((struct marking *) change)->store);
+}
+
+static void
+on_consumed(struct change *change, size_t bytes)
+{
+    (void) change;
+    (void) bytes;
+}
+
+void
+place_forget_marking(struct store *self)
+{
+    free(self->marking);
+    self->marking = NULL;
+}
+
+/* A journal that a power cut may shorten does not tell who is ahead. */
+static bool
+is_worth_noting(const struct store *self, bool is_last)
+{
+    return self->backend && !self->is_lost && self->marker && !self->marking &&
+        !place_is_fleeting(self->marker->id) && !self->opened.is_careless &&
+        self->highest > self->marker->seq &&
+        (is_last ? (self->kind->traits & ENDS_AT_ONCE) != 0 : clock_ms() >= self->marking_next_ms);
+}
+
+void
+place_note_highest(struct store *self, bool is_last)
+{
+    struct marking *marking;
+
+    if (!is_worth_noting(self, is_last))
+        return;
+    self->marking_next_ms = clock_ms() + MARKING_MS;
+    self->marker->seq = self->highest;
+    marking = self->marking = memory_new(sizeof *marking);
+    marking->store = self;
+    marking->change = (struct change){ .kind = PUT,
+        .path = PLACE_MARKER,
+        .seq = KEPT_MADE_UP,
+        .size = marker_print(self->marker, marking->text),
+        .mode = 0600,
+        .ended = on_marked,
+        .consumed = on_consumed };
+    self->kind->begin(self->backend, &marking->change);
+    if (self->marking)
+        self->kind->write(self->backend, &marking->change, marking->text, marking->change.size);
+}

@@ -1,0 +1,26 @@
+#include "backends/backend.h"
+
+/* Each place may have cut off or moved a time; then it is somewhere between two others. */
+static bool
+is_same_time(const struct entry *one, const struct entry *other)
+{
+    const uint64_t a = copy_mtime_ns(one->mtime_ns), b = copy_mtime_ns(other->mtime_ns);
+    const uint64_t a_most = one->most_ns ? one->most_ns : a;
+    const uint64_t b_most = other->most_ns ? other->most_ns : b;
+
+    return a == b ||
+        ((one->most_ns ? one->least_ns : a) <= b_most &&
+            (other->most_ns ? other->least_ns : b) <= a_most);
+}
+
+const char *
+entry_difference(const struct entry *one, const struct entry *other)
+{
+    if (one->is_directory || other->is_directory)
+        return one->is_directory == other->is_directory ? NULL : "kind";
+    if (one->size != other->size)
+        return "size";
+    if (!is_same_time(one, other))
+        return "time";
+    return one->has_no_mode || other->has_no_mode || one->mode == other->mode ? NULL : "mode";
+}

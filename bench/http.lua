@@ -1,0 +1,41 @@
+-- The load of wrk on an HTTP server:
+--
+--     wrk ... -s bench/http.lua URL get
+--     wrk ... -s bench/http.lua URL put DIRECTORY/PREFIX    new files of 1 KiB, over WebDAV
+--     wrk ... -s bench/http.lua URL write URI/PREFIX        the same, with JSON
+--
+-- Prints requests, bytes, microseconds, and errors.
+
+local threads = 0
+
+function setup(thread)
+    thread:set("number", threads)
+    threads = threads + 1
+end
+
+function init(arguments)
+    local method, prefix = arguments[1], arguments[2]
+    local body = string.rep("0123456789abcde\n", 64)
+    local count = 0
+
+    if method == "put" then
+        request = function()
+            count = count + 1
+            return wrk.format("PUT", prefix .. number .. "-" .. count, nil, body)
+        end
+    elseif method == "write" then
+        local headers = { ["Content-Type"] = "application/json" }
+        local content = '","mode":"create","content":"' .. body:gsub("\n", "\\n") .. '"}'
+        request = function()
+            count = count + 1
+            return wrk.format("POST", "/api/v1/content/write", headers,
+                '{"uri":"' .. prefix .. number .. "-" .. count .. content)
+        end
+    end
+end
+
+function done(summary)
+    local errors = summary.errors
+    io.write(string.format("\n%d %d %d %d\n", summary.requests, summary.bytes, summary.duration,
+        errors.connect + errors.read + errors.write + errors.status))
+end

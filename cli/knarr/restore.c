@@ -1,0 +1,365 @@
+/*
+ * restore --missing and --newer, while a server runs: a client reads files from a backup and writes
+ * them to the primary.  Every other restore needs a stopped server, and the server's program does
+ * the work.
+ *
+ *     --missing    the server knows the files that disappeared from the primary's disk
+ *     --newer      the client compares the backup with the primary, directory by directory
+ *
+ * A restored file keeps its time on the backup, so an interrupted restore can simply start again.
+ */
+
+#include "cli/knarr/restore.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/uri.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/progress.h"
+#include "cli/knarr/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* A path, because the meaning of a client's URI depends on the account. */
+struct file {
+    char *path;
+    uint64_t size;
+    enum knarr_how how;
+};
+
+/* Reading and writing overlap, so each has a connection. */
+struct restoring {
+    struct call *writer, *reader;
+    const char *backup;
+    char below[PATH_BYTES_MAX + 1];
+    struct file *files;
+    uint64_t count, bytes, restored, failed;
+    bool is_over; /* the backup does not answer any more */
+    struct progress progress;
+};
+
+struct piece {
+    struct restoring *all;
+    const struct file *file;
+    uint64_t offset;
+    char *into;
+    size_t got;
+    struct knarr_result result; /* of the last read */
+};
+
+static void
+add_file(struct restoring *all, const char *path, uint64_t size, enum knarr_how how)
+{
+    all->files = memory_resize(all->files, (all->count + 1) * sizeof *all->files);
+    all->files[all->count++] = (struct file){ memory_copy(path, strlen(path)), size, how };
+    all->bytes += size;
+}
+
+static void
+tell_failed(struct restoring *all, const struct knarr_result *result)
+{
+    all->failed++;
+    all->is_over |= strcmp(result->cause, "timeout") == 0;
+    progress_end(&all->progress);
+    call_refused(result);
+}
+
+/*
+ * Finds the URI of `path`, and connects for its account, because a connection belongs to one
+ * account.  False: the error is printed, or no URI leads to the path.
+ */
+static bool
+act_for(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    const struct view account = { path + 1, strcspn(path + 1, "/") };
+
+    if (!path_to_uri(view_of(path), uri))
+        return false;
+    if (all->writer->knarr && options.account && view_is(account, options.account))
+        return true;
+    knarr_close(&all->writer->knarr);
+    free(options.account);
+    options.account = view_dup(account);
+    return call_connect(all->writer);
+}
+
+/* ---- one file ------------------------------------------------------------------------------ */
+
+static bool
+take(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    struct piece *piece = context;
+
+    (void) size;
+    memcpy(piece->into + piece->got, bytes, length);
+    piece->got += length;
+    return true;
+}
+
+static ssize_t
+read_more(void *context, void *into, size_t room)
+{
+    struct piece *piece = context;
+    const struct knarr_need need = { .backup = piece->all->backup };
+
+    piece->into = into;
+    piece->got = 0;
+    knarr_result_clear(&piece->result);
+    if (knarr_get(piece->all->reader->knarr, piece->file->path, piece->offset, room, take, piece,
+            &need, &piece->result) != KNARR_DONE)
+        return -1;
+    piece->offset += piece->got;
+    progress_add(&piece->all->progress, piece->got);
+    return (ssize_t) piece->got;
+}
+
+static bool
+take_entry(void *context, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) context = *entry;
+    return true;
+}
+
+static void
+put_back(struct restoring *all, const struct file *file, struct knarr_result *result)
+{
+    struct piece piece = { .all = all, .file = file };
+    struct knarr_entry found = { .size = 0 };
+    struct knarr_wish wish = { .how = file->how };
+    char uri[URI_BYTES_MAX + 1];
+
+    knarr_list_copy(all->reader->knarr, all->backup, file->path, true, take_entry, &found, result);
+    if (result->outcome != KNARR_DONE || !act_for(all, file->path, uri))
+        return;
+    wish.mode = found.mode;
+    wish.mtime_ns = found.mtime_ns;
+    knarr_result_clear(result);
+    knarr_put(all->writer->knarr, uri, found.size, read_more, &piece, &wish, result);
+    if (piece.result.outcome != KNARR_DONE) { /* the failed read is the cause of the failed write */
+        knarr_result_clear(result);
+        *result = piece.result;
+    } else {
+        knarr_result_clear(&piece.result);
+    }
+}
+
+static void
+restore_one(struct restoring *all, const struct file *file)
+{
+    struct knarr_result result;
+
+    put_back(all, file, &result);
+    if (result.outcome != KNARR_DONE)
+        tell_failed(all, &result);
+    else if (all->writer->knarr)
+        all->restored++;
+    else
+        all->failed++;
+    progress_add_file(&all->progress);
+    knarr_result_clear(&result);
+}
+
+static enum exit_code
+restore_all(struct restoring *all)
+{
+    char files[TEXT_SIZE_BYTES], size[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+
+    progress_begin_files(&all->progress, all->count, all->bytes);
+    for (uint64_t i = 0; i < all->count && !all->is_over; i++)
+        restore_one(all, &all->files[i]);
+    progress_end(&all->progress);
+    printf("restored %s file%s, %s, from '%s' in %s\n", text_count(all->restored, files),
+        all->restored == 1 ? "" : "s", text_size(all->progress.done, size), all->backup,
+        text_duration(clock_ms() - all->progress.began_ms, time));
+    return all->failed > 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+/* ---- files that are missing on the primary -------------------------------------------------- */
+
+static bool
+note_missing(void *context, const struct knarr_target *target)
+{
+    struct restoring *all = context;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (strcmp(target->op, "missing") == 0 && path_to_uri(view_of(target->path), uri) &&
+        (strcmp(target->path, all->below) == 0 ||
+            path_is_under(view_of(target->path), view_of(all->below))))
+        add_file(all, target->path, target->size, KNARR_CREATE);
+    return true;
+}
+
+static enum exit_code
+find_missing(struct restoring *all)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    if (knarr_extras(all->reader->knarr, all->backup, note_missing, all, &result) != KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/* ---- files that are newer on the backup ------------------------------------------------------ */
+
+struct pending {
+    const char *path, *backup;
+    bool is_found;
+};
+
+static bool
+note_pending(void *context, const struct knarr_target *target)
+{
+    struct pending *pending = context;
+
+    if (strcmp(target->path, pending->path) != 0)
+        return false;
+    pending->is_found |= !target->in_sync && strcmp(target->backup, pending->backup) == 0;
+    return true;
+}
+
+/* True if a client removed the file, but the removal has not reached the backup yet. */
+static bool
+is_removed(struct restoring *all, const char *path, const char *uri)
+{
+    struct pending pending = { path, all->backup, false };
+    struct knarr_result result;
+
+    knarr_status(all->writer->knarr, uri, NULL, NULL, note_pending, &pending, &result);
+    knarr_result_clear(&result);
+    return pending.is_found;
+}
+
+static bool compare(void *context, const struct knarr_entry *there);
+
+static void
+compare_all_in(struct restoring *all, const char *path)
+{
+    struct knarr_result result;
+
+    if (knarr_list_copy(all->reader->knarr, all->backup, path, false, compare, all, &result) !=
+        KNARR_DONE)
+        tell_failed(all, &result);
+    knarr_result_clear(&result);
+}
+
+/* Lists the next directory from inside the callback: between two pages, the connection is free. */
+static bool
+compare(void *context, const struct knarr_entry *there)
+{
+    struct restoring *all = context;
+    struct knarr_entry here = { .size = 0 };
+    struct knarr_result result;
+    char uri[URI_BYTES_MAX + 1];
+    bool is_missing;
+
+    if (strcmp(there->uri, "/") == 0) {
+        compare_all_in(all, "/");
+        return true;
+    }
+    if (!act_for(all, there->uri, uri))
+        return all->writer->knarr;
+    knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
+    is_missing = result.outcome != KNARR_DONE && strcmp(result.cause, "not_found") == 0;
+    if (result.outcome != KNARR_DONE && !is_missing)
+        tell_failed(all, &result);
+    else if (is_missing && is_removed(all, there->uri, uri))
+        ; /* do not restore a removed file */
+    else if (there->is_directory && (is_missing || here.is_directory))
+        compare_all_in(all, there->uri);
+    else if (is_missing || (!here.is_directory && there->mtime_ns > here.mtime_ns))
+        add_file(all, there->uri, there->size, is_missing ? KNARR_CREATE : KNARR_REPLACE);
+    knarr_result_clear(&result);
+    return !all->is_over;
+}
+
+static enum exit_code
+find_newer(struct restoring *all)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    if (knarr_list_copy(all->reader->knarr, all->backup, all->below, true, compare, all, &result) !=
+        KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+struct state {
+    const char *backup;
+    bool is_down;
+};
+
+static bool
+note_state(void *context, const struct knarr_lag *lag)
+{
+    struct state *state = context;
+
+    state->is_down |= strcmp(lag->backup, state->backup) == 0 && strcmp(lag->state, "down") == 0;
+    return true;
+}
+
+/*
+ * The server does not use a backup with newer changes.  The primary has these changes now, so the
+ * server can use the backup again.
+ */
+static enum exit_code
+use_again(struct restoring *all)
+{
+    struct state state = { all->backup, false };
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    knarr_status(all->reader->knarr, NULL, NULL, note_state, NULL, &state, &result);
+    if (result.outcome == KNARR_DONE && state.is_down) {
+        knarr_result_clear(&result);
+        knarr_accept(all->reader->knarr, all->backup, false, &result);
+    }
+    if (result.outcome != KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/* ---- the command ------------------------------------------------------------------------- */
+
+/* `uri` may be NULL: all accounts. */
+static bool
+find_start(struct restoring *all, const char *uri)
+{
+    const struct view account = view_of(options.account ? options.account : "default");
+    const struct view user = view_of(options.user ? options.user : "default");
+    struct report report;
+
+    strcpy(all->below, "/");
+    if (!uri || uri_to_path(view_of(uri), account, user, all->below, &report) == DONE)
+        return true;
+    call_failed("%s", report.text);
+    return false;
+}
+
+enum exit_code
+restore_served(struct call *call, const char *backup, const char *uri, bool takes_newer)
+{
+    struct call reader = { .command = call->command };
+    struct restoring all = { .writer = call, .reader = &reader, .backup = backup };
+    enum exit_code code;
+
+    if (!call_connect(&reader))
+        return reader.status;
+    code = !find_start(&all, uri) ? EXIT_FAILED
+        : takes_newer             ? find_newer(&all)
+                                  : find_missing(&all);
+    if (code == EXIT_DONE)
+        code = restore_all(&all);
+    if (code == EXIT_DONE && takes_newer && !uri)
+        code = use_again(&all);
+    for (uint64_t i = 0; i < all.count; i++)
+        free(all.files[i].path);
+    free(all.files);
+    knarr_close(&reader.knarr);
+    return code;
+}

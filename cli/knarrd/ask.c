@@ -1,0 +1,95 @@
+#include "cli/knarrd/ask.h"
+
+#include "base/memory.h"
+#include "cli/knarrd/child.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { ANSWER_MS = 10000 };
+
+/* Looks beside the server's program first, then in the search path. */
+static bool
+become_client(void *context)
+{
+    const struct conf *conf = context;
+    char own[PATH_MAX], *beside, *slash;
+    const ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
+
+    own[length > 0 ? length : 0] = '\0';
+    slash = strrchr(own, '/');
+    beside = memory_print("%.*s/knarr", slash ? (int) (slash - own) : 0, own);
+    execl(beside, "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
+    execlp("knarr", "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
+    return false;
+}
+
+static void
+keep(void *context, const char *line)
+{
+    char **text = context, *longer = memory_print("%s%s\n", *text, line);
+
+    free(*text);
+    *text = longer;
+}
+
+json_t *
+ask_status(const struct conf *conf)
+{
+    struct child child = { .patience_ms = ANSWER_MS };
+    char *text = memory_copy("", 0);
+    json_t *status;
+
+    child_start(&child, become_client, (void *) (uintptr_t) conf);
+    children_hear(&child, 1, keep, &text);
+    status = json_loads(text, 0, NULL);
+    free(text);
+    return status;
+}
+
+bool
+ask_is_used(const struct conf *conf)
+{
+    char *path = memory_print("%s/.knarr/lock", conf->workspace);
+    FILE *file = fopen(path, "re");
+    int pid = 0;
+    bool is_used;
+
+    is_used =
+        file && fscanf(file, "%d", &pid) == 1 && pid > 0 && (kill(pid, 0) == 0 || errno == EPERM);
+    if (file)
+        fclose(file);
+    free(path);
+    return is_used;
+}
+
+json_t *
+ask_backup(const json_t *status, const char *name)
+{
+    json_t *backup, *found = NULL;
+    size_t i;
+
+    json_array_foreach(json_object_get(status, "backups"), i, backup)
+    {
+        const char *its_name = json_string_value(json_object_get(backup, "name"));
+
+        if (its_name && strcmp(its_name, name) == 0)
+            found = backup;
+    }
+    return found;
+}
+
+const char *
+ask_trouble(const json_t *backup)
+{
+    const char *state = json_string_value(json_object_get(backup, "state"));
+    const char *reason = json_string_value(json_object_get(backup, "reason"));
+
+    if (!state || strcmp(state, "down") != 0)
+        return NULL;
+    return reason && *reason ? reason : "the server cannot reach it";
+}

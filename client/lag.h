@@ -1,0 +1,16 @@
+#ifndef CLIENT_LAG_H
+#define CLIENT_LAG_H
+
+/*
+ * lag - whether a backup is healthy, for `sync status --check`, GET /ready and the status page.
+ */
+
+#include "client/knarr.h"
+
+/*
+ * False: the backup is down or stalled, or lacks a change older than max_lag_ms (0: no limit). A
+ * new backup lacks old files until the end of the first copy, which is no failure.
+ */
+bool lag_is_well(const struct knarr_lag *, uint64_t max_lag_ms);
+
+#endif

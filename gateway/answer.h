@@ -1,0 +1,73 @@
+#ifndef GATEWAY_ANSWER_H
+#define GATEWAY_ANSWER_H
+
+/*
+ * answer - the functions by which a handler gives its only answer.
+ *
+ * `take_...`: the answer owns the argument afterwards.  A second answer replaces the first, so a
+ * late error needs no special care.
+ */
+
+#include "base/bytes.h"
+#include "base/outcome.h"
+#include "gateway/request.h"
+
+/* 200 and {"status":"ok","result":RESULT,"error":null,"telemetry":null,"profile":null} */
+void answer_result(struct request *, json_t *take_result);
+/* The same for one page of a list: "has_more" stands beside the result. */
+void answer_page(struct request *, json_t *take_list, bool has_more);
+/* JSON without the envelope, as in /health. */
+void answer_json(struct request *, int status, json_t *take_json);
+void answer_bytes(struct request *, int status, const char *type, struct bytes *take_bytes);
+/* `text` must outlive the request, for example a literal. */
+void answer_static(struct request *, int status, const char *type, struct view text);
+void answer_empty(struct request *, int status);
+
+/* Call before or after the answer.  An error answer drops all earlier headers. */
+void answer_header(struct request *, const char *name, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Removes the answer and its headers. */
+void answer_forget(struct request *);
+
+/* Makes a browser save the content as `name`, which may contain any bytes. */
+void answer_attachment(struct request *, const char *name);
+
+/* ---- errors ------------------------------------------------------------------------- */
+
+/* Code and status follow from the cause (base/causes.def).  `take_details` may be NULL. */
+void answer_error(struct request *, enum cause, json_t *take_details, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* For a code and a status that no cause has. */
+void answer_error_code(struct request *, int status, const char *code, json_t *take_details,
+    const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Answers with the error of a call to libknarr about `uri`, and clears the result. */
+void answer_failure(struct request *, struct knarr_result *, const char *uri);
+
+/* 504: the backups still lack a change, which stays on the primary.  Clears the result. */
+void answer_late(struct request *, struct knarr_result *, const char *uri, uint64_t waited_ms);
+
+/* ---- content ------------------------------------------------------------------------ */
+
+/*
+ * The file at `uri`, or the requested ranges of the file, with ETag, Last-Modified and the
+ * conditions for them.  sendfile sends plain files of a local primary.  Other files come from the
+ * server in pieces.  `type` NULL: application/octet-stream.
+ */
+void answer_file(struct request *, const char *uri, const char *type);
+
+/*
+ * Content that is created while it is sent.  `more` runs in a job thread, with a session in
+ * request->knarr.  The function fills up to `room` bytes and returns their number, 0 at the end, or
+ * -1 to abort the answer.  The next call comes when the client has taken most of the content.
+ * `end`, if not NULL, frees the context in any case.  `size` KNARR_SIZE_UNKNOWN: chunked.
+ */
+struct stream {
+    ssize_t (*more)(struct request *, void *context, char *into, size_t room);
+    void (*end)(void *context);
+    void *context;
+    uint64_t size;
+};
+void answer_stream(struct request *, int status, const char *type, const struct stream *);
+
+#endif

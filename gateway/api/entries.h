@@ -1,0 +1,56 @@
+#ifndef GATEWAY_API_ENTRIES_H
+#define GATEWAY_API_ENTRIES_H
+
+/*
+ * entries - sorts files and directories, and prints them for OpenViking's clients.
+ *
+ *     directories first, then by name, ignoring case; a directory comes before its content
+ *
+ * Only the requested entries stay in memory, however many entries the server lists.
+ */
+
+#include "gateway/request.h"
+
+struct entry {
+    char *uri;
+    bool is_directory;
+    uint32_t mode;
+    uint64_t size, mtime_ns;
+};
+
+struct entry entry_copy(const struct knarr_entry *); /* free() the URI */
+
+struct entries {
+    size_t base; /* bytes of the URI above the entries */
+    bool by_mtime, is_descending;
+    bool directories_only;
+    size_t offset, limit; /* the requested part of the sorted entries */
+    bool has_more;        /* more entries follow */
+    struct entry *at;
+    size_t count;
+};
+
+bool entries_add(void *entries, const struct knarr_entry *); /* a callback of type knarr_found */
+/* Afterwards, `at` and `count` are the requested entries. */
+void entries_finish(struct entries *);
+void entries_fini(struct entries *);
+
+/* The form of an entry in the answer. */
+struct entry_form {
+    bool is_original;                /* output=original: numbers for programs; else for agents */
+    bool has_count;                  /* of a directory: the number of entries */
+    bool has_tags;                   /* always an empty list */
+    bool has_path;                   /* tree: rel_path */
+    bool is_full;                    /* all members, whatever `output` says */
+    bool has_abstract, has_overview; /* of directories */
+    int64_t abstract_most;           /* length limit, in characters */
+};
+
+/*
+ * Reads the parameters `output`, `abs_limit`, `extra_fields`, `include_...`.  False: the error is
+ * answered.
+ */
+bool entry_form_read(struct request *, struct entry_form *);
+json_t *entry_json(struct request *, const struct entry *, size_t base, const struct entry_form *);
+
+#endif

@@ -1,0 +1,17 @@
+#ifndef GATEWAY_API_SUMMARY_H
+#define GATEWAY_API_SUMMARY_H
+
+/*
+ * summary - OpenViking's texts about a directory, in the files .abstract.md and .overview.md.  The
+ * file may begin with YAML between two lines `---`.
+ */
+
+#include "gateway/request.h"
+
+/* The text of `file` in the directory, or a sentence about the missing text. */
+json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);
+
+/* The abstract for a list, cut to `most` characters. */
+json_t *summary_abstract(struct request *, const char *directory, int64_t most);
+
+#endif

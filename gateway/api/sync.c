@@ -1,0 +1,215 @@
+/*
+ * The state of a file, or of the files below a directory, on the backups, in the format of
+ * OpenViking until 0.5.0.
+ */
+
+#include "base/uri.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+
+#include <string.h>
+
+struct syncing {
+    json_t *all, *entries, *backups;
+    json_t *entry; /* the last entry */
+    json_int_t pending;
+};
+
+/* ---- status ------------------------------------------------------------------------------ */
+
+static bool
+add_tally(void *context, const struct knarr_tally *tally)
+{
+    struct syncing *self = context;
+
+    json_object_set_new(self->all, "read_route_metrics",
+        json_pack("{s:I, s:I, s:I, s:I, s:I}", "cache_hits", (json_int_t) tally->cache,
+            "backup_hits", (json_int_t) tally->backup, "primary_hits", (json_int_t) tally->primary,
+            "redirect_hits", (json_int_t) tally->redirect, "misses", (json_int_t) tally->misses));
+    return true;
+}
+
+static bool
+add_backup(void *context, const struct knarr_lag *lag)
+{
+    struct syncing *self = context;
+
+    json_array_append_new(self->backups,
+        json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:o, s:I, s:I}", "name", text_json(lag->backup),
+            "kind", lag->kind, "state", lag->state, "pending", (json_int_t) lag->pending,
+            "pending_bytes", (json_int_t) lag->pending_bytes, "lag_ms", (json_int_t) lag->lag_ms,
+            "reason", text_json(lag->reason), "quarantined", (json_int_t) lag->quarantined, "dead",
+            (json_int_t) lag->dead));
+    return true;
+}
+
+static const struct {
+    const char *ours, *theirs;
+} ops[] = {
+    { "put", "SyncFile" },
+    { "mkdir", "Mkdir" },
+    { "remove", "Remove" },
+    { "remove_tree", "RemoveAll" },
+    { "rename", "Rename" },
+    { "chmod", "Chmod" },
+};
+
+static json_t *
+op_json(const struct knarr_target *target)
+{
+    const char *type = target->op;
+
+    for (size_t i = 0; i < sizeof ops / sizeof *ops; i++)
+        if (strcmp(target->op, ops[i].ours) == 0)
+            type = ops[i].theirs;
+    if (strcmp(target->op, "put") == 0)
+        return json_pack("{s:s, s:I}", "type", type, "size", (json_int_t) target->size);
+    return json_pack("{s:s}", "type", type);
+}
+
+static json_t *
+entry_of(struct syncing *self, const struct knarr_target *target)
+{
+    const char *last = json_string_value(json_object_get(self->entry, "path"));
+    json_t *path = text_json(target->path);
+
+    if (last && strcmp(last, json_string_value(path)) == 0) {
+        json_decref(path);
+        return self->entry;
+    }
+    self->entry = json_pack("{s:o, s:o, s:I, s:b, s:o, s:b, s:[]}", "path", path, "uri",
+        text_json(target->uri), "latest_seq", (json_int_t) target->latest_seq, "primary_committed",
+        1, "op", op_json(target), "all_synced", 1, "targets");
+    json_array_append_new(self->entries, self->entry);
+    return self->entry;
+}
+
+static bool
+add_target(void *context, const struct knarr_target *target)
+{
+    struct syncing *self = context;
+    json_t *entry = entry_of(self, target), *told;
+
+    if (*target->excluded)
+        return true;
+    told =
+        json_pack("{s:o, s:I, s:I, s:b, s:b, s:b}", "name", text_json(target->backup), "acked_seq",
+            (json_int_t) target->acked_seq, "retry_failures", (json_int_t) target->failures,
+            "quarantined", target->quarantined, "primary_committed", 1, "in_sync", target->in_sync);
+    if (*target->reason)
+        json_object_set_new(told, "reason", text_json(target->reason));
+    json_array_append_new(json_object_get(entry, "targets"), told);
+    if (!target->in_sync)
+        json_object_set_new(entry, "all_synced", json_false());
+    self->pending += !target->in_sync && !target->quarantined;
+    return true;
+}
+
+/* The path of the URI, for example "/default/resources". */
+static json_t *
+path_json(const struct request *request, const char *uri)
+{
+    const struct identity *who = &request->identity;
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct report report;
+
+    if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) != DONE)
+        *path = '\0';
+    return text_json(path);
+}
+
+static bool
+note(void *context, const struct knarr_entry *entry)
+{
+    (void) context;
+    (void) entry;
+    return true;
+}
+
+/* False: the configuration has no backups, and the error is answered. */
+static bool
+has_backups(struct request *request, const char *uri)
+{
+    if (request->gateway->conf->backup_count > 0)
+        return true;
+    answer_error(request, CAUSE_INVALID_OPERATION, json_pack("{s:o}", "resource", text_json(uri)),
+        "invalid operation: mounted filesystem is not multi-write (there are no backups)");
+    return false;
+}
+
+static void
+tell_status(struct request *request, const char *uri)
+{
+    struct syncing self = { .entries = json_array(), .backups = json_array() };
+    struct knarr_result result;
+
+    self.all = json_pack("{s:o, s:O, s:O, s:{s:b}}", "path", path_json(request, uri), "entries",
+        self.entries, "backups", self.backups, "capabilities", "multi_instance_safe", 0);
+    if (knarr_stat(request->knarr, uri, note, NULL, &result) == KNARR_DONE)
+        knarr_status(request->knarr, uri, add_tally, add_backup, add_target, &self, &result);
+    if (result.outcome == KNARR_DONE) {
+        json_object_set_new(self.all, "entry_count",
+            json_integer((json_int_t) json_array_size(self.entries)));
+        json_object_set_new(self.all, "pending_target_count", json_integer(self.pending));
+        answer_result(request, json_incref(self.all));
+        knarr_result_clear(&result);
+    } else {
+        answer_failure(request, &result, uri);
+    }
+    json_decref(self.entries);
+    json_decref(self.backups);
+    json_decref(self.all);
+}
+
+/* ---- retry ------------------------------------------------------------------------------- */
+
+static void
+retry(struct request *request, const char *uri)
+{
+    struct knarr_result result;
+
+    if (knarr_sync_retry(request->knarr, uri, &result) == KNARR_DONE) {
+        answer_result(request,
+            json_pack("{s:o, s:I, s:i, s:i, s:[]}", "path", path_json(request, uri), "retried",
+                (json_int_t) result.acked, "failed", 0, "skipped", 0, "results"));
+        knarr_result_clear(&result);
+    } else {
+        answer_failure(request, &result, uri);
+    }
+}
+
+/* ---- the routes: the URI is in the body or in the path ----------------------------------- */
+
+void
+sync_status(struct request *request)
+{
+    const char *uri;
+
+    if (request_text(request, "uri", &uri) && has_backups(request, uri))
+        tell_status(request, uri);
+}
+
+void
+sync_retry(struct request *request)
+{
+    const char *uri;
+
+    if (request_text(request, "uri", &uri) && has_backups(request, uri))
+        retry(request, uri);
+}
+
+void
+sync_status_of_path(struct request *request)
+{
+    if (has_backups(request, request->rest))
+        tell_status(request, request->rest);
+}
+
+void
+sync_retry_of_path(struct request *request)
+{
+    if (has_backups(request, request->rest))
+        retry(request, request->rest);
+}

@@ -1,0 +1,118 @@
+/*
+ * /health, /ready, /api/v1/system and /api/v1/tasks.
+ */
+
+#include "gateway/api/system.h"
+
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/patience.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+
+#include <string.h>
+
+/* ---- health ------------------------------------------------------------------------------ */
+
+static const char *const auth_names[] = { "dev", "api_key", "trusted" };
+static const char *const role_names[] = { "anyone", "user", "admin", "root" };
+
+void
+health(struct request *request)
+{
+    const struct identity *who = &request->identity;
+    json_t *json = json_pack("{s:s, s:b, s:s, s:s}", "status", "ok", "healthy", 1, "version",
+        KNARR_VERSION, "auth_mode", auth_names[request->gateway->conf->http.auth]);
+
+    if (who->role != ROLE_ANYONE) {
+        json_object_set_new(json, "account_id", text_json(who->account));
+        json_object_set_new(json, "user_id", text_json(who->user));
+        json_object_set_new(json, "role", json_string(role_names[who->role]));
+    }
+    answer_json(request, 200, json);
+}
+
+/* The format is OpenViking's, including the parts that a storage server lacks. */
+static void
+answer_ready(struct request *request, bool is_ready, const char *files, const char *backups)
+{
+    answer_json(request, is_ready ? 200 : 503,
+        json_pack("{s:s, s:{s:{s:s, s:{s:o, s:o}}, s:s, s:s, s:s, s:s}}", "status",
+            is_ready ? "ready" : "not_ready", "checks", "agfs", "status", is_ready ? "ok" : "error",
+            "checks", "filesystem", text_json(files), "multiwrite_sync", text_json(backups),
+            "vectordb", "not_configured", "api_key_manager",
+            request->gateway->conf->http.root_key ? "ok" : "not_configured", "embedding",
+            "not_configured", "ollama", "not_configured"));
+}
+
+void
+ready(struct request *request)
+{
+    const struct conf *conf = request->gateway->conf;
+    const struct identity *who = &request->identity;
+    struct sessions *sessions = request->gateway->sessions;
+    struct knarr_result result;
+    struct knarr *knarr = session_take(sessions, who->account, who->user, &result);
+    char late[REPORT_TEXT_BYTES];
+
+    if (!knarr || knarr_ping(knarr, &result) != KNARR_DONE)
+        answer_ready(request, false, result.reason, "error");
+    else if (watch_is_late(request->gateway->watch, late))
+        answer_ready(request, false, "ok", late);
+    else
+        answer_ready(request, true, "ok", conf->backup_count > 0 ? "ok" : "not_supported");
+    knarr_result_clear(&result);
+    session_return(sessions, &knarr, who->account, who->user);
+}
+
+void
+system_status(struct request *request)
+{
+    answer_result(request,
+        json_pack("{s:b, s:o}", "initialized", 1, "user", text_json(request->identity.user)));
+}
+
+/* ---- waiting ----------------------------------------------------------------------------- */
+
+json_t *
+system_queues(json_int_t processed)
+{
+    json_t *queue = json_pack("{s:I, s:i, s:i, s:[]}", "processed", processed, "requeue_count", 0,
+        "error_count", 0, "errors");
+
+    return json_pack("{s:O, s:o}", "Semantic", queue, "Embedding", queue);
+}
+
+/* Without an index, a client can only wait for the backups. */
+void
+system_wait(struct request *request)
+{
+    struct patience patience;
+
+    if (patience_read(request, &patience) && patience_wait(request, &patience, 0, NULL))
+        answer_result(request, system_queues(0));
+}
+
+/* ---- tasks ------------------------------------------------------------------------------- */
+
+void
+tasks_list(struct request *request)
+{
+    answer_result(request, json_array());
+}
+
+void
+tasks_none(struct request *request)
+{
+    answer_error(request, CAUSE_NOT_FOUND,
+        json_pack("{s:o, s:s}", "resource", text_json(request->rest), "type", "task"),
+        "Task not found: %s", request->rest);
+}
+
+/* ---- requests that this server does not support ------------------------------------------ */
+
+void
+unsupported(struct request *request)
+{
+    answer_error(request, CAUSE_UNSUPPORTED, NULL, "%s", request->text);
+}

@@ -1,0 +1,161 @@
+#include "gateway/copy.h"
+
+#include "base/memory.h"
+#include "gateway/gateway.h"
+#include "gateway/reader.h"
+#include "gateway/server/presence.h"
+#include "gateway/server/staging.h"
+
+struct work {
+    struct request *request;
+    struct copy *copy;
+    char *from, *to;
+    struct knarr *source; /* a second session, because reads and writes overlap */
+    const char *into;     /* the URI of the growing copy */
+    struct knarr_result *result;
+    bool is_directory;
+    uint32_t mode;
+    uint64_t size;
+};
+
+static struct knarr_wish
+wish_of(const struct copy *copy, enum knarr_how how, uint32_t mode)
+{
+    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
+
+    if (copy->wish)
+        wish = *copy->wish;
+    wish.how = how;
+    wish.mode = mode;
+    return wish;
+}
+
+static enum knarr_outcome
+copy_file(struct work *self, const char *from, const char *to, uint64_t size,
+    const struct knarr_wish *wish)
+{
+    struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
+
+    knarr_put(self->request->knarr, to, size, reader_more, &reader, wish, self->result);
+    if (reader.result.outcome != KNARR_DONE) { /* the cause of the aborted write */
+        knarr_result_clear(self->result);
+        *self->result = reader.result;
+    }
+    self->copy->files += self->result->outcome == KNARR_DONE;
+    return self->result->outcome;
+}
+
+/* ---- a directory --------------------------------------------------------------------------- */
+
+static bool
+copy_entry(void *context, const struct knarr_entry *entry)
+{
+    struct work *self = context;
+    const struct knarr_wish wish = { .acks = 0, .mode = entry->mode };
+    char *to = memory_print("%s%s", self->into, entry->uri + strlen(self->from));
+
+    knarr_result_clear(self->result);
+    if (entry->is_directory)
+        knarr_mkdir(self->request->knarr, to, &wish, self->result);
+    else
+        copy_file(self, entry->uri, to, entry->size, &wish);
+    free(to);
+    return self->result->outcome == KNARR_DONE;
+}
+
+static void
+fill(struct work *self, bool is_directory)
+{
+    const struct knarr_wish wish = { .mode = self->mode };
+    struct knarr_result listed;
+
+    if (!is_directory) {
+        copy_file(self, self->from, self->into, self->size, &wish);
+        return;
+    }
+    if (knarr_mkdir(self->request->knarr, self->into, &wish, self->result) != KNARR_DONE)
+        return;
+    knarr_list(self->source, self->from, 0, true, copy_entry, self, &listed);
+    if (self->result->outcome == KNARR_DONE && listed.outcome != KNARR_DONE)
+        *self->result = listed;
+}
+
+/* Copies to a name beside the target, then renames the copy. */
+static enum knarr_outcome
+copy_staged(struct work *self, bool is_directory)
+{
+    const struct knarr_wish wish = wish_of(self->copy, KNARR_REPLACE, 0);
+    struct staging staging;
+
+    if (staging_begin(self->request, &staging, self->to, NULL, self->result) != KNARR_DONE)
+        return self->result->outcome;
+    self->into = staging.source;
+    fill(self, is_directory);
+    if (self->result->outcome == KNARR_DONE) {
+        knarr_result_clear(self->result);
+        staging_place(self->request, &staging, self->copy->replaces, &wish, self->result);
+    }
+    staging_end(self->request, &staging);
+    return self->result->outcome;
+}
+
+/* ---- all --------------------------------------------------------------------------------- */
+
+static bool
+learn(void *context, const struct knarr_entry *entry)
+{
+    struct work *self = context;
+
+    self->is_directory = entry->is_directory;
+    self->mode = entry->mode;
+    self->size = entry->size;
+    return true;
+}
+
+/* A file can replace a file directly, but not a directory. */
+static bool
+is_in_the_way(struct work *self)
+{
+    struct knarr_result result;
+    const enum presence presence =
+        self->copy->replaces ? presence_of(self->source, self->to, &result) : IS_ABSENT;
+
+    if (presence == IS_UNKNOWN)
+        knarr_result_clear(&result);
+    return presence == IS_DIRECTORY;
+}
+
+static enum knarr_outcome
+copy_all(struct work *self)
+{
+    const struct copy *copy = self->copy;
+    struct knarr_wish wish;
+
+    if (knarr_stat(self->source, self->from, learn, self, self->result) != KNARR_DONE)
+        return self->result->outcome;
+    if (self->is_directory || is_in_the_way(self)) {
+        knarr_result_clear(self->result);
+        return copy_staged(self, self->is_directory);
+    }
+    wish = wish_of(copy, copy->replaces ? KNARR_REPLACE : KNARR_CREATE, self->mode);
+    return copy_file(self, self->from, self->to, self->size, &wish);
+}
+
+enum knarr_outcome
+copy_tree(struct request *request, struct copy *copy, struct knarr_result *result)
+{
+    struct work self = { .request = request, .copy = copy, .result = result };
+    struct sessions *sessions = request->gateway->sessions;
+    const struct identity *who = &request->identity;
+
+    self.source = session_take(sessions, who->account, who->user, result);
+    if (!self.source)
+        return result->outcome;
+    self.from = request_canonical(request, copy->from);
+    self.to = request_canonical(request, copy->to);
+    copy_all(&self);
+    free(self.from);
+    free(self.to);
+    session_return(sessions, &self.source, who->account, who->user);
+    return result->outcome;
+}

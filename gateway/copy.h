@@ -1,0 +1,23 @@
+#ifndef GATEWAY_COPY_H
+#define GATEWAY_COPY_H
+
+/*
+ * copy - copies a file, or a directory with its content, to another name.
+ *
+ * The server shows a file only when the file is complete.  The copy of a directory grows beside the
+ * target and gets the target's name at the end (gateway/server/staging.h).  So no failure leaves a
+ * partial target, not even a crash of this process.
+ */
+
+#include "gateway/request.h"
+
+struct copy {
+    const char *from, *to;
+    bool replaces;           /* an existing target; otherwise a target is an error */
+    struct knarr_wish *wish; /* for the last change, which makes the copy visible; or NULL */
+    uint64_t files;          /* number of copied files */
+};
+
+enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_result *);
+
+#endif

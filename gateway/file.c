@@ -1,0 +1,190 @@
+/*
+ * Answers with a file.  The headers let a client ask for a part of the file, or for the file only
+ * after a change.
+ */
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "gateway/http/exchange.h"
+#include "gateway/http/range.h"
+#include "gateway/reader.h"
+#include "gateway/server/plain.h"
+#include "gateway/text.h"
+
+#include <inttypes.h>
+
+enum { AT_ONCE_BYTES = 64 << 10 }; /* headers and content in one write */
+
+struct file {
+    char *uri;
+    uint64_t size, mtime_ns;
+    uint64_t offset, length; /* the requested bytes */
+    int fd;                  /* -1: use `reader` */
+    struct reader reader;
+};
+
+static void
+file_free(void *context)
+{
+    struct file *file = context;
+
+    if (file->fd >= 0)
+        disk->close(file->fd);
+    free(file->uri);
+    free(file);
+}
+
+static ssize_t
+more(struct request *request, void *context, char *into, size_t room)
+{
+    struct file *file = context;
+    ssize_t got;
+
+    file->reader.knarr = request->knarr;
+    got = reader_more(&file->reader, into, room);
+    if (got < 0)
+        answer_failure(request, &file->reader.result, file->uri);
+    return got;
+}
+
+/* ---- headers ----------------------------------------------------------------------------- */
+
+static void
+add_dates(struct request *request, const struct file *file)
+{
+    char text[TEXT_BYTES];
+
+    text_date(text, file->mtime_ns);
+    answer_header(request, "Last-Modified", "%s", text);
+    answer_header(request, "Accept-Ranges", "bytes");
+}
+
+/* 200, 206, 304 or 416.  Answers with 304 and 416 have no content. */
+static int
+status_of(struct request *request, struct file *file)
+{
+    const char *known = request_header(request, "If-None-Match");
+    const char *whole_unless = request_header(request, "If-Range");
+    const char *range = request_header(request, "Range");
+    char tag[TEXT_BYTES];
+
+    text_tag(tag, file->mtime_ns, file->size);
+    answer_header(request, "ETag", "%s", tag);
+    if (known && (strstr(known, tag) || strcmp(known, "*") == 0))
+        return MHD_HTTP_NOT_MODIFIED;
+    if (whole_unless && strcmp(whole_unless, tag) != 0)
+        range = NULL;
+    switch (range_parse(range, file->size, &file->offset, &file->length)) {
+    case RANGE_OUTSIDE:
+        answer_header(request, "Content-Range", "bytes */%" PRIu64, file->size);
+        return MHD_HTTP_RANGE_NOT_SATISFIABLE;
+    case RANGE_PART:
+        answer_header(request, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
+            file->offset, file->offset + file->length - 1, file->size);
+        return MHD_HTTP_PARTIAL_CONTENT;
+    default: return MHD_HTTP_OK;
+    }
+}
+
+/* ---- the answer -------------------------------------------------------------------------- */
+
+static bool
+find_entry(void *context, const struct knarr_entry *entry)
+{
+    struct file *file = context;
+
+    file->size = entry->is_directory ? UINT64_MAX : entry->size;
+    file->mtime_ns = entry->mtime_ns;
+    return true;
+}
+
+/*
+ * False: the error is answered.  Without a session, there may be no answer, and a job must try
+ * again.
+ */
+static bool
+find(struct request *request, struct file *file)
+{
+    struct knarr_result result;
+    struct stat stat;
+
+    file->fd = plain_open(request, file->uri, &stat);
+    if (file->fd >= 0) {
+        file->size = (uint64_t) stat.st_size;
+        file->mtime_ns =
+            (uint64_t) stat.st_mtim.tv_sec * 1000000000 + (uint64_t) stat.st_mtim.tv_nsec;
+        return true;
+    }
+    if (!request->knarr)
+        return false;
+    if (knarr_stat(request->knarr, file->uri, find_entry, file, &result) != KNARR_DONE) {
+        answer_failure(request, &result, file->uri);
+        return false;
+    }
+    knarr_result_clear(&result);
+    if (file->size != UINT64_MAX)
+        return true;
+    answer_error(request, CAUSE_IS_A_DIRECTORY,
+        json_pack("{s:s, s:s, s:s}", "resource", file->uri, "expected", "file", "actual",
+            "directory"),
+        "Directory URI is not readable as a file: %s", file->uri);
+    return false;
+}
+
+/* Moves the descriptor, or the bytes of a small file, into the answer. */
+static void
+answer_plain(struct request *request, int status, const char *type, struct file *file)
+{
+    struct answer *answer = &request->exchange->answer;
+    struct bytes bytes = { NULL, 0, 0 };
+    ssize_t got;
+
+    if (file->length > AT_ONCE_BYTES) {
+        answer_empty(request, status);
+        answer->type = type;
+        answer->fd = file->fd;
+        answer->offset = file->offset;
+        answer->length = file->length;
+        file->fd = -1;
+        return;
+    }
+    got = plain_read(request, file->fd, bytes_more(&bytes, (size_t) file->length + 1),
+        (size_t) file->length, file->offset);
+    bytes.length = got > 0 ? (size_t) got : 0;
+    if (got >= 0)
+        answer_bytes(request, status, type, &bytes);
+    else if (request->knarr)
+        answer_error(request, CAUSE_IO, NULL, "%s cannot be read", file->uri);
+    bytes_free(&bytes);
+}
+
+void
+answer_file(struct request *request, const char *uri, const char *type)
+{
+    struct file *file = memory_new(sizeof *file);
+    int status;
+
+    file->uri = memory_print("%s", uri);
+    if (!find(request, file)) {
+        file_free(file);
+        return;
+    }
+    type = type ? type : "application/octet-stream";
+    status = status_of(request, file);
+    add_dates(request, file);
+    if (status == MHD_HTTP_NOT_MODIFIED || status == MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+        answer_empty(request, status);
+    } else if (file->fd >= 0) {
+        answer_plain(request, status, type, file);
+    } else {
+        file->reader =
+            (struct reader){ .uri = file->uri, .offset = file->offset, .length = file->length };
+        answer_stream(request, status, type,
+            &(struct stream){ .more = more,
+                .end = file_free,
+                .context = file,
+                .size = file->length });
+        return;
+    }
+    file_free(file);
+}

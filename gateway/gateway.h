@@ -1,0 +1,53 @@
+#ifndef GATEWAY_GATEWAY_H
+#define GATEWAY_GATEWAY_H
+
+/*
+ * gateway - HTTP for knarr: OpenViking's API, in a process beside the server.
+ *
+ *     client ◀──HTTP──▶ HTTP threads ──job──▶ job threads ◀──ZeroMQ──▶ knarrd
+ *                       libmicrohttpd          handlers,
+ *                       never block            may block
+ *
+ * While a job works for a connection, the connection is suspended.  So a slow client occupies no
+ * job thread, and a slow disk no HTTP thread.
+ */
+
+#include "base/listener.h"
+#include "conf/conf.h"
+#include "gateway/http/jobs.h"
+#include "gateway/server/sessions.h"
+#include "gateway/watch/watch.h"
+
+#include <stdatomic.h>
+
+struct gateway {
+    const struct conf *conf;
+    struct jobs *jobs;
+    struct sessions *sessions;
+    char *uploads;       /* directory for bodies that are too large for memory */
+    struct watch *watch; /* the state of the backups */
+    struct kept *kept;   /* gateway/pack/kept.h */
+    int root;            /* the primary's directory, or -1: gateway/server/plain.h */
+    char url[LISTENER_URL_BYTES];
+    struct MHD_Daemon *daemon;
+    atomic_size_t requests; /* under way */
+    atomic_size_t waits;    /* requests that wait for backups */
+    atomic_size_t buffered; /* bytes of content in memory, of all requests */
+};
+
+/*
+ * The memory limit of a request.  Slow clients keep their buffers for long, so the limit is lower
+ * while many buffers are in use.
+ */
+size_t gateway_buffer_bytes(const struct gateway *);
+
+/* The gateway takes over `listener`. */
+enum outcome gateway_start(struct gateway *, const struct conf *, int listener, struct report *);
+/*
+ * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way;
+ * false: `by_ms` came first.
+ */
+void gateway_leave(struct gateway *);
+bool gateway_finish(struct gateway *, uint64_t by_ms);
+
+#endif

@@ -1,0 +1,87 @@
+#ifndef GATEWAY_HTTP_EXCHANGE_H
+#define GATEWAY_HTTP_EXCHANGE_H
+
+/*
+ * exchange - a request and its answer on their way through libmicrohttpd.  Only for the files in
+ * gateway/ itself; handlers use request.h and answer.h.
+ *
+ *     target ─▶ headers ─▶ body ─▶ handler ─▶ answer ─▶ end
+ *       │          │         └─ full buffers go into a file, by a job
+ *       └──────────┴─ refused: answered at once, and the connection is closed
+ *
+ * The exchange lives until the library has ended the request and no job uses the exchange.
+ */
+
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/http/target.h"
+#include "gateway/routes.h"
+
+#include <microhttpd.h>
+#include <stdatomic.h>
+
+struct feed;
+
+struct answer {
+    int status; /* 0: no answer yet */
+    const char *type;
+    struct bytes headers; /* "Name\0value\0..." */
+    struct bytes bytes;
+    struct view text; /* if `bytes` is empty */
+    int fd;           /* or -1 */
+    uint64_t offset, length;
+    struct feed *feed; /* or NULL */
+};
+
+struct exchange {
+    struct request request;
+    struct MHD_Connection *connection;
+    struct target target;
+    char *rest;
+    const struct route *route;
+    struct job job;
+    struct answer answer;
+    bool has_begun;   /* the headers are checked */
+    bool is_answered; /* by the handler */
+    int status;       /* the sent status, or 0 */
+    uint64_t began_ns;
+    atomic_uint users;
+};
+
+/* ---- exchange.c: callbacks of libmicrohttpd --------------------------------------------- */
+
+void *exchange_begin(void *gateway, const char *target, struct MHD_Connection *);
+enum MHD_Result exchange_continue(void *gateway, struct MHD_Connection *, const char *url,
+    const char *method, const char *version, const char *bytes, size_t *length, void **exchange);
+void exchange_end(void *gateway, struct MHD_Connection *, void **exchange,
+    enum MHD_RequestTerminationCode);
+
+void exchange_drop(struct exchange *); /* one user less; the last user frees the exchange */
+/*
+ * Calls `act` with a session in request->knarr, if the route needs a session.  False: no session is
+ * available, and the error is answered.
+ */
+bool exchange_act(struct exchange *, void (*act)(void *context), void *context);
+
+/* ---- framing.c ---------------------------------------------------------------------------- */
+
+/* The reason why the headers do not clearly tell the end of the request, or NULL. */
+const char *framing_problem(struct MHD_Connection *);
+bool framing_has_body(struct MHD_Connection *);
+uint64_t framing_length(struct MHD_Connection *); /* 0: no body, or unknown */
+
+/* ---- answer.c ------------------------------------------------------------------------------ */
+
+void answer_init(struct answer *);
+void answer_fini(struct answer *);
+/* Moves the answer into a response of the library. */
+struct MHD_Response *answer_response(struct answer *);
+
+/* ---- stream.c ------------------------------------------------------------------------------ */
+
+/* The job that made the answer also creates the first piece.  An error may replace the answer. */
+void feed_begin(struct exchange *);
+struct MHD_Response *feed_response(struct feed *take_feed);
+void feed_free(struct feed *);
+
+#endif

@@ -1,0 +1,94 @@
+/*
+ * Finds the end of a request.  The gateway and a proxy in front of it must agree.  Otherwise a part
+ * of one request can become the next request of another client.  So ambiguous requests are refused
+ * (RFC 9112, sections 5.1 and 6.3).
+ */
+
+#include "gateway/http/exchange.h"
+
+#include <string.h>
+#include <strings.h>
+
+struct framing {
+    unsigned lengths, encodings, hosts;
+    const char *problem;
+};
+
+/* Letters, digits and some signs, so no space before the colon. */
+static bool
+is_token(const char *name, size_t length)
+{
+    for (size_t i = 0; i < length; i++)
+        if (name[i] <= ' ' || name[i] > '~' || strchr("\"(),/:;<=>?@[\\]{}", name[i]))
+            return false;
+    return length > 0;
+}
+
+static bool
+is_number(const char *text)
+{
+    return *text && strspn(text, "0123456789") == strlen(text);
+}
+
+static bool
+is_name(const char *name, size_t length, const char *wanted)
+{
+    return length == strlen(wanted) && strncasecmp(name, wanted, length) == 0;
+}
+
+static enum MHD_Result
+look(void *context, enum MHD_ValueKind kind, const char *name, size_t name_length,
+    const char *value, size_t value_length)
+{
+    struct framing *self = context;
+
+    (void) kind;
+    if (!is_token(name, name_length))
+        self->problem = "the name of a header has a character that is not allowed there";
+    else if (value_length > 0 && memchr(value, '\0', value_length))
+        self->problem = "a header has a NUL";
+    else if (is_name(name, name_length, "Content-Length")) {
+        self->lengths++;
+        if (!value || !is_number(value))
+            self->problem = "Content-Length is not a number";
+    } else if (is_name(name, name_length, "Transfer-Encoding")) {
+        self->encodings++;
+        if (!value || strcasecmp(value, "chunked") != 0)
+            self->problem = "the only Transfer-Encoding here is chunked";
+    } else if (is_name(name, name_length, "Host")) {
+        self->hosts++;
+    }
+    return self->problem ? MHD_NO : MHD_YES;
+}
+
+const char *
+framing_problem(struct MHD_Connection *connection)
+{
+    struct framing self = { 0 };
+
+    MHD_get_connection_values_n(connection, MHD_HEADER_KIND, look, &self);
+    if (self.problem)
+        return self.problem;
+    if (self.lengths > 1 || self.encodings > 1)
+        return "the length of the body is there twice";
+    if (self.lengths && self.encodings)
+        return "Content-Length and Transfer-Encoding exclude each other";
+    return self.hosts > 1 ? "there are two headers Host" : NULL;
+}
+
+bool
+framing_has_body(struct MHD_Connection *connection)
+{
+    const char *length = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Content-Length");
+
+    return (length && strspn(length, "0") != strlen(length)) ||
+        MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Transfer-Encoding");
+}
+
+uint64_t
+framing_length(struct MHD_Connection *connection)
+{
+    const char *length = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Content-Length");
+
+    return length ? strtoull(length, NULL, 10) : 0;
+}

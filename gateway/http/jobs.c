@@ -1,0 +1,91 @@
+#include "gateway/http/jobs.h"
+
+#include "base/memory.h"
+
+#include <pthread.h>
+
+enum { STACK_BYTES = 512 << 10 };
+
+struct jobs {
+    pthread_mutex_t mutex;
+    pthread_cond_t added;
+    struct job *first, **end;
+    size_t threads, threads_max;
+    size_t idle;    /* threads that wait */
+    size_t waiting; /* jobs without a thread */
+};
+
+struct jobs *
+jobs_new(size_t threads_max)
+{
+    struct jobs *self = memory_new(sizeof *self);
+
+    pthread_mutex_init(&self->mutex, NULL);
+    pthread_cond_init(&self->added, NULL);
+    self->end = &self->first;
+    self->threads_max = threads_max;
+    return self;
+}
+
+static struct job *
+next_job(struct jobs *self)
+{
+    struct job *job;
+
+    self->idle++;
+    while (!self->first)
+        pthread_cond_wait(&self->added, &self->mutex);
+    self->idle--;
+    job = self->first;
+    self->first = job->next;
+    if (!self->first)
+        self->end = &self->first;
+    self->waiting--;
+    return job;
+}
+
+static void *
+work(void *context)
+{
+    struct jobs *self = context;
+
+    pthread_mutex_lock(&self->mutex);
+    for (;;) {
+        struct job *job = next_job(self);
+
+        pthread_mutex_unlock(&self->mutex);
+        job->run(job);
+        pthread_mutex_lock(&self->mutex);
+    }
+    return NULL;
+}
+
+static void
+start_thread(struct jobs *self)
+{
+    pthread_attr_t how;
+    pthread_t thread;
+
+    pthread_attr_init(&how);
+    pthread_attr_setdetachstate(&how, PTHREAD_CREATE_DETACHED);
+    pthread_attr_setstacksize(&how, STACK_BYTES);
+    if (pthread_create(&thread, &how, work, self) == 0)
+        self->threads++;
+    else if (self->threads == 0)
+        memory_exhausted(); /* no job would ever run */
+    pthread_attr_destroy(&how);
+}
+
+void
+jobs_add(struct jobs *self, struct job *job)
+{
+    pthread_mutex_lock(&self->mutex);
+    job->next = NULL;
+    *self->end = job;
+    self->end = &job->next;
+    self->waiting++;
+    if (self->waiting > self->idle && self->threads < self->threads_max)
+        start_thread(self);
+    pthread_mutex_unlock(&self->mutex);
+    pthread_cond_signal(&self->added);
+}

@@ -1,0 +1,193 @@
+/*
+ * knarr-gateway - HTTP for knarr, started by the server.  See knarr-gateway(1).
+ *
+ *     knarr-gateway [--config FILE]
+ *     knarr-gateway [--config FILE] key USER [--account ACCOUNT] [--admin]
+ *
+ * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
+ */
+
+#include "base/clock.h"
+#include "base/fault.h"
+#include "base/log.h"
+#include "gateway/gateway.h"
+#include "gateway/users/user_key.h"
+
+#include <popt.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+enum { STOP_MS = 3000 };
+enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+
+struct options {
+    char *config, *account;
+    int is_admin;
+    int socket, server; /* given by the server; 0: started by a user */
+};
+
+static struct conf *
+load(const char *named)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+
+    conf_load(&conf, named, &problems);
+    for (size_t i = 0; i < problems.count && !conf; i++) {
+        char *line = conf_problem_line(&problems.at[i], problems.file);
+
+        fprintf(stderr, "%s\n", line);
+        free(line);
+    }
+    conf_problems_free(&problems);
+    return conf;
+}
+
+/* Call before any thread starts, because threads inherit the signal mask. */
+static void
+block_signals(sigset_t *ends)
+{
+    signal(SIGPIPE, SIG_IGN);
+    sigemptyset(ends);
+    sigaddset(ends, SIGTERM);
+    sigaddset(ends, SIGHUP);
+    sigaddset(ends, SIGINT);
+    pthread_sigmask(SIG_BLOCK, ends, NULL);
+}
+
+/* Ends this process with the server, even after a crash.  False: the server has already ended. */
+static bool
+follow(int server)
+{
+    return prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 && getppid() == server;
+}
+
+/*
+ * SIGTERM: the requests under way get a few seconds.  SIGHUP: another gateway has taken over, and
+ * the requests under way get as long as they need.  The process exits without a stop of the library
+ * and its threads.
+ */
+static _Noreturn void
+wait_for_end(struct gateway *gateway, const sigset_t *ends)
+{
+    const struct timespec while_leaving = { 1, 0 };
+    int number = 0;
+
+    sigwait(ends, &number);
+    gateway_leave(gateway);
+    while (number == SIGHUP && !gateway_finish(gateway, clock_ms()))
+        if (sigtimedwait(ends, NULL, &while_leaving) == SIGTERM)
+            number = SIGTERM;
+    gateway_finish(gateway, clock_ms() + STOP_MS);
+    fflush(NULL);
+    _exit(EXIT_DONE);
+}
+
+static int
+serve(const struct conf *conf, const struct options *options)
+{
+    int listener = options->socket;
+    struct gateway gateway;
+    struct report report;
+    sigset_t ends;
+
+    block_signals(&ends);
+    if (options->server && !follow(options->server))
+        return EXIT_DONE;
+    if (conf->encrypts)
+        prctl(PR_SET_DUMPABLE, 0); /* the memory has file content */
+    log_setup((enum log_level) conf->log_level, conf->log_json);
+    if (!listener)
+        listener = listener_open(conf->http.host, (unsigned) conf->http.port, &report);
+    if (listener < 0 || gateway_start(&gateway, conf, listener, &report) != DONE) {
+        fprintf(stderr, "knarr-gateway: %s\n", report.text);
+        return EXIT_FAILED;
+    }
+    printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);
+    fflush(stdout);
+    if (options->server)
+        LOG(INFO, "http_ready", "url=%s", gateway.url);
+    wait_for_end(&gateway, &ends);
+}
+
+static int
+print_key(const struct conf *conf, const struct options *options, const char *user)
+{
+    const char *account = options->account ? options->account : conf->default_account;
+    struct user_key parsed;
+    bool is_right;
+    char *key;
+
+    if (!conf->http.root_key) {
+        fprintf(stderr, "knarr-gateway: keys follow from server.root_api_key, and there is none\n");
+        return EXIT_FAILED;
+    }
+    key = user_key_make(conf->http.root_key, options->is_admin ? ROLE_ADMIN : ROLE_USER, account,
+        user);
+    is_right = user_key_parse(key, &parsed);
+    if (is_right)
+        puts(key);
+    else
+        fprintf(stderr, "knarr-gateway: '%s' and '%s' cannot be a user and an account\n", user,
+            account);
+    free(key);
+    return is_right ? EXIT_DONE : EXIT_USAGE;
+}
+
+static int
+run(const struct options *options, poptContext words)
+{
+    const char *command = poptGetArg(words), *user = command ? poptGetArg(words) : NULL;
+    struct conf *conf;
+    int status;
+
+    if (command && (strcmp(command, "key") != 0 || !user || poptPeekArg(words))) {
+        fprintf(stderr, "usage: knarr-gateway [--config FILE] [key USER]\n");
+        return EXIT_USAGE;
+    }
+    conf = load(options->config);
+    if (!conf)
+        return EXIT_USAGE;
+    status = command ? print_key(conf, options, user) : serve(conf, options);
+    conf_free(&conf);
+    return status;
+}
+
+int
+main(int argc, char **argv)
+{
+    struct options options = { 0 };
+    int wants_version = 0, status = EXIT_USAGE, got;
+    const struct poptOption table[] = {
+        { "config", 'c', POPT_ARG_STRING, &options.config, 0, "else $OPENVIKING_CONFIG_FILE, ...",
+            "FILE" },
+        { "account", 0, POPT_ARG_STRING, &options.account, 0, "of the user (key)", "ACCOUNT" },
+        { "admin", 0, POPT_ARG_NONE, &options.is_admin, 0, "who may see and retry backups (key)",
+            NULL },
+        { "socket", 0, POPT_ARG_INT, &options.socket, 0, "serve on this open socket", "NUMBER" },
+        { "server", 0, POPT_ARG_INT, &options.server, 0, "end with this parent process", "PID" },
+        { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
+        POPT_AUTOHELP POPT_TABLEEND,
+    };
+    poptContext words = poptGetContext(NULL, argc, (const char **) argv, table, 0);
+
+    poptSetOtherOptionHelp(words, "[OPTION...] [key USER]");
+    got = poptGetNextOpt(words);
+    fault_install();
+    if (got < -1) {
+        fprintf(stderr, "%s: %s\n", poptBadOption(words, 0), poptStrerror(got));
+    } else if (wants_version) {
+        puts("knarr-gateway " KNARR_VERSION);
+        status = EXIT_DONE;
+    } else {
+        status = run(&options, words);
+    }
+    poptFreeContext(words);
+    free(options.config);
+    free(options.account);
+    return status;
+}

@@ -1,0 +1,62 @@
+#include "gateway/metrics/exposition.h"
+
+#include "gateway/text.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { NUMBER_BYTES = 32 };
+
+static void
+add(struct bytes *out, const char *text)
+{
+    bytes_add(out, view_of(text));
+}
+
+void
+exposition_metric(struct bytes *out, const char *name, const char *type, const char *help)
+{
+    const char *const parts[] = { "# HELP ", name, " ", help, "\n# TYPE ", name, " ", type, "\n" };
+
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        add(out, parts[i]);
+}
+
+/* Names may contain any bytes, but the format is UTF-8. */
+static void
+add_quoted(struct bytes *out, const char *value)
+{
+    json_t *sound = text_json(value);
+
+    add(out, "\"");
+    for (const char *at = json_string_value(sound); *at; at++)
+        if (*at == '\n')
+            add(out, "\\n");
+        else if (*at == '"' || *at == '\\')
+            bytes_add(out, (struct view){ (char[]){ '\\', *at }, 2 });
+        else
+            bytes_add(out, (struct view){ at, 1 });
+    add(out, "\"");
+    json_decref(sound);
+}
+
+void
+exposition_sample(struct bytes *out, const char *name, double value, ...)
+{
+    char number[NUMBER_BYTES];
+    const char *label, *between = "{";
+    va_list labels;
+
+    add(out, name);
+    va_start(labels, value);
+    while ((label = va_arg(labels, const char *))) {
+        add(out, between);
+        add(out, label);
+        add(out, "=");
+        add_quoted(out, va_arg(labels, const char *));
+        between = ",";
+    }
+    va_end(labels);
+    snprintf(number, sizeof number, "%s %.15g\n", *between == ',' ? "}" : "", value);
+    add(out, number);
+}

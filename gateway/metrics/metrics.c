@@ -1,0 +1,179 @@
+/*
+ * GET /metrics, for Prometheus: the state of the backups, and of the gateway.
+ *
+ * While the server does not answer, its metrics are left out, and openviking_service_readiness is
+ * 0.
+ */
+
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/metrics/exposition.h"
+#include "gateway/metrics/process.h"
+#include "gateway/metrics/traffic.h"
+#include "gateway/routes.h"
+
+#include <string.h>
+
+#define OF(member) offsetof(struct knarr_lag, member)
+
+/* Metrics of a backup, from the numbers in struct knarr_lag. */
+static const struct {
+    const char *name, *type;
+    size_t at;
+    double unit;
+    const char *label; /* "backup", or OpenViking's "queue" */
+    const char *help;
+} numbers[] = {
+    { "knarr_backup_lag_seconds", "gauge", OF(lag_ms), 1e-3, "backup",
+        "Age of the oldest change that the backup lacks; 0: none." },
+    { "knarr_backup_pending_changes", "gauge", OF(pending), 1, "backup",
+        "Changes that the backup lacks." },
+    { "knarr_backup_pending_bytes", "gauge", OF(pending_bytes), 1, "backup",
+        "Bytes of the changes that the backup lacks." },
+    { "knarr_backup_quarantined_paths", "gauge", OF(quarantined), 1, "backup",
+        "Paths that rest after too many failures." },
+    { "knarr_backup_dead_paths", "gauge", OF(dead), 1, "backup", "Paths that the backup refuses." },
+    { "knarr_backup_held_files", "gauge", OF(held), 1, "backup",
+        "Files that the primary never had: knarr prune lists them." },
+    { "knarr_backup_missing_files", "gauge", OF(missing), 1, "backup",
+        "Files that are gone from the primary, though no client removed them." },
+    { "knarr_backup_applied_total", "counter", OF(applied), 1, "backup",
+        "Changes that the backup has." },
+    { "knarr_backup_superseded_total", "counter", OF(superseded), 1, "backup",
+        "Changes that a newer one of the same path has replaced." },
+    { "knarr_backup_excluded_total", "counter", OF(excluded), 1, "backup",
+        "Changes that a policy keeps from the backup." },
+    { "knarr_backup_failures_total", "counter", OF(failures), 1, "backup",
+        "Attempts that have failed." },
+    { "openviking_queue_pending", "gauge", OF(pending), 1, "queue",
+        "Changes that a backup lacks." },
+    { "openviking_queue_processed_total", "counter", OF(applied), 1, "queue",
+        "Changes that a backup has." },
+    { "openviking_queue_errors_total", "counter", OF(failures), 1, "queue",
+        "Attempts that have failed." },
+};
+
+static const struct {
+    const char *result;
+    size_t at;
+} reads[] = {
+    { "hit", OF(read_hits) },
+    { "miss", OF(read_misses) },
+    { "failure", OF(read_failures) },
+    { "stale", OF(read_stale) },
+    { "rested", OF(read_rested) },
+};
+
+static const char *const states[] = { "idle", "filling", "syncing", "behind", "stalled", "down",
+    "paused" };
+
+static double
+number_at(const struct knarr_lag *lag, size_t at)
+{
+    return (double) *(const uint64_t *) ((const char *) lag + at);
+}
+
+static void
+print_numbers(struct bytes *out, const struct watch_view *view)
+{
+    for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
+        exposition_metric(out, numbers[n].name, numbers[n].type, numbers[n].help);
+        for (size_t b = 0; b < view->count; b++)
+            exposition_sample(out, numbers[n].name,
+                number_at(&view->backups[b]->lag, numbers[n].at) * numbers[n].unit,
+                numbers[n].label, view->backups[b]->lag.backup, NULL);
+    }
+}
+
+static void
+print_states(struct bytes *out, const struct watch_view *view)
+{
+    static const char name[] = "knarr_backup_state";
+
+    exposition_metric(out, name, "gauge", "1 for the present state of the backup.");
+    for (size_t b = 0; b < view->count; b++)
+        for (size_t s = 0; s < sizeof states / sizeof *states; s++) {
+            const struct knarr_lag *lag = &view->backups[b]->lag;
+
+            exposition_sample(out, name, strcmp(lag->state, states[s]) == 0, "backup", lag->backup,
+                "kind", lag->kind, "state", states[s], NULL);
+        }
+}
+
+static void
+print_reads(struct bytes *out, const struct watch_view *view)
+{
+    static const char by_backup[] = "knarr_backup_reads_total", by_source[] = "knarr_reads_total";
+    const struct knarr_tally *tally = &view->tally;
+
+    exposition_metric(out, by_backup, "counter", "Reads that the backup was asked for.");
+    for (size_t b = 0; b < view->count; b++)
+        for (size_t r = 0; r < sizeof reads / sizeof *reads; r++)
+            exposition_sample(out, by_backup, number_at(&view->backups[b]->lag, reads[r].at),
+                "backup", view->backups[b]->lag.backup, "result", reads[r].result, NULL);
+    exposition_metric(out, by_source, "counter", "Reads, by the place that has answered.");
+    exposition_sample(out, by_source, (double) tally->cache, "source", "cache", NULL);
+    exposition_sample(out, by_source, (double) tally->backup, "source", "backup", NULL);
+    exposition_sample(out, by_source, (double) tally->primary, "source", "primary", NULL);
+    exposition_sample(out, by_source, (double) tally->redirect, "source", "redirect", NULL);
+    exposition_sample(out, by_source, (double) tally->misses, "source", "none", NULL);
+}
+
+static void
+print_room(struct bytes *out, const char *name, const char *place, const struct room *room,
+    double bytes)
+{
+    if (room->total_bytes > 0)
+        exposition_sample(out, name, bytes, "place", place, NULL);
+}
+
+static void
+print_rooms(struct bytes *out, const struct watch_view *view)
+{
+    static const char left[] = "knarr_place_free_bytes", size[] = "knarr_place_size_bytes";
+
+    exposition_metric(out, left, "gauge", "Space that is left at a local place.");
+    print_room(out, left, "primary", view->primary, (double) view->primary->free_bytes);
+    for (size_t b = 0; b < view->count; b++)
+        print_room(out, left, view->backups[b]->lag.backup, view->backups[b]->room,
+            (double) view->backups[b]->room->free_bytes);
+    exposition_metric(out, size, "gauge", "Size of the file system of a local place.");
+    print_room(out, size, "primary", view->primary, (double) view->primary->total_bytes);
+    for (size_t b = 0; b < view->count; b++)
+        print_room(out, size, view->backups[b]->lag.backup, view->backups[b]->room,
+            (double) view->backups[b]->room->total_bytes);
+}
+
+static void
+print_gateway(struct bytes *out, bool is_up)
+{
+    static const char build[] = "knarr_build_info", ready[] = "openviking_service_readiness",
+                      storage[] = "openviking_storage_readiness";
+
+    exposition_metric(out, build, "gauge", "1, with the version of the gateway.");
+    exposition_sample(out, build, 1, "version", KNARR_VERSION, NULL);
+    exposition_metric(out, ready, "gauge", "1: the server answers.");
+    exposition_sample(out, ready, is_up, NULL);
+    exposition_metric(out, storage, "gauge", "1: the server answers.");
+    exposition_sample(out, storage, is_up, "probe", "agfs", NULL);
+    traffic_print(out);
+    process_print(out);
+}
+
+void
+metrics(struct request *request)
+{
+    const struct watch_view *view = watch_open(request->gateway->watch);
+    struct bytes out = { NULL, 0, 0 };
+    const bool is_up = view->is_up;
+
+    if (is_up) {
+        print_states(&out, view);
+        print_numbers(&out, view);
+        print_reads(&out, view);
+        print_rooms(&out, view);
+    }
+    watch_close(request->gateway->watch);
+    print_gateway(&out, is_up);
+    answer_bytes(request, 200, "text/plain; version=0.0.4; charset=utf-8", &out);
+}

@@ -1,0 +1,22 @@
+#ifndef GATEWAY_METRICS_TRAFFIC_H
+#define GATEWAY_METRICS_TRAFFIC_H
+
+/*
+ * traffic - counts the HTTP requests of every route, by status and duration.
+ *
+ * Any thread may count.  Requests without a route count, too, and so do requests of clients that
+ * left before the answer.
+ */
+
+#include "base/bytes.h"
+#include "gateway/routes.h"
+
+/* Call after the headers have arrived.  The route may be NULL. */
+void traffic_begin(const struct route *);
+/* status 0: the client left before the answer. */
+void traffic_end(const struct route *, int status, uint64_t took_ns);
+
+/* As metrics for Prometheus. */
+void traffic_print(struct bytes *);
+
+#endif

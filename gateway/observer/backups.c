@@ -1,0 +1,151 @@
+/*
+ * /api/v1/observer/backups, history and failures: the state of the backups, for programs and for
+ * the web page.
+ */
+
+#include "client/lag.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+
+#include <string.h>
+
+enum {
+    HISTORY_STEP = 5, /* points in one step: 10 s */
+    FAILURES_MAX = 100,
+    LOOKED_AT_MAX = 200000, /* the server also lists files without a failure */
+};
+
+/* ---- now --------------------------------------------------------------------------------- */
+
+static json_t *
+room_json(const struct room *room)
+{
+    const json_int_t total = (json_int_t) room->total_bytes;
+
+    return total == 0 ? json_null()
+                      : json_pack("{s:I, s:I}", "free_bytes", (json_int_t) room->free_bytes,
+                            "total_bytes", total);
+}
+
+static json_t *
+seconds(double value)
+{
+    return value < 0 ? json_null() : json_real(value);
+}
+
+static json_t *
+numbers(const struct knarr_lag *lag)
+{
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending", (json_int_t) lag->pending,
+        "pending_bytes", (json_int_t) lag->pending_bytes, "older", (json_int_t) lag->older,
+        "quarantined", (json_int_t) lag->quarantined, "dead", (json_int_t) lag->dead, "held",
+        (json_int_t) lag->held, "missing", (json_int_t) lag->missing);
+}
+
+static json_t *
+backup_json(const struct watched *backup)
+{
+    const struct knarr_lag *lag = &backup->lag;
+    const struct pace pace = points_pace(&backup->points);
+    json_t *json = numbers(lag);
+
+    json_object_update_new(json,
+        json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
+            text_json(lag->backup), "kind", lag->kind, "state", lag->state, "is_well",
+            lag_is_well(lag, 0), "lag_s", (double) lag->lag_ms / 1000, "reason",
+            text_json(lag->reason), "oldest_uri", text_json(lag->oldest_uri), "next_try_s",
+            (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
+            pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
+            room_json(backup->room)));
+    return json;
+}
+
+void
+observer_backups(struct request *request)
+{
+    const struct watch_view *view = watch_open(request->gateway->watch);
+    json_t *backups = json_array(), *all;
+
+    for (size_t i = 0; i < view->count; i++)
+        json_array_append_new(backups, backup_json(view->backups[i]));
+    all = json_pack("{s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "reason",
+        text_json(view->reason), "server", view->server, "primary", room_json(view->primary),
+        "backups", backups);
+    watch_close(request->gateway->watch);
+    answer_result(request, all);
+}
+
+/* ---- the last hour ----------------------------------------------------------------------- */
+
+/* Steps begin at fixed points, so the chart does not flicker between two answers. */
+static json_t *
+history_of(const struct points *points)
+{
+    json_t *lag_s = json_array(), *copied = json_array();
+    size_t back = points->count % HISTORY_STEP;
+
+    for (const struct point *first; (first = points_back(points, back + HISTORY_STEP));
+         back += HISTORY_STEP) {
+        const struct point *last = points_back(points, back);
+        uint64_t most_ms = 0;
+
+        for (size_t i = 0; i < HISTORY_STEP; i++)
+            if (points_back(points, back + i)->lag_ms > most_ms)
+                most_ms = points_back(points, back + i)->lag_ms;
+        json_array_append_new(lag_s, json_real((double) most_ms / 1000));
+        json_array_append_new(copied, json_integer((json_int_t) (last->applied - first->applied)));
+    }
+    return json_pack("{s:o, s:o}", "lag_s", lag_s, "copied", copied);
+}
+
+void
+observer_history(struct request *request)
+{
+    const struct watch_view *view = watch_open(request->gateway->watch);
+    json_t *backups = json_object();
+
+    for (size_t i = 0; i < view->count; i++)
+        json_object_set_new_nocheck(backups, view->backups[i]->lag.backup,
+            history_of(&view->backups[i]->points));
+    watch_close(request->gateway->watch);
+    answer_result(request,
+        json_pack("{s:i, s:o}", "step_s", HISTORY_STEP * POINT_MS / 1000, "backups", backups));
+}
+
+/* ---- failures ---------------------------------------------------------------------------- */
+
+struct failures {
+    json_t *list;
+    size_t looked_at;
+};
+
+static bool
+add_failure(void *context, const struct knarr_target *target)
+{
+    struct failures *self = context;
+
+    if (!target->in_sync && *target->reason && !*target->excluded)
+        json_array_append_new(self->list,
+            json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(target->uri), "backup",
+                text_json(target->backup), "reason", text_json(target->reason), "failures",
+                (json_int_t) target->failures));
+    return json_array_size(self->list) < FAILURES_MAX && ++self->looked_at < LOOKED_AT_MAX;
+}
+
+void
+observer_failures(struct request *request)
+{
+    struct failures self = { .list = json_array() };
+    struct knarr_result result;
+
+    if (knarr_status(request->knarr, "viking://", NULL, NULL, add_failure, &self, &result) ==
+        KNARR_DONE) {
+        answer_result(request, json_incref(self.list));
+        knarr_result_clear(&result);
+    } else {
+        answer_failure(request, &result, "viking://");
+    }
+    json_decref(self.list);
+}

@@ -1,0 +1,158 @@
+/*
+ * /api/v1/observer/system, queue, filesystem and lock: the data for `ov status`.
+ *
+ * `ov` reads numbers from the text of the component "queue": from the row TOTAL of a table, below
+ * three headings.
+ *
+ *     Pending        changes that wait until a backup is back
+ *     In Progress    changes that are being copied
+ *     Errors         paths that a backup refuses
+ *
+ * No cell may be empty: `ov` skips empty cells and takes the number of the next column.
+ */
+
+#include "base/memory.h"
+#include "client/lag.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define LINE \
+    "+----------------------+----------+------------+-------------+------------+----------+\n"
+
+struct totals {
+    uint64_t waiting, working, refused, lag_ms;
+};
+
+static void
+add(struct bytes *out, char *take_text)
+{
+    bytes_add(out, view_of(take_text));
+    free(take_text);
+}
+
+static void
+add_row(struct bytes *out, const char *name, const char *state, const struct totals *row)
+{
+    add(out,
+        memory_print("| %-20s | %-8s | %10" PRIu64 " | %11" PRIu64 " | %10" PRIu64 " | %6" PRIu64
+                     " s |\n",
+            name, state, row->waiting, row->working, row->refused, row->lag_ms / 1000));
+}
+
+static struct totals
+split(const struct knarr_lag *lag)
+{
+    const uint64_t refused = lag->quarantined + lag->dead;
+    const uint64_t others = lag->pending > refused ? lag->pending - refused : 0;
+    const bool waits = strcmp(lag->state, "down") == 0 || strcmp(lag->state, "stalled") == 0 ||
+        strcmp(lag->state, "paused") == 0;
+
+    return (struct totals){ waits ? others : 0, waits ? 0 : others, refused, lag->lag_ms };
+}
+
+static json_t *
+queue_text(const struct watch_view *view)
+{
+    struct bytes out = { NULL, 0, 0 };
+    struct totals sum = { 0 };
+    json_t *text;
+
+    add(&out,
+        memory_print(LINE "| %-20s | %-8s | %10s | %11s | %10s | %8s |\n" LINE, "Backup", "State",
+            "Pending", "In Progress", "Errors", "Lag"));
+    for (size_t i = 0; i < view->count; i++) {
+        const struct knarr_lag *lag = &view->backups[i]->lag;
+        const struct totals row = split(lag);
+
+        add_row(&out, lag->backup, lag->state, &row);
+        sum.waiting += row.waiting;
+        sum.working += row.working;
+        sum.refused += row.refused;
+        sum.lag_ms = row.lag_ms > sum.lag_ms ? row.lag_ms : sum.lag_ms;
+    }
+    add_row(&out, "TOTAL", "-", &sum);
+    add(&out, memory_print(LINE));
+    text = text_json_of((struct view){ out.at, out.length });
+    bytes_free(&out);
+    return text;
+}
+
+/* ---- components ----------------------------------------------------------------------------- */
+
+static json_t *
+component(const char *name, bool is_well, json_t *take_status)
+{
+    return json_pack("{s:o, s:b, s:b, s:o}", "name", text_json(name), "is_healthy", is_well,
+        "has_errors", !is_well, "status", take_status);
+}
+
+static json_t *
+print(char *take_text)
+{
+    json_t *text = text_json(take_text);
+
+    free(take_text);
+    return text;
+}
+
+/* The state of the backup, with the reason for a problem. */
+static json_t *
+backup_text(const struct knarr_lag *lag)
+{
+    return print(
+        memory_print("backup '%s' is %s, %" PRIu64 " pending for %" PRIu64 " s%s%s", lag->backup,
+            lag->state, lag->pending, lag->lag_ms / 1000, *lag->reason ? ": " : "", lag->reason));
+}
+
+static json_t *
+components(const struct gateway *gateway, const struct watch_view *view, json_t *errors)
+{
+    json_t *all = json_object();
+
+    if (!view->is_up)
+        json_array_append_new(errors, text_json(view->reason));
+    for (size_t i = 0; i < view->count; i++) {
+        const struct knarr_lag *lag = &view->backups[i]->lag;
+
+        if (!lag_is_well(lag, 0))
+            json_array_append_new(errors, backup_text(lag));
+        json_object_set_new_nocheck(all, lag->backup,
+            component(lag->backup, lag_is_well(lag, 0), backup_text(lag)));
+    }
+    json_object_set_new(all, "queue",
+        component("queue", json_array_size(errors) == 0, queue_text(view)));
+    json_object_set_new(all, "filesystem",
+        component("filesystem", view->is_up,
+            print(memory_print("Mount: %s", gateway->conf->primary.place))));
+    json_object_set_new(all, "lock", component("lock", true, json_string("No active locks")));
+    return all;
+}
+
+void
+observer_system(struct request *request)
+{
+    const struct watch_view *view = watch_open(request->gateway->watch);
+    json_t *errors = json_array(), *all = components(request->gateway, view, errors);
+
+    watch_close(request->gateway->watch);
+    answer_result(request,
+        json_pack("{s:b, s:o, s:o}", "is_healthy", json_array_size(errors) == 0, "errors", errors,
+            "components", all));
+}
+
+void
+observer_component(struct request *request)
+{
+    const struct watch_view *view = watch_open(request->gateway->watch);
+    json_t *errors = json_array(), *all = components(request->gateway, view, errors);
+
+    watch_close(request->gateway->watch);
+    answer_result(request, json_incref(json_object_get(all, request->text)));
+    json_decref(errors);
+    json_decref(all);
+}

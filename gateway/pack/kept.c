@@ -1,0 +1,139 @@
+#include "gateway/pack/kept.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/memory.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+enum { FILES_MAX = 32, LIFE_MS = 12 * 3600 * 1000 };
+
+struct file {
+    char id[KEPT_ID]; /* "": a free slot */
+    char *account;
+    struct upload upload;
+    uint64_t offset, length;
+    uint64_t since_ms;
+};
+
+struct kept {
+    pthread_mutex_t mutex;
+    struct file files[FILES_MAX];
+};
+
+struct kept *
+kept_new(void)
+{
+    struct kept *self = memory_new(sizeof *self);
+
+    pthread_mutex_init(&self->mutex, NULL);
+    return self;
+}
+
+static void
+drop(struct file *file)
+{
+    if (!file->id[0])
+        return;
+    upload_fini(&file->upload);
+    free(file->account);
+    *file = (struct file){ .id = "" };
+}
+
+void
+kept_free(struct kept **self)
+{
+    for (size_t i = 0; *self && i < FILES_MAX; i++)
+        drop(&(*self)->files[i]);
+    free(*self);
+    *self = NULL;
+}
+
+static void
+drop_old(struct kept *self)
+{
+    for (size_t i = 0; i < FILES_MAX; i++)
+        if (self->files[i].since_ms + LIFE_MS < clock_ms())
+            drop(&self->files[i]);
+}
+
+/* A free slot, or else the slot of the oldest file. */
+static struct file *
+choose(struct kept *self)
+{
+    struct file *oldest = &self->files[0];
+
+    for (size_t i = 0; i < FILES_MAX; i++)
+        if (self->files[i].since_ms < oldest->since_ms)
+            oldest = &self->files[i];
+    drop(oldest);
+    return oldest;
+}
+
+void
+kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_t length,
+    const char *account, char id[KEPT_ID])
+{
+    unsigned char bytes[(KEPT_ID - 1) / 2];
+    struct file *file;
+
+    if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
+        memory_exhausted();
+    for (size_t i = 0; i < sizeof bytes; i++)
+        snprintf(id + 2 * i, 3, "%02x", bytes[i]);
+    pthread_mutex_lock(&self->mutex);
+    drop_old(self);
+    file = choose(self);
+    *file = (struct file){ .account = memory_copy(account, strlen(account)),
+        .upload = *take_upload,
+        .offset = offset,
+        .length = length,
+        .since_ms = clock_ms() };
+    strcpy(file->id, id);
+    pthread_mutex_unlock(&self->mutex);
+    upload_init(take_upload);
+}
+
+static struct file *
+find(struct kept *self, const char *id)
+{
+    for (size_t i = 0; i < FILES_MAX; i++)
+        if (*id && strcmp(self->files[i].id, id) == 0)
+            return &self->files[i];
+    return NULL;
+}
+
+bool
+kept_find(struct kept *self, const char *id, const char *account, struct upload *upload,
+    uint64_t *offset, uint64_t *length)
+{
+    const struct file *file;
+
+    upload_init(upload);
+    pthread_mutex_lock(&self->mutex);
+    drop_old(self);
+    file = find(self, id);
+    if (file && strcmp(file->account, account) == 0) {
+        upload->stored = file->upload.stored;
+        upload->fd = fcntl(file->upload.fd, F_DUPFD_CLOEXEC, 0);
+        *offset = file->offset;
+        *length = file->length;
+    }
+    pthread_mutex_unlock(&self->mutex);
+    return upload->fd >= 0;
+}
+
+void
+kept_drop(struct kept *self, const char *id)
+{
+    struct file *file;
+
+    pthread_mutex_lock(&self->mutex);
+    file = find(self, id);
+    if (file)
+        drop(file);
+    pthread_mutex_unlock(&self->mutex);
+}

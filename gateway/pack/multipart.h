@@ -1,0 +1,16 @@
+#ifndef GATEWAY_PACK_MULTIPART_H
+#define GATEWAY_PACK_MULTIPART_H
+
+/*
+ * multipart - finds a part of a form in an upload (multipart/form-data, RFC 7578).
+ *
+ * The bytes stay in place, so a file of any size costs no memory and no second copy.
+ */
+
+#include "gateway/upload.h"
+
+/* `type`: the header Content-Type, or NULL.  REFUSED: the part is missing. */
+enum outcome multipart_find(const struct upload *, const char *type, const char *name,
+    uint64_t *offset, uint64_t *length, struct report *);
+
+#endif

@@ -1,0 +1,163 @@
+/* Files: the folder is in the address, so that the browser's own buttons work. */
+
+import { ask, fetchRaw, headers, key, reason } from "./server.js";
+import { at, bytes, icon, make, say, when } from "./words.js";
+
+const top = "viking://", first = "viking://resources", most = 1000;
+
+function here() {
+    const uri = decodeURIComponent(location.hash.slice(1));
+
+    return uri.startsWith(top) ? uri : first;
+}
+
+const nameOf = (uri) => uri.slice(uri.lastIndexOf("/") + 1);
+const addressOf = (uri) => `#${encodeURI(uri).replaceAll("#", "%23")}`;
+const inside = (folder, name) => (folder === top ? top + name : `${folder}/${name}`);
+
+/* ---- the folder ------------------------------------------------------------------------------ */
+
+function showTrail(uri) {
+    const names = uri.slice(top.length).split("/").filter(Boolean);
+    const parts = [make("a", { href: addressOf(top) }, "All")];
+    let above = top;
+
+    for (const [i, name] of names.entries()) {
+        above = inside(above, name);
+        parts.push(make("span", { "aria-hidden": true }, "/"), i === names.length - 1
+            ? make("strong", { "aria-current": "location" }, name) : make("a", { href: addressOf(above) }, name));
+    }
+    at("trail").replaceChildren(...parts);
+}
+
+function row(entry) {
+    const name = nameOf(entry.uri);
+    const link = entry.isDir ? make("a", { href: addressOf(entry.uri) }, name)
+        : make("a", { href: `api/v1/content/download?${new URLSearchParams({ uri: entry.uri })}`, download: name,
+                      click: (event) => download(event, entry.uri) }, name);
+
+    return make("tr", { role: "row" },
+        make("td", { role: "cell" }, icon(entry.isDir ? "folder" : "file"), link),
+        make("td", { role: "cell" }, entry.isDir ? "" : bytes(entry.size)),
+        make("td", { role: "cell" }, when(entry.modTime)),
+        make("td", { role: "cell" }, make("button", { class: "quiet", "aria-label": `Delete ${name}`,
+                                                      click: () => remove(entry) }, "Delete")));
+}
+
+function note(entries, error) {
+    if (error)
+        return error.status === 403 ? "This key shows the backups only. To see files, use the key of a user." : error.message;
+    if (entries.length === 0)
+        return "This folder is empty. Drop files here, or choose Upload.";
+    return entries.length === most ? `Only the first ${most} are shown.` : "";
+}
+
+export async function show() {
+    const uri = here();
+    let entries = [], error = null;
+
+    try {
+        entries = await ask("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: most });
+    } catch (failure) {
+        error = failure.status === 404 && uri === first ? null : failure;
+    }
+    if (uri !== here())
+        return; /* another one was chosen meanwhile */
+    showTrail(uri);
+    at("files").hidden = false;
+    at("upload").hidden = uri === top || error?.status === 403;
+    at("file-rows").replaceChildren(...entries.map(row));
+    at("file-table").hidden = entries.length === 0;
+    at("files-note").textContent = note(entries, error);
+    at("files-note").hidden = at("files-note").textContent === "";
+}
+
+/* ---- download, delete, upload -------------------------------------------------------------------- */
+
+/* A link cannot send the key. */
+async function download(event, uri) {
+    if (!key.get())
+        return;
+    event.preventDefault();
+    try {
+        const answer = await fetchRaw("GET", "api/v1/content/download", { uri });
+        const url = URL.createObjectURL(await answer.blob());
+
+        make("a", { href: url, download: nameOf(uri) }).click();
+        setTimeout(() => URL.revokeObjectURL(url), 60000);
+    } catch (error) {
+        say(`${nameOf(uri)} was not downloaded: ${error.message}`);
+    }
+}
+
+function remove(entry) {
+    const dialog = at("delete"), name = nameOf(entry.uri);
+
+    at("delete-title").textContent = `Delete ${name}?`;
+    at("delete-text").textContent = entry.isDir
+        ? "The folder and all files in it are removed here and from all backups."
+        : "The file is removed here and from all backups.";
+    dialog.returnValue = "";
+    dialog.onclose = async () => {
+        if (dialog.returnValue !== "delete")
+            return;
+        try {
+            await ask("DELETE", "api/v1/fs", { uri: entry.uri, recursive: entry.isDir });
+            say(`${name} is deleted`);
+        } catch (error) {
+            say(`${name} was not deleted: ${error.message}`);
+        }
+        await show();
+        at("upload-files").focus();
+    };
+    dialog.showModal();
+}
+
+/* fetch() does not tell how far an upload is. */
+function send(uri, file, progress) {
+    return new Promise((done, failed) => {
+        const request = new XMLHttpRequest();
+
+        request.open("PUT", `webdav/${uri.slice(top.length).split("/").map(encodeURIComponent).join("/")}`);
+        for (const [name, value] of Object.entries(headers()))
+            request.setRequestHeader(name, value);
+        request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
+        request.onload = () => (request.status < 300 ? done() : failed(new Error(reason(request.status, request.responseText))));
+        request.onerror = () => failed(new Error("the connection was lost"));
+        request.send(file);
+    });
+}
+
+async function upload(files) {
+    const folder = here();
+
+    for (const file of files) {
+        const progress = make("progress", { value: 0, max: 1, "aria-label": `Upload of ${file.name}` });
+        const line = make("li", {}, make("span", {}, file.name), progress);
+
+        at("transfers").append(line);
+        try {
+            await send(inside(folder, file.name), file, progress);
+            say(`${file.name} is uploaded`);
+        } catch (error) {
+            say(`${file.name} was not uploaded: ${error.message}`);
+        }
+        line.remove();
+        await show();
+    }
+}
+
+at("upload-files").addEventListener("change", async (event) => {
+    await upload([...event.target.files]);
+    event.target.value = "";
+});
+
+for (const [name, isOver] of [["dragover", true], ["dragleave", false], ["drop", false]])
+    at("files").addEventListener(name, (event) => {
+        event.preventDefault();
+        at("files").classList.toggle("drop", isOver && !at("upload").hidden);
+        if (name === "drop" && !at("upload").hidden)
+            upload([...event.dataTransfer.files]);
+    });
+
+addEventListener("hashchange", show);

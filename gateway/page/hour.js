@@ -1,0 +1,89 @@
+/* The last hour as water: still while no backup lagged, and high where one did. */
+
+import { at, count, duration, time } from "./words.js";
+
+const width = 360, surface = 80, depth = 20; /* of the water below a lag of 0 */
+const leastTop = 10; /* a lag of a second is a ripple */
+let shown = null; /* { step_s, worst: [seconds], backups } */
+
+function svg(name, attributes) {
+    const element = document.createElementNS("http://www.w3.org/2000/svg", name);
+
+    for (const [key, value] of Object.entries(attributes))
+        element.setAttribute(key, value);
+    return element;
+}
+
+/* The newest is first, and at the right. */
+const xOf = (steps) => width - steps;
+
+/* The ship is almost at now, and swims as high as the water is there. */
+function float(known, y) {
+    const chart = at("chart"), ship = at("ship");
+    const fromNow = chart.getBoundingClientRect().right - ship.getBoundingClientRect().right + ship.clientWidth / 2;
+    const seconds = known[Math.round(width * fromNow / chart.clientWidth)] ?? 0;
+
+    ship.style.top = `calc(${chart.clientHeight * y(seconds) / (surface + depth)}px - 2.3rem)`;
+}
+
+/* The line ends where the gateway's memory ends; the water is only a ground for it. */
+function draw(worst, top) {
+    const y = (seconds) => (surface * (1 - seconds / top)).toFixed(1);
+    const known = worst.length > 0 ? worst : [0];
+    const line = `M${width},${y(known[0])}L${known.map((seconds, steps) => `${xOf(steps)},${y(seconds)}`).join("L")}`;
+
+    at("chart").setAttribute("viewBox", `0 0 ${width} ${surface + depth}`);
+    at("chart").replaceChildren(
+        svg("path", { class: "water", d: `${line}V${surface}H0V${surface + depth}H${width}Z` }),
+        svg("path", { class: "line", d: line }));
+    float(known, y);
+}
+
+function summary({ worst, step_s }) {
+    const most = Math.max(0, ...worst), since = new Date(Date.now() - worst.length * step_s * 1000);
+    const from = worst.length < width - 6 ? ` since ${time(since)}` : "";
+
+    return most < 1 ? `No backup was behind${from}` : `At most ${duration(most)} behind${from}`;
+}
+
+export function show(history) {
+    const backups = Object.entries(history.backups);
+    const length = Math.max(0, ...backups.map(([, backup]) => backup.lag_s.length));
+    const worst = Array.from({ length: Math.min(length, width) },
+        (_, i) => Math.max(...backups.map(([, backup]) => backup.lag_s[i] ?? 0)));
+    const most = Math.max(0, ...worst);
+
+    shown = { step_s: history.step_s, worst, backups };
+    at("hour").hidden = backups.length === 0;
+    at("hour").classList.toggle("still", most < 1);
+    draw(worst, Math.max(leastTop, most * 1.1));
+    at("hour-text").textContent = summary(shown);
+}
+
+/* ---- what it was at one time ------------------------------------------------------------------- */
+
+function point(event) {
+    const box = at("chart").getBoundingClientRect();
+    const steps = Math.round(width * (1 - (event.clientX - box.left) / box.width));
+
+    if (!shown || steps < 0 || steps >= shown.worst.length)
+        return leave();
+    const then = new Date(Date.now() - steps * shown.step_s * 1000);
+    const lags = shown.backups.map(([name, backup]) =>
+        backup.lag_s[steps] >= 1 ? `${name} ${duration(backup.lag_s[steps])} behind` : null).filter(Boolean);
+    const copied = Math.max(0, ...shown.backups.map(([, backup]) => backup.copied[steps] ?? 0));
+
+    at("chart").querySelector(".hair")?.remove();
+    at("chart").append(svg("path", { class: "hair", d: `M${xOf(steps)},0V${surface + depth}` }));
+    at("hour-text").textContent = [time(then), lags.join(", ") || "all up to date",
+        copied > 0 ? `${count(copied, "change")} copied` : null].filter(Boolean).join(" · ");
+}
+
+function leave() {
+    at("chart").querySelector(".hair")?.remove();
+    if (shown)
+        at("hour-text").textContent = summary(shown);
+}
+
+at("chart").addEventListener("pointermove", point);
+at("chart").addEventListener("pointerleave", leave);

@@ -1,0 +1,68 @@
+/*
+ * GET / and /page/...: the web page.
+ *
+ * The files of the page are part of the program.  CMakeLists.txt lists the files, so any change
+ * builds page.c again.
+ */
+
+#include "gateway/answer.h"
+#include "gateway/routes.h"
+
+#include <string.h>
+
+/* The assembler puts the file between two symbols. */
+#define FILE_IN_PROGRAM(symbol, name)                                                              \
+    __asm__(".pushsection .rodata\n" #symbol "_begin: .incbin \"gateway/page/" name "\"\n" #symbol \
+            "_end: .byte 0\n.popsection\n");                                                       \
+    extern const char symbol##_begin[], symbol##_end[]
+
+FILE_IN_PROGRAM(page_index, "index.html");
+FILE_IN_PROGRAM(page_icon, "icon.svg");
+FILE_IN_PROGRAM(page_style, "page.css");
+FILE_IN_PROGRAM(page_page, "page.js");
+FILE_IN_PROGRAM(page_backups, "backups.js");
+FILE_IN_PROGRAM(page_files, "files.js");
+FILE_IN_PROGRAM(page_hour, "hour.js");
+FILE_IN_PROGRAM(page_server, "server.js");
+FILE_IN_PROGRAM(page_words, "words.js");
+
+static const char script[] = "text/javascript; charset=utf-8";
+
+static const struct {
+    const char *name, *type, *begin, *end;
+} files[] = {
+    { "", "text/html; charset=utf-8", page_index_begin, page_index_end },
+    { "icon.svg", "image/svg+xml", page_icon_begin, page_icon_end },
+    { "page.css", "text/css; charset=utf-8", page_style_begin, page_style_end },
+    { "page.js", script, page_page_begin, page_page_end },
+    { "backups.js", script, page_backups_begin, page_backups_end },
+    { "files.js", script, page_files_begin, page_files_end },
+    { "hour.js", script, page_hour_begin, page_hour_end },
+    { "server.js", script, page_server_begin, page_server_end },
+    { "words.js", script, page_words_begin, page_words_end },
+};
+
+/*
+ * The page loads scripts, styles and data only from the server, and no foreign site may show the
+ * page in a frame.
+ */
+static const char policy[] =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+void
+page(struct request *request)
+{
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        if (strcmp(files[i].name, request->rest) != 0)
+            continue;
+        answer_static(request, 200, files[i].type,
+            (struct view){ files[i].begin, (size_t) (files[i].end - files[i].begin) });
+        answer_header(request, "Content-Security-Policy", "%s", policy);
+        answer_header(request, "Referrer-Policy", "no-referrer");
+        answer_header(request, "X-Content-Type-Options", "nosniff");
+        answer_header(request, "Cache-Control", "no-cache");
+        return;
+    }
+    answer_error(request, CAUSE_NOT_FOUND, NULL, "Not Found: there is no %s", request->path);
+}

@@ -1,0 +1,47 @@
+/* Requests to the gateway, with the key of this tab. */
+
+const place = "knarr-key";
+
+export const key = {
+    get: () => sessionStorage.getItem(place),
+    set: (text) => sessionStorage.setItem(place, text),
+    forget: () => sessionStorage.removeItem(place),
+};
+
+export function headers() {
+    return key.get() ? { "X-API-Key": key.get() } : {};
+}
+
+export class Refused extends Error {
+    constructor(status, message) {
+        super(message);
+        this.status = status;
+    }
+}
+
+/* The message of an error answer, whatever its form. */
+export function reason(status, text) {
+    try {
+        return JSON.parse(text).error.message;
+    } catch {
+        return `the server answered ${status}`;
+    }
+}
+
+export async function fetchRaw(method, path, query, body) {
+    const url = path + (query ? `?${new URLSearchParams(query)}` : "");
+    const options = { method, headers: headers(), cache: "no-store" };
+
+    if (body) {
+        options.body = JSON.stringify(body);
+        options.headers["Content-Type"] = "application/json";
+    }
+    const answer = await fetch(url, options);
+    if (!answer.ok)
+        throw new Refused(answer.status, reason(answer.status, await answer.text()));
+    return answer;
+}
+
+export async function ask(method, path, query, body) {
+    return (await (await fetchRaw(method, path, query, body)).json()).result;
+}

@@ -1,0 +1,59 @@
+#include "gateway/reader.h"
+
+#include "base/outcome.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct part {
+    char *into;
+    size_t length, room;
+    uint64_t size; /* of the whole file */
+};
+
+static bool
+take(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    struct part *part = context;
+
+    part->size = size;
+    if (length > part->room - part->length)
+        length = part->room - part->length;
+    memcpy(part->into + part->length, bytes, length);
+    part->length += length;
+    return true;
+}
+
+static ssize_t
+tell_changed(struct reader *self)
+{
+    self->result.outcome = KNARR_RETRY;
+    snprintf(self->result.cause, sizeof self->result.cause, "%s", cause_name(CAUSE_CONFLICT));
+    snprintf(self->result.code, sizeof self->result.code, "%s", cause_code(CAUSE_CONFLICT));
+    snprintf(self->result.reason, sizeof self->result.reason,
+        "%.400s was changed while it was read", self->uri);
+    return -1;
+}
+
+ssize_t
+reader_more(void *reader, void *into, size_t room)
+{
+    struct reader *self = reader;
+    const struct knarr_need need = { .version = self->version };
+    struct part part = { .into = into, .room = room < self->length ? room : (size_t) self->length };
+
+    if (part.room == 0)
+        return 0;
+    if (knarr_get(self->knarr, self->uri, self->offset, part.room, take, &part, &need,
+            &self->result) != KNARR_DONE)
+        return -1;
+    self->version = self->result.version;
+    if (self->length == UINT64_MAX)
+        self->length = part.size > self->offset ? part.size - self->offset : 0;
+    self->offset += part.length;
+    self->length -= part.length;
+    if ((part.length == 0 && self->length > 0) || (self->size && self->size != part.size))
+        return tell_changed(self);
+    knarr_result_clear(&self->result);
+    return (ssize_t) part.length;
+}

@@ -1,0 +1,158 @@
+#include "gateway/request.h"
+
+#include "base/memory.h"
+#include "base/uri.h"
+#include "gateway/http/exchange.h"
+
+#include <errno.h>
+#include <string.h>
+
+const char *
+request_query_next(const struct request *request, const char *name, size_t *at)
+{
+    const struct target *target = &request->exchange->target;
+
+    while (*at < target->count) {
+        const struct parameter *parameter = &target->parameters[(*at)++];
+
+        if (strcmp(parameter->name, name) == 0)
+            return parameter->value;
+    }
+    return NULL;
+}
+
+const char *
+request_query(const struct request *request, const char *name)
+{
+    const char *found = NULL, *next;
+    size_t at = 0;
+
+    while ((next = request_query_next(request, name, &at)))
+        found = next;
+    return found;
+}
+
+const char *
+request_header(const struct request *request, const char *name)
+{
+    return MHD_lookup_connection_value(request->exchange->connection, MHD_HEADER_KIND, name);
+}
+
+/* ---- typed parameters ------------------------------------------------------------------------ */
+
+/* OpenViking's structure and wording. */
+static bool
+wrong(struct request *request, const char *name, const char *why, const char *type)
+{
+    const char *where = request->json ? "body" : "query";
+    json_t *errors = json_pack("{s:[{s:[s, s], s:s, s:s}]}", "validation_errors", "loc", where,
+        name, "message", why, "type", type);
+
+    answer_error(request, CAUSE_INVALID_ARGUMENT, errors, "Invalid request parameters: %s.%s: %s",
+        where, name, why);
+    return false;
+}
+
+/* A member of the body; NULL if the member is absent or null. */
+static json_t *
+member(const struct request *request, const char *name)
+{
+    json_t *value = request->json ? json_object_get(request->json, name) : NULL;
+
+    return json_is_null(value) ? NULL : value;
+}
+
+bool
+request_option(struct request *request, const char *name, const char **value)
+{
+    json_t *found = member(request, name);
+    const char *text = request->json ? json_string_value(found) : request_query(request, name);
+
+    if (found && !text)
+        return wrong(request, name, "Input should be a valid string", "string_type");
+    if (text)
+        *value = text;
+    return true;
+}
+
+bool
+request_text(struct request *request, const char *name, const char **value)
+{
+    *value = NULL;
+    if (!request_option(request, name, value))
+        return false;
+    return *value ? true : wrong(request, name, "Field required", "missing");
+}
+
+static const char *const flag_words[][2] = { { "false", "true" }, { "0", "1" }, { "no", "yes" },
+    { "off", "on" }, { "False", "True" } };
+
+bool
+request_flag(struct request *request, const char *name, bool *value)
+{
+    json_t *found = member(request, name);
+    const char *text = request->json ? NULL : request_query(request, name);
+
+    if (json_is_boolean(found))
+        *value = json_is_true(found);
+    if ((!found && !text) || json_is_boolean(found))
+        return true;
+    for (size_t i = 0; text && i < sizeof flag_words / sizeof *flag_words; i++)
+        for (int flag = 0; flag < 2; flag++)
+            if (strcmp(text, flag_words[i][flag]) == 0) {
+                *value = flag;
+                return true;
+            }
+    return wrong(request, name, "Input should be a valid boolean", "bool_parsing");
+}
+
+bool
+request_number(struct request *request, const char *name, int64_t *value)
+{
+    json_t *found = member(request, name);
+    const char *text = request->json ? NULL : request_query(request, name);
+    char *end = "";
+
+    if (json_is_integer(found))
+        *value = json_integer_value(found);
+    if ((!found && !text) || json_is_integer(found))
+        return true;
+    errno = 0;
+    if (text)
+        *value = strtoll(text, &end, 10);
+    if (text && *text && !*end && errno == 0)
+        return true;
+    return wrong(request, name, "Input should be a valid integer", "int_parsing");
+}
+
+bool
+request_seconds(struct request *request, const char *name, double *value)
+{
+    json_t *found = member(request, name);
+    const char *text = request->json ? NULL : request_query(request, name);
+    char *end = "";
+    double seconds = json_number_value(found);
+
+    if (!found && (!text || !*text))
+        return true;
+    if (text)
+        seconds = strtod(text, &end);
+    if (*end || (found && !json_is_number(found)) || !(seconds >= 0))
+        return wrong(request, name, "Input should be a valid number", "float_parsing");
+    *value = seconds;
+    return true;
+}
+
+char *
+request_canonical(const struct request *request, const char *uri)
+{
+    const struct identity *who = &request->identity;
+    char path[PATH_BYTES_MAX + 1], canonical[URI_BYTES_MAX + 1];
+    struct report report;
+
+    if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) !=
+            DONE ||
+        !path_to_uri(view_of(path), canonical))
+        return memory_print("%s", uri);
+    return memory_print("%s", canonical);
+}

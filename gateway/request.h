@@ -1,0 +1,74 @@
+#ifndef GATEWAY_REQUEST_H
+#define GATEWAY_REQUEST_H
+
+/*
+ * request - one HTTP request, as a handler sees it.
+ *
+ *     void fs_stat(struct request *request)
+ *     {
+ *         const char *uri = request_uri(request);
+ *         ...knarr_stat(request->knarr, uri, ...)...
+ *         answer_result(request, object);
+ *     }
+ *
+ * A handler is a row of gateway/routes.def.  It runs in a job thread, where it may block on the
+ * server, and gives exactly one answer (gateway/answer.h).  It never waits for the client: the body
+ * arrives before the handler begins, and the answer leaves after the handler returns.
+ *
+ * Texts stay valid until the end of the request, after the last byte of the answer.
+ */
+
+#include "base/view.h"
+#include "client/knarr.h"
+#include "gateway/upload.h"
+
+#include <jansson.h>
+
+struct gateway; /* gateway/gateway.h: the configuration, and the state that requests share */
+
+enum role { ROLE_ANYONE, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
+
+struct identity {
+    char *account, *user;
+    enum role role;
+};
+
+struct request {
+    struct gateway *gateway;
+    const char *method; /* "GET"; the handler of GET also gets "HEAD" */
+    const char *path;   /* decoded: "/webdav/a b" */
+    const char *rest;   /* the part of the path for the `*` in the pattern, or "" */
+    const char *text;   /* the text in the route's row, or NULL */
+    struct identity identity;
+    struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
+    json_t *json;         /* the body, for JSON_BODY: always an object */
+    struct upload upload; /* the body, for FILE_BODY */
+
+    struct exchange *exchange; /* private: gateway/http/exchange.h */
+};
+
+/* A decoded parameter of the query, or NULL.  The last parameter with the name counts. */
+const char *request_query(const struct request *, const char *name);
+/* The next parameter with the name; begin with *at = 0.  NULL at the end. */
+const char *request_query_next(const struct request *, const char *name, size_t *at);
+/* A header, or NULL.  Ignores the case of the name. */
+const char *request_header(const struct request *, const char *name);
+
+/*
+ * Typed parameters, from the query or from the JSON body.  An absent parameter, or null, keeps the
+ * default.  False: the parameter is wrong, and the error is answered, so the handler returns.
+ */
+bool request_text(struct request *, const char *name, const char **value);   /* required */
+bool request_option(struct request *, const char *name, const char **value); /* keeps the default */
+bool request_flag(struct request *, const char *name, bool *value);
+bool request_number(struct request *, const char *name, int64_t *value);
+bool request_seconds(struct request *, const char *name, double *value); /* not negative */
+
+/*
+ * The canonical form of a URI, as in listings: with "~" and dates filled in, and without a final
+ * slash.  An invalid URI stays unchanged, so that the server reports the reason.  free() the
+ * result.
+ */
+char *request_canonical(const struct request *, const char *uri);
+
+#endif

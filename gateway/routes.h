@@ -1,0 +1,44 @@
+#ifndef GATEWAY_ROUTES_H
+#define GATEWAY_ROUTES_H
+
+/*
+ * routes - finds the handler of a request in gateway/routes.def.
+ */
+
+#include "gateway/request.h"
+
+enum {              /* flags of a row */
+    JSON_BODY = 1,  /* request->json: a JSON object, empty without a body */
+    FILE_BODY = 2,  /* bytes of any length: request->upload */
+    INLINE = 4,     /* the HTTP thread answers: the handler must not block, and has no session */
+    NO_SESSION = 8, /* a job that may block, but needs no server */
+    /*
+     * The HTTP thread calls the handler first, without a session.  The handler must not block then,
+     * and may give no answer.  In that case, a job calls the handler again.
+     */
+    QUICK = 16,
+};
+
+struct route {
+    const char *method, *pattern;
+    void (*handle)(struct request *);
+    enum role least;
+    int flags;
+    const char *text; /* request->text, for a handler with several rows */
+};
+
+/* Several rows may have the same handler. */
+#define ROUTE(method, pattern, handler, least, flags, text) void handler(struct request *);
+#include "gateway/routes.def"
+
+/* The rows of gateway/routes.def, in order. */
+const struct route *route_at(size_t row);
+
+/*
+ * The first row that fits, or NULL.  Then `methods` lists the methods of the path, as in "GET,
+ * PUT", or is empty.  `rest` is the text for the `*`, on the heap, or NULL.
+ */
+const struct route *route_find(const char *method, const char *path, char **rest,
+    char methods[128]);
+
+#endif

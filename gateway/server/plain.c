@@ -1,0 +1,91 @@
+#include "gateway/server/plain.h"
+
+#include "base/disk.h"
+#include "base/uri.h"
+#include "gateway/gateway.h"
+
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+int
+plain_root(const struct conf *conf)
+{
+    if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_sealed || conf->redirects)
+        return -1;
+    return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
+}
+
+/* Fails if a directory of the path is not cached. */
+static int
+open_cached(int root, const char *path)
+{
+    const struct open_how how = {
+        .flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK,
+        .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_CACHED,
+    };
+
+    return (int) syscall(SYS_openat2, root, path, &how, sizeof how);
+}
+
+/* False: only the server can answer. */
+static bool
+find_path(const struct request *request, const char *uri, char path[PATH_BYTES_MAX + 1])
+{
+    const struct identity *who = &request->identity;
+    struct report report;
+
+    return request->gateway->root >= 0 &&
+        uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) == DONE;
+}
+
+int
+plain_open(const struct request *request, const char *uri, struct stat *stat)
+{
+    const int root = request->gateway->root;
+    char path[PATH_BYTES_MAX + 1];
+    int fd;
+
+    if (!find_path(request, uri, path))
+        return -1;
+    fd = request->knarr ? disk->openat(root, path + 1, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0)
+                        : open_cached(root, path + 1);
+    if (fd >= 0 && (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode))) {
+        disk->close(fd);
+        fd = -1;
+    }
+    return fd;
+}
+
+enum presence
+plain_look(const struct request *request, const char *uri)
+{
+    enum presence presence = IS_UNKNOWN;
+    char path[PATH_BYTES_MAX + 1];
+    struct stat stat;
+    int fd;
+
+    if (!find_path(request, uri, path))
+        return IS_UNKNOWN;
+    fd = disk->openat(request->gateway->root, path + 1, O_PATH | O_CLOEXEC, 0);
+    if (fd < 0)
+        return IS_UNKNOWN;
+    if (disk->stat(fd, &stat) == 0 && (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode)))
+        presence = S_ISDIR(stat.st_mode) ? IS_DIRECTORY : IS_FILE;
+    disk->close(fd);
+    return presence;
+}
+
+ssize_t
+plain_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
+{
+    struct iovec part = { into, bytes };
+    ssize_t got;
+
+    if (request->knarr)
+        return disk_read_all(fd, into, bytes, (off_t) offset);
+    got = preadv2(fd, &part, 1, (off_t) offset, RWF_NOWAIT);
+    return got == (ssize_t) bytes ? got : -1;
+}

@@ -1,0 +1,35 @@
+#ifndef GATEWAY_SERVER_PLAIN_H
+#define GATEWAY_SERVER_PLAIN_H
+
+/*
+ * plain - reads files of the primary without the server.
+ *
+ * The primary has every change before the client gets the answer.  So a file of a local primary is
+ * equal to the server's answer, unless the file is encrypted or redirected.
+ */
+
+#include "conf/conf.h"
+#include "gateway/request.h"
+#include "gateway/server/presence.h"
+
+#include <sys/stat.h>
+
+/* The directory of the primary, or -1: all files come from the server. */
+int plain_root(const struct conf *);
+
+/*
+ * An open regular file.  -1: ask the server, which also knows the reason.  Without a session in the
+ * request, the function never blocks and finds only cached files.
+ */
+int plain_open(const struct request *, const char *uri, struct stat *);
+
+/*
+ * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  May block, so only for
+ * jobs.
+ */
+enum presence plain_look(const struct request *, const char *uri);
+
+/* The number of bytes, or -1. */
+ssize_t plain_read(const struct request *, int fd, void *into, size_t bytes, uint64_t offset);
+
+#endif

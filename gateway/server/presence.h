@@ -1,0 +1,15 @@
+#ifndef GATEWAY_SERVER_PRESENCE_H
+#define GATEWAY_SERVER_PRESENCE_H
+
+/*
+ * presence - looks for a file or a directory at a URI.
+ */
+
+#include "client/knarr.h"
+
+enum presence { IS_ABSENT, IS_FILE, IS_DIRECTORY, IS_UNKNOWN };
+
+/* IS_UNKNOWN: the result has the reason.  Otherwise the result is clear. */
+enum presence presence_of(struct knarr *, const char *uri, struct knarr_result *);
+
+#endif

@@ -1,0 +1,23 @@
+#ifndef GATEWAY_SERVER_SESSIONS_H
+#define GATEWAY_SERVER_SESSIONS_H
+
+/*
+ * sessions - connections to the server, kept for the next request of the same account and user.
+ *
+ * Only one job at a time uses a session.  So requests do not share the limits of a session, and a
+ * slow request delays no other request.
+ */
+
+#include "client/knarr.h"
+
+struct sessions;
+
+/* `identity`: the keys for the endpoint, if any.  Account and user come with each session. */
+struct sessions *sessions_new(const char *endpoint, const struct knarr_identity *identity);
+
+/* NULL: the result has the reason. */
+struct knarr *session_take(struct sessions *, const char *account, const char *user,
+    struct knarr_result *);
+void session_return(struct sessions *, struct knarr **, const char *account, const char *user);
+
+#endif

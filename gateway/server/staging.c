@@ -1,0 +1,308 @@
+/*
+ * A note has six texts, each with a final NUL: account, user, target, source, the temporary name of
+ * the old target, and "partial" or "".  Names may contain any bytes, so the note is not JSON.
+ */
+
+#include "gateway/server/staging.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "gateway/gateway.h"
+#include "gateway/server/presence.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#define NOTE_PREFIX "staging-"
+
+enum { NOTE_TEXTS = 6, NOTE_BYTES_MAX = 32 << 10 };
+
+/* ---- finishing the work ---------------------------------------------------------------------- */
+
+static enum presence
+look(struct knarr *knarr, const char *uri)
+{
+    struct knarr_result result;
+    const enum presence presence = presence_of(knarr, uri, &result);
+
+    if (presence == IS_UNKNOWN)
+        knarr_result_clear(&result);
+    return presence;
+}
+
+/* True if the tree does not exist any more. */
+static bool
+remove_tree(struct knarr *knarr, const char *uri)
+{
+    struct knarr_result result;
+    const bool is_done = knarr_remove(knarr, uri, true, NULL, &result) == KNARR_DONE;
+    const bool is_gone = is_done || result.seq > 0 || strcmp(result.cause, "not_found") == 0;
+
+    knarr_result_clear(&result);
+    return is_gone;
+}
+
+static bool
+rename_tree(struct knarr *knarr, const char *from, const char *to)
+{
+    struct knarr_result result;
+    const bool is_done = knarr_move(knarr, from, to, NULL, &result) == KNARR_DONE || result.seq > 0;
+
+    knarr_result_clear(&result);
+    return is_done;
+}
+
+/*
+ * False: try again later.  The source is missing if and only if it has become the target.  If the
+ * source and the target exist, a client has created the target in the meantime.  Then the replaced
+ * tree may be the only copy, and stays.
+ */
+static bool
+settle(struct knarr *knarr, const struct staging *self)
+{
+    const enum presence source = look(knarr, self->source);
+    const enum presence replaced = look(knarr, self->replaced);
+    bool is_settled = true;
+
+    if (source == IS_UNKNOWN || replaced == IS_UNKNOWN)
+        return false;
+    if (replaced != IS_ABSENT) {
+        const enum presence target = look(knarr, self->target);
+
+        if (target == IS_UNKNOWN)
+            return false;
+        if (target == IS_ABSENT)
+            is_settled = rename_tree(knarr, self->replaced, self->target);
+        else if (source == IS_ABSENT)
+            is_settled = remove_tree(knarr, self->replaced);
+        else
+            LOG(WARN, "http_tree_kept", "uri=%s at=%s", log_quote(self->target),
+                log_quote(self->replaced));
+    }
+    if (self->is_partial && source != IS_ABSENT)
+        is_settled = remove_tree(knarr, self->source) && is_settled;
+    return is_settled;
+}
+
+/* ---- notes ------------------------------------------------------------------------------- */
+
+static int
+open_uploads(const struct gateway *gateway)
+{
+    return disk->openat(AT_FDCWD, gateway->uploads, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+}
+
+static void
+add_text(struct bytes *note, const char *text)
+{
+    bytes_add(note, (struct view){ text, strlen(text) + 1 });
+}
+
+static bool
+write_note(struct request *request, struct staging *self)
+{
+    const int directory = open_uploads(request->gateway);
+    struct bytes note = { NULL, 0, 0 };
+    bool is_written;
+
+    add_text(&note, request->identity.account);
+    add_text(&note, request->identity.user);
+    add_text(&note, self->target);
+    add_text(&note, self->source);
+    add_text(&note, self->replaced);
+    add_text(&note, self->is_partial ? "partial" : "");
+    self->fd = disk->openat(directory, self->note, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    is_written = self->fd >= 0 && disk->lock(self->fd, LOCK_EX) == 0 &&
+        disk_write_all(self->fd, note.at, note.length, 0) == 0 && disk->datasync(self->fd) == 0 &&
+        disk->sync(directory) == 0;
+    if (directory >= 0)
+        disk->close(directory);
+    bytes_free(&note);
+    return is_written;
+}
+
+static void
+remove_note(const struct gateway *gateway, const char *name)
+{
+    const int directory = open_uploads(gateway);
+
+    if (directory < 0)
+        return;
+    disk->unlinkat(directory, name, 0);
+    disk->close(directory);
+}
+
+static void
+staging_fini(struct staging *self)
+{
+    if (self->fd >= 0)
+        disk->close(self->fd);
+    free(self->source);
+    free(self->replaced);
+    *self = (struct staging){ .fd = -1 };
+}
+
+/* ---- for handlers ------------------------------------------------------------------------ */
+
+static enum knarr_outcome
+no_note(const struct request *request, const char *target, struct knarr_result *result)
+{
+    *result = (struct knarr_result){ .outcome = KNARR_RETRY };
+    strcpy(result->cause, cause_name(CAUSE_IO));
+    snprintf(result->reason, sizeof result->reason, "%.200s: cannot keep a note in %.200s: %s",
+        target, request->gateway->uploads, strerror(errno));
+    return KNARR_RETRY;
+}
+
+enum knarr_outcome
+staging_begin(struct request *request, struct staging *self, const char *target, const char *source,
+    struct knarr_result *result)
+{
+    const int parent = (int) (strrchr(target, '/') - target);
+    uint64_t number = 0;
+
+    if (getrandom(&number, sizeof number, 0) != sizeof number)
+        number = clock_wall_ns();
+    *self = (struct staging){ .target = target, .is_partial = !source, .fd = -1 };
+    snprintf(self->note, sizeof self->note, NOTE_PREFIX "%016" PRIx64, number);
+    self->source = source ? memory_copy(source, strlen(source))
+                          : memory_print("%.*s/.partial-%016" PRIx64, parent, target, number);
+    self->replaced = memory_print("%.*s/.replaced-%016" PRIx64, parent, target, number);
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (write_note(request, self))
+        return KNARR_DONE;
+    no_note(request, target, result);
+    remove_note(request->gateway, self->note);
+    staging_fini(self);
+    return result->outcome;
+}
+
+enum knarr_outcome
+staging_place(struct request *request, struct staging *self, bool replaces,
+    const struct knarr_wish *wish, struct knarr_result *result)
+{
+    enum knarr_outcome outcome;
+
+    if (replaces && look(request->knarr, self->target) != IS_ABSENT) {
+        outcome = knarr_move(request->knarr, self->target, self->replaced, NULL, result);
+        if (outcome != KNARR_DONE && result->seq == 0)
+            return outcome;
+        knarr_result_clear(result);
+    }
+    return knarr_move(request->knarr, self->source, self->target, wish, result);
+}
+
+void
+staging_end(struct request *request, struct staging *self)
+{
+    if (settle(request->knarr, self))
+        remove_note(request->gateway, self->note);
+    staging_fini(self);
+}
+
+enum knarr_outcome
+staging_move(struct request *request, const char *from, const char *to, struct knarr_result *result)
+{
+    struct staging staging;
+
+    if (staging_begin(request, &staging, to, from, result) != KNARR_DONE)
+        return result->outcome;
+    staging_place(request, &staging, true, NULL, result);
+    staging_end(request, &staging);
+    return result->outcome;
+}
+
+/* ---- after a gateway was killed ---------------------------------------------------------- */
+
+struct recovery {
+    struct job job;
+    struct gateway *gateway;
+};
+
+static bool
+parse_note(const char *note, size_t length, const char *texts[NOTE_TEXTS])
+{
+    const char *end = note + length;
+
+    for (size_t i = 0; i < NOTE_TEXTS; i++) {
+        const char *next = note < end ? memchr(note, '\0', (size_t) (end - note)) : NULL;
+
+        if (!next)
+            return false;
+        texts[i] = note;
+        note = next + 1;
+    }
+    return true;
+}
+
+static bool
+settle_note(struct gateway *gateway, const char *const texts[NOTE_TEXTS])
+{
+    struct staging staging = { .target = texts[2], .fd = -1, .is_partial = *texts[5] };
+    struct knarr_result result;
+    struct knarr *knarr = session_take(gateway->sessions, texts[0], texts[1], &result);
+    bool is_settled;
+
+    if (!knarr) {
+        knarr_result_clear(&result);
+        return false;
+    }
+    staging.source = memory_copy(texts[3], strlen(texts[3]));
+    staging.replaced = memory_copy(texts[4], strlen(texts[4]));
+    is_settled = settle(knarr, &staging);
+    session_return(gateway->sessions, &knarr, texts[0], texts[1]);
+    LOG(INFO, "http_recovered", "uri=%s done=%d", log_quote(staging.target), is_settled);
+    staging_fini(&staging);
+    return is_settled;
+}
+
+/* A lock means that another gateway still works on the tree. */
+static void
+recover_note(struct gateway *gateway, int directory, const char *name)
+{
+    const int fd = disk->openat(directory, name, O_RDONLY | O_CLOEXEC, 0);
+    const char *texts[NOTE_TEXTS];
+    char *note;
+    ssize_t got;
+
+    if (fd < 0)
+        return;
+    note = memory_new(NOTE_BYTES_MAX);
+    got = disk->lock(fd, LOCK_EX) == 0 ? disk_read_all(fd, note, NOTE_BYTES_MAX, 0) : -1;
+    if (got >= 0 && (!parse_note(note, (size_t) got, texts) || settle_note(gateway, texts)))
+        disk->unlinkat(directory, name, 0);
+    free(note);
+    disk->close(fd);
+}
+
+static void
+run_recovery(struct job *job)
+{
+    struct recovery *self = (struct recovery *) job;
+    const int directory = open_uploads(self->gateway);
+    const char *name;
+    unsigned char type;
+    void *stream = NULL;
+
+    while (directory >= 0 && disk->list(directory, &stream, &name, &type) == 1)
+        if (strncmp(name, NOTE_PREFIX, strlen(NOTE_PREFIX)) == 0)
+            recover_note(self->gateway, directory, name);
+    if (directory >= 0)
+        disk->close(directory);
+    free(self);
+}
+
+void
+staging_recover(struct gateway *gateway)
+{
+    struct recovery *recovery = memory_new(sizeof *recovery);
+
+    recovery->job.run = run_recovery;
+    recovery->gateway = gateway;
+    jobs_add(gateway->jobs, &recovery->job);
+}

@@ -1,0 +1,67 @@
+#include "gateway/text.h"
+
+#include "base/bytes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+/* A view may end in the middle of a character, and has no final NUL. */
+static bool
+is_sound(struct view text)
+{
+    json_t *json = json_stringn(text.at, text.length);
+
+    json_decref(json);
+    return json;
+}
+
+static size_t
+sound_length(struct view text, size_t at)
+{
+    for (size_t length = 1; length <= 4 && at + length <= text.length; length++)
+        if (is_sound((struct view){ text.at + at, length }))
+            return length;
+    return 0;
+}
+
+json_t *
+text_json_of(struct view text)
+{
+    json_t *json = json_stringn(text.length ? text.at : "", text.length);
+    struct bytes sound = { NULL, 0, 0 };
+
+    if (json)
+        return json;
+    for (size_t at = 0; at < text.length;) {
+        const size_t length = sound_length(text, at);
+
+        bytes_add(&sound, length ? (struct view){ text.at + at, length } : view_of("\xef\xbf\xbd"));
+        at += length ? length : 1;
+    }
+    json = json_stringn_nocheck(sound.at, sound.length);
+    bytes_free(&sound);
+    return json;
+}
+
+json_t *
+text_json(const char *text)
+{
+    return text_json_of(view_of(text));
+}
+
+void
+text_date(char text[TEXT_BYTES], uint64_t mtime_ns)
+{
+    const time_t seconds = (time_t) (mtime_ns / 1000000000);
+    struct tm parts;
+
+    gmtime_r(&seconds, &parts);
+    strftime(text, TEXT_BYTES, "%a, %d %b %Y %H:%M:%S GMT", &parts);
+}
+
+void
+text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size)
+{
+    snprintf(text, TEXT_BYTES, "\"%" PRIx64 "-%" PRIx64 "\"", mtime_ns, size);
+}

@@ -1,0 +1,23 @@
+#ifndef GATEWAY_TEXT_H
+#define GATEWAY_TEXT_H
+
+/*
+ * text - how the answers write names, times and versions of files.
+ */
+
+#include "base/view.h"
+
+#include <jansson.h>
+#include <stdint.h>
+
+/* Bytes that are not UTF-8 become U+FFFD. */
+json_t *text_json(const char *text);
+json_t *text_json_of(struct view);
+
+enum { TEXT_BYTES = 64 };
+/* The HTTP date of a time in nanoseconds since the epoch. */
+void text_date(char text[TEXT_BYTES], uint64_t mtime_ns);
+/* The ETag of a file, with quotes. */
+void text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size);
+
+#endif

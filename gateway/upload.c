@@ -1,0 +1,103 @@
+#include "gateway/upload.h"
+
+#include "base/disk.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+
+enum { SPOOL_BYTES = 256 << 10, ROOM_LEFT_BYTES = 128 << 20 };
+
+void
+upload_init(struct upload *self)
+{
+    *self = (struct upload){ .fd = -1 };
+}
+
+void
+upload_fini(struct upload *self)
+{
+    bytes_free(&self->buffer);
+    if (self->fd >= 0)
+        disk->close(self->fd);
+    self->fd = -1;
+}
+
+static enum outcome
+open_nameless(struct upload *self, const char *directory, struct report *report)
+{
+    self->fd = disk->openat(AT_FDCWD, directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (self->fd >= 0)
+        return DONE;
+    return report_errno(report, errno, "%s: cannot keep an upload there", directory);
+}
+
+static enum outcome
+check_room(const struct upload *self, const char *directory, struct report *report)
+{
+    const uint64_t left = self->expected > self->stored ? self->expected - self->stored : 0;
+    const uint64_t wanted = left > self->buffer.length ? left : self->buffer.length;
+    struct statvfs space;
+
+    if (disk->space(self->fd, &space) != 0 ||
+        (uint64_t) space.f_bavail * space.f_frsize >= wanted + ROOM_LEFT_BYTES)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_NO_SPACE,
+        "%s: no room for an upload of %" PRIu64 " bytes", directory, self->stored + wanted);
+}
+
+enum outcome
+upload_store(struct upload *self, const char *directory, struct report *report)
+{
+    enum outcome outcome = self->fd < 0 ? open_nameless(self, directory, report) : DONE;
+
+    if (outcome == DONE)
+        outcome = check_room(self, directory, report);
+    if (outcome != DONE)
+        return outcome;
+    if (disk_write_all(self->fd, self->buffer.at, self->buffer.length, (off_t) self->stored) != 0)
+        return report_errno(report, errno, "%s: cannot keep an upload there", directory);
+    self->stored += self->buffer.length;
+    self->buffer.length = 0;
+    return DONE;
+}
+
+enum outcome
+upload_spool(struct upload *self, const char *directory, struct report *report)
+{
+    return self->buffer.length < SPOOL_BYTES ? DONE : upload_store(self, directory, report);
+}
+
+ssize_t
+upload_read(const struct upload *self, uint64_t offset, void *into, size_t room)
+{
+    ssize_t got = 0;
+    uint64_t skipped;
+    size_t length;
+
+    if (offset < self->stored && room > 0) {
+        length = self->stored - offset < room ? (size_t) (self->stored - offset) : room;
+        got = disk_read_all(self->fd, into, length, (off_t) offset);
+        if (got < (ssize_t) length)
+            return got;
+    }
+    skipped = offset + (uint64_t) got - self->stored; /* of the buffer */
+    if ((size_t) got == room || skipped >= self->buffer.length)
+        return got;
+    length = self->buffer.length - (size_t) skipped;
+    length = length < room - (size_t) got ? length : room - (size_t) got;
+    memcpy((char *) into + got, self->buffer.at + skipped, length);
+    return got + (ssize_t) length;
+}
+
+ssize_t
+upload_more(void *upload, void *into, size_t room)
+{
+    struct upload *self = upload;
+    const ssize_t got = upload_read(self, self->read, into, room);
+
+    if (got > 0)
+        self->read += (uint64_t) got;
+    return got;
+}

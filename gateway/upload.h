@@ -1,0 +1,58 @@
+#ifndef GATEWAY_UPLOAD_H
+#define GATEWAY_UPLOAD_H
+
+/*
+ * upload - the body of a request: in memory up to 1 MiB, else in a file without a name.
+ *
+ *     client ──▶ buffer of 1 MiB ──full: by a job──▶ {workspace}/.knarr/gateway/
+ *
+ * A file without a name disappears with the process, even after a crash.
+ */
+
+#include "base/bytes.h"
+#include "base/outcome.h"
+
+#include <stdint.h>
+#include <sys/types.h>
+
+struct upload {
+    struct bytes buffer; /* the end of the body, after the part in the file */
+    int fd;              /* -1: the whole body is in the buffer */
+    uint64_t stored;     /* bytes in the file */
+    uint64_t read;       /* position of upload_more() */
+    uint64_t expected;   /* the client's Content-Length, or 0 */
+};
+
+void upload_init(struct upload *);
+void upload_fini(struct upload *);
+
+static inline uint64_t
+upload_size(const struct upload *upload)
+{
+    return upload->stored + upload->buffer.length;
+}
+
+/*
+ * Reads any part, at any time.  Returns the number of bytes, or -1.  The number is lower only at
+ * the end.
+ */
+ssize_t upload_read(const struct upload *, uint64_t offset, void *into, size_t room);
+
+/* Reads the next part.  Fits `more` of knarr_put(), with a struct upload as the context. */
+ssize_t upload_more(void *upload, void *into, size_t room);
+
+/*
+ * A spool is an upload that the gateway itself writes into the buffer.  Call this after each
+ * addition: a long buffer moves to the file.
+ */
+enum outcome upload_spool(struct upload *, const char *directory, struct report *);
+
+/* ---- for gateway/http/exchange.c ----------------------------------------------------------- */
+
+/*
+ * Moves a full buffer to the file; may block.  Some space stays free, because the server's journal
+ * may be on the same disk.
+ */
+enum outcome upload_store(struct upload *, const char *directory, struct report *);
+
+#endif

@@ -1,0 +1,251 @@
+#include "gateway/users/identity.h"
+
+#include "base/memory.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/users/guard.h"
+#include "gateway/users/peer.h"
+#include "gateway/users/user_key.h"
+#include "gateway/users/users.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <strings.h>
+
+enum { KEY_BYTES_MAX = 2048 };
+
+/* ---- the key in the request -------------------------------------------------------------- */
+
+/* "Basic " and USER:PASSWORD in base64: the password. */
+static bool
+read_basic(const char *encoded, char key[KEY_BYTES_MAX])
+{
+    unsigned char decoded[KEY_BYTES_MAX];
+    const size_t length = strlen(encoded);
+    char *colon;
+    int got;
+
+    if (length == 0 || length % 4 != 0 || length / 4 * 3 >= sizeof decoded)
+        return false;
+    got = EVP_DecodeBlock(decoded, (const unsigned char *) encoded, (int) length);
+    if (got < 0)
+        return false;
+    decoded[got] = '\0'; /* the padding is decoded as NULs, too */
+    colon = strchr((char *) decoded, ':');
+    if (colon)
+        strcpy(key, colon + 1);
+    OPENSSL_cleanse(decoded, sizeof decoded);
+    return colon && *key;
+}
+
+static bool
+read_key(const struct request *request, char key[KEY_BYTES_MAX])
+{
+    const char *given = request_header(request, "X-API-Key");
+    const char *header = request_header(request, "Authorization");
+
+    if ((!given || !*given) && header && strncasecmp(header, "Basic ", 6) == 0)
+        return read_basic(header + 6, key);
+    if ((!given || !*given) && header && strncasecmp(header, "Bearer ", 7) == 0)
+        given = header + 7;
+    if (!given || !*given || strlen(given) >= KEY_BYTES_MAX)
+        return false;
+    strcpy(key, given);
+    return true;
+}
+
+/* ---- the three modes --------------------------------------------------------------------- */
+
+static void
+set_identity(struct request *request, const char *account, const char *user, enum role role)
+{
+    identity_fini(&request->identity);
+    request->identity = (struct identity){ .account = memory_print("%s", account),
+        .user = memory_print("%s", user),
+        .role = role };
+}
+
+static const char *
+header_or(const struct request *request, const char *name, const char *otherwise)
+{
+    const char *value = request_header(request, name);
+
+    return value && *value ? value : otherwise;
+}
+
+static void
+find_in_dev(struct request *request)
+{
+    const struct conf *conf = request->gateway->conf;
+
+    if (guard_allows(request))
+        set_identity(request, header_or(request, "X-OpenViking-Account", conf->default_account),
+            header_or(request, "X-OpenViking-User", conf->default_user), ROLE_ROOT);
+}
+
+static void
+refuse(struct request *request, const char *why)
+{
+    answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
+    if (strncmp(request->path, "/webdav", strlen("/webdav")) == 0)
+        answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
+}
+
+static void
+find_in_trusted(struct request *request)
+{
+    const char *root_key = request->gateway->conf->http.root_key;
+    const char *account = request_header(request, "X-OpenViking-Account");
+    const char *user = request_header(request, "X-OpenViking-User");
+    const char *role = header_or(request, "X-OpenViking-Role", "user");
+    char key[KEY_BYTES_MAX] = "";
+
+    if (root_key && (!read_key(request, key) || !keys_are_equal(root_key, key)))
+        refuse(request, *key ? "Invalid API Key" : "Missing API Key");
+    else if (!account || !*account || !user || !*user)
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "Trusted mode requests must include X-OpenViking-Account and X-OpenViking-User.");
+    else if (strcasecmp(role, "user") != 0 && strcasecmp(role, "admin") != 0)
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "X-OpenViking-Role must be one of: user, admin.");
+    else if (root_key || guard_allows(request))
+        set_identity(request, account, user,
+            strcasecmp(role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER);
+    OPENSSL_cleanse(key, sizeof key);
+}
+
+/* False: the answer depends on files of the primary. */
+static bool
+find_by_key(struct request *request)
+{
+    const struct conf *conf = request->gateway->conf;
+    char key[KEY_BYTES_MAX] = "";
+    struct user_key parsed;
+    bool is_known = true;
+
+    if (!read_key(request, key)) {
+        refuse(request, "Missing API Key");
+    } else if (keys_are_equal(conf->http.root_key, key)) {
+        set_identity(request, conf->default_account, conf->default_user, ROLE_ROOT);
+    } else if (!user_key_parse(key, &parsed)) {
+        refuse(request, "Invalid API Key");
+    } else {
+        const enum role role = user_key_role(conf->http.root_key, key, &parsed);
+
+        is_known = role != ROLE_ANYONE;
+        if (is_known)
+            set_identity(request, parsed.account, parsed.user, role);
+    }
+    OPENSSL_cleanse(key, sizeof key);
+    return is_known;
+}
+
+void
+identity_look(struct request *request)
+{
+    const struct conf *conf = request->gateway->conf;
+    char key[KEY_BYTES_MAX] = "";
+    struct user_key parsed;
+    enum role role = ROLE_ANYONE;
+
+    if (!conf->http.root_key) {
+        peer_look(request);
+        return;
+    }
+    if (read_key(request, key) && user_key_parse(key, &parsed))
+        role = users_role(conf, key, &parsed);
+    if (role == ROLE_ANYONE)
+        refuse(request, "Invalid API Key");
+    else
+        set_identity(request, parsed.account, parsed.user, role);
+    OPENSSL_cleanse(key, sizeof key);
+}
+
+/* ---- roles ------------------------------------------------------------------------------- */
+
+/* The root key administers the server; files belong to users. */
+static const char *const root_paths[] = { "/api/v1/admin", "/api/v1/observer", "/api/v1/console",
+    "/api/v1/tasks", "/api/v1/system/backend", "/api/v1/system/sync", "/api/v1/system/status",
+    "/api/v1/system/wait", "/api/v1/pack/backup", "/api/v1/pack/restore",
+    "/api/v1/resources/temp_upload", "/metrics" };
+
+static bool
+is_for_root(const char *path)
+{
+    for (size_t i = 0; i < sizeof root_paths / sizeof *root_paths; i++)
+        if (strncmp(path, root_paths[i], strlen(root_paths[i])) == 0)
+            return true;
+    return false;
+}
+
+static void
+check_role(struct request *request, enum role least)
+{
+    const enum role role = request->identity.role;
+
+    if (role < least)
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL, "Requires role: %s",
+            least == ROLE_ADMIN ? "root, admin" : "root");
+    else if (request->gateway->conf->http.auth == AUTH_KEY && role == ROLE_ROOT &&
+        !is_for_root(request->path))
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+            "The root key administers the server and has no files. 'knarr-gateway key USER' prints "
+            "a key that has");
+}
+
+/* A route without a role finds the user if possible, and refuses no request. */
+static bool
+find_anyone(struct request *request)
+{
+    const struct conf *conf = request->gateway->conf;
+
+    if (conf->http.auth == AUTH_DEV && peer_find(request) == PEER_ALLOWED)
+        find_in_dev(request);
+    else if (conf->http.auth == AUTH_KEY && request_header(request, "X-API-Key"))
+        find_by_key(request);
+    if (!request->identity.account)
+        set_identity(request, conf->default_account, conf->default_user, ROLE_ANYONE);
+    answer_forget(request);
+    return true;
+}
+
+/* False: call again after identity_look(). */
+static bool
+find_by_mode(struct request *request)
+{
+    const struct conf_http *conf = &request->gateway->conf->http;
+    const enum peer peer = conf->root_key ? PEER_ALLOWED : peer_find(request);
+
+    if (peer == PEER_UNKNOWN)
+        return false;
+    if (peer == PEER_REFUSED)
+        peer_refuse(request);
+    else if (conf->auth == AUTH_KEY)
+        return find_by_key(request);
+    else if (conf->auth == AUTH_TRUSTED)
+        find_in_trusted(request);
+    else
+        find_in_dev(request);
+    return true;
+}
+
+bool
+identity_find(struct request *request, enum role least)
+{
+    if (least == ROLE_ANYONE)
+        return find_anyone(request);
+    if (!request->identity.account && !find_by_mode(request))
+        return false;
+    if (request->identity.account)
+        check_role(request, least);
+    return true;
+}
+
+void
+identity_fini(struct identity *identity)
+{
+    free(identity->account);
+    free(identity->user);
+    *identity = (struct identity){ NULL, NULL, ROLE_ANYONE };
+}

@@ -1,0 +1,27 @@
+#ifndef GATEWAY_USERS_IDENTITY_H
+#define GATEWAY_USERS_IDENTITY_H
+
+/*
+ * identity - finds the user of a request, and checks the user's role.
+ *
+ *     server.auth_mode    account and user          role
+ *     dev                 headers, or the defaults  root; for this machine only
+ *     api_key             from the key              from the key; the root key has no files
+ *     trusted             headers, required         user, or from a header
+ *
+ * A key comes as X-API-Key, as a bearer token, or as the password of basic authentication, for
+ * WebDAV clients.
+ */
+
+#include "gateway/request.h"
+
+/*
+ * Sets request->identity, or answers with an error.  False: neither yet, because the answer depends
+ * on files.  Then call identity_look(), which may block, and try again.
+ */
+bool identity_find(struct request *, enum role least);
+void identity_look(struct request *);
+
+void identity_fini(struct identity *);
+
+#endif

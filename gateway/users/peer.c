@@ -1,0 +1,196 @@
+#include "gateway/users/peer.h"
+
+#include "base/clock.h"
+#include "gateway/answer.h"
+#include "gateway/gateway.h"
+#include "gateway/http/exchange.h"
+
+#include <grp.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <pthread.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { KNOWN_MAX = 64, KNOWN_MS = 10000, GROUPS_MAX = 1024, NAMES_BYTES = 4096 };
+
+#define NOBODY_KNOWS ((uid_t) -1)
+
+/* ---- the owner of a connection ----------------------------------------------------------- */
+
+/*
+ * Asks for the socket at the other end, which is on this machine, too: source and destination are
+ * swapped.
+ */
+static bool
+name_socket(int fd, struct inet_diag_req_v2 *request)
+{
+    struct sockaddr_storage here, there;
+    socklen_t here_length = sizeof here, there_length = sizeof there;
+
+    if (getsockname(fd, (struct sockaddr *) &here, &here_length) != 0 ||
+        getpeername(fd, (struct sockaddr *) &there, &there_length) != 0)
+        return false;
+    *request = (struct inet_diag_req_v2){ .sdiag_family = (uint8_t) here.ss_family,
+        .sdiag_protocol = IPPROTO_TCP,
+        .idiag_states = ~0U };
+    request->id.idiag_cookie[0] = request->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+    if (here.ss_family == AF_INET) {
+        const struct sockaddr_in *to = (void *) &here, *from = (void *) &there;
+
+        request->id.idiag_sport = from->sin_port;
+        request->id.idiag_dport = to->sin_port;
+        request->id.idiag_src[0] = from->sin_addr.s_addr;
+        request->id.idiag_dst[0] = to->sin_addr.s_addr;
+        return true;
+    }
+    if (here.ss_family == AF_INET6) {
+        const struct sockaddr_in6 *to = (void *) &here, *from = (void *) &there;
+
+        request->id.idiag_sport = from->sin6_port;
+        request->id.idiag_dport = to->sin6_port;
+        memcpy(request->id.idiag_src, &from->sin6_addr, 16);
+        memcpy(request->id.idiag_dst, &to->sin6_addr, 16);
+        return true;
+    }
+    return false;
+}
+
+/* NOBODY_KNOWS if the kernel does not know the owner. */
+static uid_t
+owner_of_peer(int fd)
+{
+    struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 request;
+    } question = { .header = { .nlmsg_len = sizeof question,
+                       .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                       .nlmsg_flags = NLM_F_REQUEST } };
+    struct {
+        struct nlmsghdr header;
+        struct inet_diag_msg found;
+        char more[512];
+    } answer;
+    const int kernel = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    uid_t owner = NOBODY_KNOWS;
+
+    if (kernel < 0)
+        return owner;
+    if (name_socket(fd, &question.request) &&
+        send(kernel, &question, sizeof question, 0) == sizeof question &&
+        recv(kernel, &answer, sizeof answer, MSG_DONTWAIT) >=
+            (ssize_t) (sizeof answer.header + sizeof answer.found) &&
+        answer.header.nlmsg_type == SOCK_DIAG_BY_FAMILY)
+        owner = answer.found.idiag_uid;
+    close(kernel);
+    return owner;
+}
+
+void
+peer_note(void *gateway, struct MHD_Connection *connection, void **socket_context,
+    enum MHD_ConnectionNotificationCode code)
+{
+    const union MHD_ConnectionInfo *info;
+
+    if (code != MHD_CONNECTION_NOTIFY_STARTED || ((struct gateway *) gateway)->conf->http.root_key)
+        return;
+    info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    *socket_context = (void *) (uintptr_t) (info ? owner_of_peer(info->connect_fd) : NOBODY_KNOWS);
+}
+
+static uid_t
+user_of(const struct request *request)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(request->exchange->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+
+    return info ? (uid_t) (uintptr_t) info->socket_context : NOBODY_KNOWS;
+}
+
+/* ---- the permission ---------------------------------------------------------------------- */
+
+/* False: every local user may use the server's own socket. */
+static bool
+find_socket(const struct conf *conf, struct stat *socket)
+{
+    return strncmp(conf->endpoint, "ipc://", strlen("ipc://")) == 0 &&
+        stat(conf->endpoint + strlen("ipc://"), socket) == 0 && !(socket->st_mode & S_IWOTH);
+}
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    uid_t user;
+    bool is_allowed;
+    uint64_t until_ms;
+} known[KNOWN_MAX];
+
+static enum peer
+recall(uid_t user)
+{
+    const uint64_t now_ms = clock_ms();
+    enum peer peer = PEER_UNKNOWN;
+
+    pthread_mutex_lock(&mutex);
+    if (known[user % KNOWN_MAX].user == user && now_ms < known[user % KNOWN_MAX].until_ms)
+        peer = known[user % KNOWN_MAX].is_allowed ? PEER_ALLOWED : PEER_REFUSED;
+    pthread_mutex_unlock(&mutex);
+    return peer;
+}
+
+enum peer
+peer_find(const struct request *request)
+{
+    const uid_t user = user_of(request);
+    struct stat socket;
+
+    if (user == 0 || user == geteuid() || user == NOBODY_KNOWS ||
+        !find_socket(request->gateway->conf, &socket))
+        return PEER_ALLOWED;
+    return socket.st_mode & S_IWGRP ? recall(user) : PEER_REFUSED;
+}
+
+static bool
+is_member(uid_t user, gid_t group)
+{
+    char names[NAMES_BYTES];
+    struct passwd entry, *found = NULL;
+    gid_t groups[GROUPS_MAX];
+    int count = GROUPS_MAX;
+
+    if (getpwuid_r(user, &entry, names, sizeof names, &found) != 0 || !found ||
+        getgrouplist(entry.pw_name, entry.pw_gid, groups, &count) < 0)
+        return false;
+    for (int i = 0; i < count; i++)
+        if (groups[i] == group)
+            return true;
+    return false;
+}
+
+void
+peer_look(const struct request *request)
+{
+    const uid_t user = user_of(request);
+    struct stat socket;
+    bool is_allowed;
+
+    if (!find_socket(request->gateway->conf, &socket))
+        return;
+    is_allowed = is_member(user, socket.st_gid);
+    pthread_mutex_lock(&mutex);
+    known[user % KNOWN_MAX].user = user;
+    known[user % KNOWN_MAX].is_allowed = is_allowed;
+    known[user % KNOWN_MAX].until_ms = clock_ms() + KNOWN_MS;
+    pthread_mutex_unlock(&mutex);
+}
+
+void
+peer_refuse(struct request *request)
+{
+    answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+        "without keys, HTTP is for users who may use the server's socket %s. Join its group "
+        "(sudo usermod -aG knarr USER), or set server.root_api_key",
+        request->gateway->conf->endpoint);
+}

@@ -1,0 +1,29 @@
+#ifndef GATEWAY_USERS_PEER_H
+#define GATEWAY_USERS_PEER_H
+
+/*
+ * peer - finds the local user at the other end of a connection.
+ *
+ * Without keys, only users of the server's own socket may use HTTP from this machine: the socket's
+ * owner, root, and the group if the socket is open to the group.  The kernel knows the owner of a
+ * local connection (sock_diag(7)).
+ */
+
+#include "gateway/request.h"
+
+#include <microhttpd.h>
+
+/* For MHD_OPTION_NOTIFY_CONNECTION: remembers the user until the connection ends. */
+void peer_note(void *gateway, struct MHD_Connection *, void **socket_context,
+    enum MHD_ConnectionNotificationCode);
+
+enum peer { PEER_ALLOWED, PEER_REFUSED, PEER_UNKNOWN };
+
+/* PEER_UNKNOWN: ask again after peer_look(), which looks up the user's groups and may block. */
+enum peer peer_find(const struct request *);
+void peer_look(const struct request *);
+
+/* Answers with the error, and with the command that helps. */
+void peer_refuse(struct request *);
+
+#endif

@@ -1,0 +1,34 @@
+#ifndef GATEWAY_USERS_USER_KEY_H
+#define GATEWAY_USERS_USER_KEY_H
+
+/*
+ * user_key - the key of a user, in the format of OpenViking's clients.
+ *
+ *     base64url(account) . base64url(user) . base64url(secret)
+ *
+ * knarr needs no list of users, because the secret follows from the root key:
+ *
+ *     HMAC-SHA256(root_api_key, "knarr user key 1" 0 role 0 account 0 user), in hexadecimal
+ *
+ * So a new root key invalidates every user key.
+ */
+
+#include "gateway/request.h"
+
+struct user_key {
+    char account[256], user[256];
+};
+
+/* False: the key has another format. */
+bool user_key_parse(const char *key, struct user_key *);
+
+/* `role`: ROLE_USER or ROLE_ADMIN.  free() the key. */
+char *user_key_make(const char *root_key, enum role, const char *account, const char *user);
+
+/* ROLE_ANYONE: the key does not follow from the root key. */
+enum role user_key_role(const char *root_key, const char *key, const struct user_key *);
+
+/* Takes the same time wherever the keys differ. */
+bool keys_are_equal(const char *a, const char *b);
+
+#endif

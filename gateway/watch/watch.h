@@ -1,0 +1,46 @@
+#ifndef GATEWAY_WATCH_WATCH_H
+#define GATEWAY_WATCH_WATCH_H
+
+/*
+ * watch - the state of the backups, now and during the last hour.
+ *
+ *     knarrd ◀──STATUS── watch ──▶ /metrics, /ready, /api/v1/observer and the page
+ *
+ * One thread asks the server every two seconds, and requests read the last answer.  So no request
+ * waits for a server that hangs, and a hundred open pages cost the server as much as one page.
+ */
+
+#include "client/knarr.h"
+#include "conf/conf.h"
+#include "gateway/watch/pace.h"
+#include "gateway/watch/room.h"
+
+struct watch;
+
+struct watched { /* one backup */
+    struct knarr_lag lag;
+    const struct room *room;
+    struct points points;
+};
+
+struct watch_view {
+    bool is_up;         /* the server has answered the last request */
+    const char *reason; /* the reason if not */
+    const char *server; /* the server's program and version, or "" */
+    struct knarr_tally tally;
+    const struct room *primary;
+    struct watched *const *backups; /* from the last answer, if the server is not up */
+    size_t count;
+};
+
+/* The thread ends with the process. */
+struct watch *watch_start(const struct conf *, const struct knarr_identity *, struct jobs *);
+
+/* Locks the last answer until watch_close(): do not block before that call. */
+const struct watch_view *watch_open(struct watch *);
+void watch_close(struct watch *);
+
+/* True if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup. */
+bool watch_is_late(struct watch *, char reason[REPORT_TEXT_BYTES]);
+
+#endif

@@ -1,0 +1,433 @@
+/*
+ * GET, PUT, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
+ */
+
+#include "gateway/copy.h"
+#include "gateway/routes.h"
+#include "gateway/server/plain.h"
+#include "gateway/server/staging.h"
+#include "gateway/webdav/webdav.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <strings.h>
+#include <sys/random.h>
+
+enum {
+    OK = 200,
+    CREATED = 201,
+    NO_CONTENT = 204,
+    METHOD_NOT_ALLOWED = 405,
+    FAILED = 412,
+    UNSUPPORTED = 415,
+
+    PART_BYTES = 256 << 10,
+};
+
+static const long long SECONDS_MAX = 1LL << 33; /* the year 2242 */
+static const uint64_t NS_PER_SECOND = 1000000000;
+
+#define METHODS                                                                       \
+    "OPTIONS, GET, HEAD, PUT, DELETE, PROPFIND, PROPPATCH, MKCOL, COPY, MOVE, LOCK, " \
+    "UNLOCK"
+
+void
+webdav_options(struct request *request)
+{
+    answer_empty(request, OK);
+    answer_header(request, "DAV", "1, 2");
+    answer_header(request, "Allow", METHODS);
+    answer_header(request, "MS-Author-Via", "DAV");
+}
+
+static void
+answer_not_allowed(struct request *request, const char *reason)
+{
+    answer_error_code(request, METHOD_NOT_ALLOWED, "INVALID_ARGUMENT", NULL, "%s: %s",
+        request->path, reason);
+    answer_header(request, "Allow", METHODS);
+}
+
+/* NULL: clients cannot change the root or a scope, and 405 is the answer. */
+static char *
+changeable(struct request *request)
+{
+    char *uri = webdav_uri(request, request->path);
+
+    if (strchr(uri + strlen("viking://"), '/'))
+        return uri;
+    answer_not_allowed(request, "a top-level directory cannot be changed");
+    free(uri);
+    return NULL;
+}
+
+/* True: the call has succeeded, and the result is cleared.  False: the error is answered. */
+static bool
+succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_result *result,
+    const char *uri)
+{
+    if (outcome != KNARR_DONE)
+        answer_failure(request, result, uri);
+    else
+        knarr_result_clear(result);
+    return outcome == KNARR_DONE;
+}
+
+/* ---- GET ------------------------------------------------------------------------------------ */
+
+void
+webdav_get(struct request *request)
+{
+    const size_t length = strlen(request->path);
+    char *uri = webdav_uri(request, request->path);
+
+    if (request->path[length - 1] == '/')
+        answer_not_allowed(request, "a directory is listed with PROPFIND");
+    else
+        answer_file(request, uri, NULL);
+    free(uri);
+}
+
+/* ---- PUT ------------------------------------------------------------------------------------ */
+
+static void
+hash_upload(const struct upload *upload, EVP_MD_CTX *context)
+{
+    char *part = memory_new(PART_BYTES);
+    uint64_t offset = 0;
+    ssize_t got;
+
+    while ((got = upload_read(upload, offset, part, PART_BYTES)) > 0) {
+        EVP_DigestUpdate(context, part, (size_t) got);
+        offset += (uint64_t) got;
+    }
+    free(part);
+}
+
+/* "SHA1:3f78...", as ownCloud's clients send it.  Checks only SHA1 and MD5. */
+static bool
+has_checksum(const struct upload *upload, const char *expected)
+{
+    const EVP_MD *kind = strncasecmp(expected, "SHA1:", 5) == 0 ? EVP_sha1()
+        : strncasecmp(expected, "MD5:", 4) == 0                 ? EVP_md5()
+                                                                : NULL;
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    char found[2 * EVP_MAX_MD_SIZE + 1] = "";
+    EVP_MD_CTX *context;
+    unsigned length = 0;
+
+    if (!kind)
+        return true;
+    context = EVP_MD_CTX_new();
+    if (!context || EVP_DigestInit_ex(context, kind, NULL) != 1)
+        memory_exhausted();
+    hash_upload(upload, context);
+    EVP_DigestFinal_ex(context, digest, &length);
+    EVP_MD_CTX_free(context);
+    for (unsigned i = 0; i < length; i++)
+        snprintf(found + 2 * i, 3, "%02x", digest[i]);
+    return strcasecmp(strchr(expected, ':') + 1, found) == 0;
+}
+
+/*
+ * The file's time on the client's disk, with whole seconds; 0: unknown.  The fraction comes from
+ * the clock: backups are compared by size and time, so two versions must not have the same time.
+ */
+static uint64_t
+time_of(const struct request *request)
+{
+    const char *text = request_header(request, "X-OC-Mtime");
+    const long long seconds = text ? strtoll(text, NULL, 10) : 0;
+
+    if (seconds <= 0 || seconds > SECONDS_MAX)
+        return 0;
+    return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
+}
+
+/* Checks the client's conditions for the present file.  False: 412 is the answer. */
+static bool
+permits(struct request *request, enum presence presence)
+{
+    const char *match = request_header(request, "If-Match");
+    const char *none = request_header(request, "If-None-Match");
+
+    if ((none && strcmp(none, "*") == 0 && presence != IS_ABSENT) ||
+        (match && strcmp(match, "*") == 0 && presence == IS_ABSENT)) {
+        answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s %s", request->path,
+            presence == IS_ABSENT ? "does not exist" : "exists");
+        return false;
+    }
+    return true;
+}
+
+/* False: the checksum is wrong, and the error is answered. */
+static bool
+is_intact(struct request *request)
+{
+    const char *checksum = request_header(request, "OC-Checksum");
+
+    if (!checksum || has_checksum(&request->upload, checksum))
+        return true;
+    answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+        "%s: the bytes do not have the checksum %s: send the file again", request->path, checksum);
+    return false;
+}
+
+/* False: the file exists, but must be new, and there is no answer yet. */
+static bool
+put(struct request *request, const char *uri, enum knarr_how how, int status)
+{
+    const struct knarr_wish wish = {
+        .how = how,
+        .acks = KNARR_ACKS_CONFIGURED,
+        .mtime_ns = time_of(request),
+    };
+    struct knarr_result result;
+
+    request->upload.read = 0;
+    knarr_put(request->knarr, uri, upload_size(&request->upload), upload_more, &request->upload,
+        &wish, &result);
+    if (how == KNARR_CREATE &&
+        (strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0 ||
+            strcmp(result.cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0)) {
+        knarr_result_clear(&result);
+        return false;
+    }
+    if (!succeeded(request, result.outcome, &result, uri))
+        return true;
+    answer_empty(request, status);
+    if (wish.mtime_ns > 0)
+        answer_header(request, "X-OC-MTime", "accepted");
+    return true;
+}
+
+/*
+ * Most files are new.  If the gateway does not see the file, it sends the new file without a
+ * question to the server.  If the file exists after all, the server refuses.
+ */
+static bool
+put_new(struct request *request, const char *uri)
+{
+    if (plain_look(request, uri) != IS_UNKNOWN || request_header(request, "If-Match"))
+        return false;
+    return !webdav_has_parent(request, uri) || put(request, uri, KNARR_CREATE, CREATED);
+}
+
+static void
+put_anywhere(struct request *request, const char *uri)
+{
+    const enum presence presence = webdav_look(request, uri);
+
+    if (presence == IS_DIRECTORY)
+        answer_not_allowed(request, "a directory is not replaced by a file");
+    else if (presence != IS_UNKNOWN && permits(request, presence) &&
+        (presence == IS_FILE || webdav_has_parent(request, uri)))
+        put(request, uri, KNARR_REPLACE, presence == IS_ABSENT ? CREATED : NO_CONTENT);
+}
+
+void
+webdav_put(struct request *request)
+{
+    char *uri = changeable(request);
+
+    if (!uri)
+        return;
+    if (request->path[strlen(request->path) - 1] == '/')
+        answer_not_allowed(request, "a directory is not replaced by a file");
+    else if (is_intact(request) && !put_new(request, uri))
+        put_anywhere(request, uri);
+    free(uri);
+}
+
+/* ---- DELETE, MKCOL ----------------------------------------------------------------------- */
+
+void
+webdav_delete(struct request *request)
+{
+    char *uri = changeable(request);
+    enum presence presence;
+    struct knarr_result result;
+
+    if (!uri)
+        return;
+    presence = webdav_look(request, uri);
+    if (presence == IS_ABSENT)
+        answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
+    if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
+        succeeded(request, knarr_remove(request->knarr, uri, true, NULL, &result), &result, uri))
+        answer_empty(request, NO_CONTENT);
+    free(uri);
+}
+
+/* Another request may create the directory at the same time; rclone sends such requests. */
+static void
+make_directory(struct request *request, const char *uri)
+{
+    struct knarr_result result;
+
+    if (knarr_mkdir(request->knarr, uri, NULL, &result) == KNARR_DONE)
+        answer_empty(request, CREATED);
+    else if (strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0)
+        answer_not_allowed(request, "exists");
+    else {
+        answer_failure(request, &result, uri);
+        return;
+    }
+    knarr_result_clear(&result);
+}
+
+void
+webdav_mkcol(struct request *request)
+{
+    char *uri = changeable(request);
+    enum presence presence;
+
+    if (!uri)
+        return;
+    presence = webdav_look(request, uri);
+    if (upload_size(&request->upload) > 0)
+        answer_error_code(request, UNSUPPORTED, "INVALID_ARGUMENT", NULL, "MKCOL takes no body");
+    else if (presence == IS_FILE || presence == IS_DIRECTORY)
+        answer_not_allowed(request, "exists");
+    else if (presence == IS_ABSENT && webdav_has_parent(request, uri))
+        make_directory(request, uri);
+    free(uri);
+}
+
+/* ---- COPY, MOVE -------------------------------------------------------------------------- */
+
+/* A file can replace a file directly.  Otherwise the old target gets another name first. */
+static enum knarr_outcome
+transfer(struct request *request, const char *from, enum presence source, const char *to,
+    enum presence target, struct knarr_result *result)
+{
+    struct copy copy = { .from = from, .to = to, .replaces = target != IS_ABSENT };
+
+    if (strcmp(request->method, "COPY") == 0)
+        return copy_tree(request, &copy, result);
+    if (target == IS_ABSENT || (source == IS_FILE && target == IS_FILE))
+        knarr_move(request->knarr, from, to, NULL, result);
+    else
+        staging_move(request, from, to, result);
+    return result->outcome;
+}
+
+static bool
+is_below(const char *uri, const char *directory)
+{
+    const size_t length = strlen(directory);
+
+    return strncmp(uri, directory, length) == 0 && (uri[length] == '/' || uri[length] == '\0');
+}
+
+/* Both URIs are canonical. */
+static void
+copy_or_move(struct request *request, const char *from, const char *to)
+{
+    const char *overwrite = request_header(request, "Overwrite");
+    const enum presence source = webdav_look(request, from);
+    const enum presence target = source == IS_UNKNOWN ? source : webdav_look(request, to);
+    struct knarr_result result;
+
+    if (target == IS_UNKNOWN)
+        return;
+    if (source == IS_ABSENT)
+        answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", from);
+    else if (target != IS_ABSENT && overwrite && strcasecmp(overwrite, "F") == 0)
+        answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s exists", to);
+    else if (is_below(from, to) || is_below(to, from))
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "%s and %s are in each other, or the same", from, to);
+    else if (webdav_has_parent(request, to) &&
+        succeeded(request, transfer(request, from, source, to, target, &result), &result, from))
+        answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
+}
+
+void
+webdav_copy_move(struct request *request)
+{
+    char *from = changeable(request);
+    char *to = from ? webdav_destination(request) : NULL;
+
+    if (to)
+        copy_or_move(request, from, to);
+    free(from);
+    free(to);
+}
+
+/* ---- LOCK, UNLOCK ------------------------------------------------------------------------ */
+
+#define TOKEN "opaquelocktoken:"
+
+/* A renewed lock keeps its token, which is in the header If. */
+static void
+choose_token(struct request *request, char token[64])
+{
+    const char *known = request_header(request, "If");
+    uint64_t parts[2] = { 0, 0 };
+
+    known = known ? strstr(known, TOKEN) : NULL;
+    if (known) {
+        snprintf(token, 64, "%.*s", (int) strcspn(known, "<>()[] "), known);
+        return;
+    }
+    if (getrandom(parts, sizeof parts, 0) != sizeof parts)
+        parts[0] = (uint64_t) (uintptr_t) request;
+    snprintf(token, 64, TOKEN "%08x-%04x-4%03x-8%03x-%012" PRIx64, (unsigned) (parts[0] >> 32),
+        (unsigned) (parts[0] >> 16 & 0xffff), (unsigned) (parts[0] & 0xfff),
+        (unsigned) (parts[1] >> 48 & 0xfff), parts[1] & 0xffffffffffff);
+}
+
+static void
+answer_lock(struct request *request, const char *uri, const char *owner, int status)
+{
+    struct bytes text = { NULL, 0, 0 };
+    char token[64];
+
+    choose_token(request, token);
+    xml_add(&text,
+        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n"
+        "<D:prop xmlns:D=\"DAV:\"><D:lockdiscovery><D:activelock><D:locktype><D:write/>"
+        "</D:locktype><D:lockscope><D:exclusive/></D:lockscope><D:depth>0</D:depth><D:owner>");
+    xml_add_text(&text, owner);
+    xml_add(&text, "</D:owner><D:timeout>Second-3600</D:timeout><D:locktoken><D:href>");
+    xml_add_text(&text, token);
+    xml_add(&text, "</D:href></D:locktoken><D:lockroot><D:href>");
+    webdav_add_href(&text, uri, false);
+    xml_add(&text, "</D:href></D:lockroot></D:activelock></D:lockdiscovery></D:prop>\n");
+    answer_bytes(request, status, "application/xml; charset=utf-8", &text);
+    answer_header(request, "Lock-Token", "<%s>", token);
+}
+
+/* A lock for a new name creates an empty file, to reserve the name. */
+void
+webdav_lock(struct request *request)
+{
+    const struct knarr_wish wish = { .how = KNARR_CREATE, .acks = KNARR_ACKS_CONFIGURED };
+    enum presence presence;
+    struct webdav_body body;
+    struct knarr_result result;
+    char *uri;
+
+    if (!webdav_body_read(request, &body))
+        return;
+    uri = webdav_uri(request, request->path);
+    presence = webdav_look(request, uri);
+    if (presence == IS_FILE || presence == IS_DIRECTORY)
+        answer_lock(request, uri, body.owner.at ? body.owner.at : "", OK);
+    else if (presence == IS_ABSENT && webdav_has_parent(request, uri) &&
+        succeeded(request, knarr_write(request->knarr, uri, "", 0, &wish, &result), &result, uri))
+        answer_lock(request, uri, body.owner.at ? body.owner.at : "", CREATED);
+    webdav_body_fini(&body);
+    free(uri);
+}
+
+void
+webdav_unlock(struct request *request)
+{
+    answer_empty(request, NO_CONTENT);
+}

@@ -1,0 +1,307 @@
+/*
+ * PROPFIND and PROPPATCH.  The server computes all properties; clients cannot set them.
+ *
+ * A listing is as long as the directory.  So the answer goes into a spool (struct upload), which
+ * keeps only the end in memory.
+ */
+
+#include "gateway/gateway.h"
+#include "gateway/routes.h"
+#include "gateway/text.h"
+#include "gateway/webdav/webdav.h"
+
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { MULTISTATUS = 207 };
+
+#define XML_TYPE "application/xml; charset=utf-8"
+#define XML_BEGIN                                \
+    "<?xml version=\"1.0\" encoding=\"utf-8\"?>" \
+    "\n<D:multistatus xmlns:D=\"DAV:\">\n"
+#define XML_END "</D:multistatus>\n"
+
+/* ---- the properties ---------------------------------------------------------------------- */
+
+static void
+add_type(struct bytes *into, const struct knarr_entry *entry)
+{
+    xml_add(into, entry->is_directory ? "<D:collection/>" : "");
+}
+
+static void
+add_name(struct bytes *into, const struct knarr_entry *entry)
+{
+    xml_add_text(into, strrchr(entry->uri, '/') + 1);
+}
+
+static void
+add_size(struct bytes *into, const struct knarr_entry *entry)
+{
+    char text[32];
+
+    snprintf(text, sizeof text, "%" PRIu64, entry->size);
+    xml_add(into, text);
+}
+
+static void
+add_time(struct bytes *into, const struct knarr_entry *entry)
+{
+    char text[TEXT_BYTES];
+
+    text_date(text, entry->mtime_ns);
+    xml_add(into, text);
+}
+
+static void
+add_tag(struct bytes *into, const struct knarr_entry *entry)
+{
+    char text[TEXT_BYTES];
+
+    text_tag(text, entry->mtime_ns, entry->size);
+    xml_add_text(into, text);
+}
+
+static void
+add_lock_kinds(struct bytes *into, const struct knarr_entry *entry)
+{
+    (void) entry;
+    xml_add(into,
+        "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope>"
+        "<D:locktype><D:write/></D:locktype></D:lockentry>");
+}
+
+static void
+add_nothing(struct bytes *into, const struct knarr_entry *entry)
+{
+    (void) into;
+    (void) entry;
+}
+
+static const struct property {
+    const char *name, *element;
+    void (*add)(struct bytes *, const struct knarr_entry *);
+    bool is_of_files;
+} properties[] = {
+    { "DAV:\nresourcetype", "D:resourcetype", add_type, false },
+    { "DAV:\ndisplayname", "D:displayname", add_name, false },
+    { "DAV:\ngetcontentlength", "D:getcontentlength", add_size, true },
+    { "DAV:\ngetlastmodified", "D:getlastmodified", add_time, false },
+    { "DAV:\ngetetag", "D:getetag", add_tag, true },
+    { "DAV:\nsupportedlock", "D:supportedlock", add_lock_kinds, false },
+    { "DAV:\nlockdiscovery", "D:lockdiscovery", add_nothing, false },
+};
+
+enum { PROPERTIES = sizeof properties / sizeof *properties };
+
+static bool
+has(const struct knarr_entry *entry, const struct property *property)
+{
+    return !property->is_of_files || !entry->is_directory;
+}
+
+static const struct property *
+find(const char *name)
+{
+    for (size_t i = 0; i < PROPERTIES; i++)
+        if (strcmp(properties[i].name, name) == 0)
+            return &properties[i];
+    return NULL;
+}
+
+/* ---- one <response> ---------------------------------------------------------------------- */
+
+static void
+add_property(struct bytes *into, const struct property *property, const struct knarr_entry *entry,
+    bool wants_names)
+{
+    xml_add(into, "<");
+    xml_add(into, property->element);
+    xml_add(into, ">");
+    if (!wants_names)
+        property->add(into, entry);
+    xml_add(into, "</");
+    xml_add(into, property->element);
+    xml_add(into, ">");
+}
+
+static void
+add_wanted(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+{
+    for (size_t i = 0; i < body->count; i++) {
+        const struct property *property = find(body->names[i]);
+
+        if (property && has(entry, property))
+            add_property(into, property, entry, false);
+    }
+    for (size_t i = 0; i < PROPERTIES && body->count == 0; i++)
+        if (has(entry, &properties[i]))
+            add_property(into, &properties[i], entry, body->wants_names);
+}
+
+/* The requested properties that do not exist. */
+static void
+add_missing(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < body->count; i++) {
+        const struct property *property = find(body->names[i]);
+
+        if (property && has(entry, property))
+            continue;
+        if (count++ == 0)
+            xml_add(into, "<D:propstat><D:prop>");
+        xml_add_element(into, body->names[i]);
+    }
+    if (count > 0)
+        xml_add(into, "</D:prop><D:status>HTTP/1.1 404 Not Found</D:status></D:propstat>");
+}
+
+static void
+add_response(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+{
+    xml_add(into, "<D:response><D:href>");
+    webdav_add_href(into, entry->uri, entry->is_directory);
+    xml_add(into, "</D:href><D:propstat><D:prop>");
+    add_wanted(into, body, entry);
+    xml_add(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
+    add_missing(into, body, entry);
+    xml_add(into, "</D:response>\n");
+}
+
+/* ---- the listing ------------------------------------------------------------------------- */
+
+struct listing {
+    struct request *request;
+    struct webdav_body body;
+    struct upload *spool;
+    bool is_directory;
+    struct report report; /* the error of the spool */
+    enum outcome outcome;
+};
+
+static bool
+add_entry(void *context, const struct knarr_entry *entry)
+{
+    struct listing *self = context;
+
+    self->is_directory = entry->is_directory;
+    add_response(&self->spool->buffer, &self->body, entry);
+    self->outcome = upload_spool(self->spool, self->request->gateway->uploads, &self->report);
+    return self->outcome == DONE;
+}
+
+static ssize_t
+more(struct request *request, void *spool, char *into, size_t room)
+{
+    (void) request;
+    return upload_more(spool, into, room);
+}
+
+static void
+free_spool(void *spool)
+{
+    upload_fini(spool);
+    free(spool);
+}
+
+static void
+answer_listing(struct request *request, struct upload *take_spool)
+{
+    if (take_spool->stored > 0) {
+        const struct stream stream = { more, free_spool, take_spool, upload_size(take_spool) };
+
+        answer_stream(request, MULTISTATUS, XML_TYPE, &stream);
+        return;
+    }
+    answer_bytes(request, MULTISTATUS, XML_TYPE, &take_spool->buffer);
+    free_spool(take_spool);
+}
+
+/* The root lists every scope, even before the first write to the scope. */
+static enum knarr_outcome
+list_root(struct listing *self, struct knarr_result *result)
+{
+    static const char *const scopes[] = { "viking://resources", "viking://user", "viking://agent" };
+    enum knarr_outcome outcome = KNARR_DONE;
+
+    for (size_t i = 0; i < sizeof scopes / sizeof *scopes && outcome == KNARR_DONE; i++) {
+        if (i > 0)
+            knarr_result_clear(result);
+        outcome = knarr_stat(self->request->knarr, scopes[i], add_entry, self, result);
+    }
+    return outcome;
+}
+
+/* The entry itself and, at depth 1, its members. */
+static bool
+fill(struct listing *self, const char *uri, bool with_members)
+{
+    struct knarr *knarr = self->request->knarr;
+    struct knarr_result result;
+    enum knarr_outcome outcome = knarr_stat(knarr, uri, add_entry, self, &result);
+
+    if (outcome == KNARR_DONE && self->is_directory && with_members && self->outcome == DONE) {
+        knarr_result_clear(&result);
+        outcome = strcmp(uri, "viking://") == 0
+            ? list_root(self, &result)
+            : knarr_list(knarr, uri, 1, true, add_entry, self, &result);
+    }
+    if (self->outcome != DONE) {
+        answer_error(self->request, self->report.cause, NULL, "%s", self->report.text);
+        knarr_result_clear(&result);
+        return false;
+    }
+    if (outcome != KNARR_DONE)
+        answer_failure(self->request, &result, uri);
+    else
+        knarr_result_clear(&result);
+    return outcome == KNARR_DONE;
+}
+
+/* Depth `infinity`, the default, counts as 1, because a tree may be very large. */
+void
+webdav_propfind(struct request *request)
+{
+    const char *depth = request_header(request, "Depth");
+    struct listing listing = { .request = request, .outcome = DONE };
+    char *uri;
+
+    if (!webdav_body_read(request, &listing.body))
+        return;
+    listing.spool = memory_new(sizeof *listing.spool);
+    upload_init(listing.spool);
+    xml_add(&listing.spool->buffer, XML_BEGIN);
+    uri = webdav_uri(request, request->path);
+    if (fill(&listing, uri, !depth || strcmp(depth, "0") != 0)) {
+        xml_add(&listing.spool->buffer, XML_END);
+        answer_listing(request, listing.spool);
+    } else {
+        free_spool(listing.spool);
+    }
+    webdav_body_fini(&listing.body);
+    free(uri);
+}
+
+void
+webdav_proppatch(struct request *request)
+{
+    struct bytes text = { NULL, 0, 0 };
+    struct webdav_body body;
+
+    if (!webdav_body_read(request, &body))
+        return;
+    xml_add(&text, XML_BEGIN "<D:response><D:href>");
+    xml_add_text(&text, request->path);
+    xml_add(&text, "</D:href><D:propstat><D:prop>");
+    for (size_t i = 0; i < body.count; i++)
+        xml_add_element(&text, body.names[i]);
+    xml_add(&text,
+        "</D:prop><D:status>HTTP/1.1 403 Forbidden</D:status></D:propstat></D:response>"
+        "\n" XML_END);
+    answer_bytes(request, MULTISTATUS, XML_TYPE, &text);
+    webdav_body_fini(&body);
+}

@@ -1,0 +1,99 @@
+#include "gateway/http/target.h"
+#include "gateway/server/plain.h"
+#include "gateway/webdav/webdav.h"
+
+#include "base/memory.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#define SCHEME "viking://"
+
+char *
+webdav_uri(const struct request *request, const char *path)
+{
+    const char *rest = path + strlen(WEBDAV_ROOT);
+    char *uri = memory_print(SCHEME "%s", rest + (*rest == '/'));
+    char *canonical = request_canonical(request, uri);
+
+    free(uri);
+    return canonical;
+}
+
+/* The path of "https://host/path", or the text itself. */
+static const char *
+path_of(const char *address)
+{
+    const char *host = strstr(address, "://");
+    const char *path = host ? strchr(host + 3, '/') : address;
+
+    return path ? path : "/";
+}
+
+char *
+webdav_destination(struct request *request)
+{
+    const char *address = request_header(request, "Destination");
+    struct target target;
+    char *uri = NULL;
+
+    if (!address) {
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "the header Destination is missing");
+        return NULL;
+    }
+    if (!target_parse(&target, path_of(address)) &&
+        strncmp(target.path, WEBDAV_ROOT "/", strlen(WEBDAV_ROOT "/")) == 0)
+        uri = webdav_uri(request, target.path);
+    else
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "Destination is not a path below " WEBDAV_ROOT "/");
+    target_fini(&target);
+    return uri;
+}
+
+void
+webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
+{
+    const char *path = uri + strlen(SCHEME);
+    char escaped[4];
+
+    xml_add(into, WEBDAV_ROOT "/");
+    for (const char *at = path; *at; at++) {
+        const unsigned char byte = (unsigned char) *at;
+        const bool is_plain = byte < 0x80 && (isalnum(byte) || strchr("/-._~", byte));
+
+        snprintf(escaped, sizeof escaped, is_plain ? "%c" : "%%%02X", byte);
+        xml_add(into, escaped);
+    }
+    if (is_directory && *path)
+        xml_add(into, "/");
+}
+
+enum presence
+webdav_look(struct request *request, const char *uri)
+{
+    struct knarr_result result;
+    enum presence presence = plain_look(request, uri);
+
+    if (presence != IS_UNKNOWN)
+        return presence;
+    presence = presence_of(request->knarr, uri, &result);
+    if (presence == IS_UNKNOWN)
+        answer_failure(request, &result, uri);
+    return presence;
+}
+
+bool
+webdav_has_parent(struct request *request, const char *uri)
+{
+    char *parent = memory_print("%.*s", (int) (strrchr(uri, '/') - uri), uri);
+    enum presence presence = IS_DIRECTORY;
+
+    if (strlen(parent) > strlen(SCHEME))
+        presence = webdav_look(request, parent);
+    if (presence == IS_ABSENT || presence == IS_FILE)
+        answer_error(request, CAUSE_CONFLICT, json_pack("{s:s}", "resource", parent),
+            "There is no directory %s", parent);
+    free(parent);
+    return presence == IS_DIRECTORY;
+}

@@ -1,0 +1,56 @@
+#ifndef GATEWAY_WEBDAV_H
+#define GATEWAY_WEBDAV_H
+
+/*
+ * webdav - files for file managers, rclone, cadaver and davfs2 (RFC 4918, class 1 and 2).
+ *
+ *     /webdav/resources/a%20b.pdf  ◀──▶  viking://resources/a b.pdf
+ *
+ * Every request for a lock succeeds, because some clients write only with a lock.  A lock does not
+ * stop other clients.
+ */
+
+#include "base/bytes.h"
+#include "gateway/answer.h"
+#include "gateway/server/presence.h"
+
+#define WEBDAV_ROOT "/webdav"
+
+/* ---- webdav/uri.c ------------------------------------------------------------------------- */
+
+/* The canonical URI of a decoded path below /webdav; free() the URI. */
+char *webdav_uri(const struct request *, const char *path);
+/* The URI in the header Destination.  NULL: the error is answered. */
+char *webdav_destination(struct request *);
+/* The percent-encoded path of a URI of the server. */
+void webdav_add_href(struct bytes *, const char *uri, bool is_directory);
+
+/* IS_UNKNOWN: the error is answered. */
+enum presence webdav_look(struct request *, const char *uri);
+/* True if the parent directory of a new file exists.  False: 409 is the answer. */
+bool webdav_has_parent(struct request *, const char *uri);
+
+/* ---- webdav/xml.c ------------------------------------------------------------------------- */
+
+enum { WEBDAV_NAMES_MAX = 64 };
+
+/* The bodies of PROPFIND, PROPPATCH and LOCK. */
+struct webdav_body {
+    char *names[WEBDAV_NAMES_MAX]; /* "DAV:\ngetetag", or "name" without a namespace */
+    size_t count;
+    bool wants_names;   /* of all properties, without values */
+    struct bytes owner; /* text of <owner>, terminated, or empty */
+};
+
+/* An absent body counts as empty.  False: the XML is wrong, and 400 is the answer. */
+bool webdav_body_read(struct request *, struct webdav_body *);
+void webdav_body_fini(struct webdav_body *);
+/* The problem with the document, which may come from a stranger, or NULL. */
+const char *webdav_body_parse(struct webdav_body *, struct view document);
+
+void xml_add(struct bytes *, const char *text);      /* unchanged */
+void xml_add_text(struct bytes *, const char *text); /* escaped; any bytes */
+void xml_add_element(struct bytes *,
+    const char *name); /* an empty element, for a name in webdav_body */
+
+#endif

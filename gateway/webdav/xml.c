@@ -1,0 +1,182 @@
+#include "gateway/text.h"
+#include "gateway/webdav/webdav.h"
+
+#include "base/memory.h"
+
+#include <expat.h>
+#include <stdio.h>
+
+enum { DOCUMENT_BYTES_MAX = 64 << 10, DEPTH_MAX = 16, OWNER_BYTES_MAX = 1024 };
+
+/* ---- reading -------------------------------------------------------------------------------- */
+
+struct reading {
+    XML_Parser parser;
+    struct webdav_body *body;
+    unsigned depth, prop, owner; /* depth of the open element; 0: not open */
+    const char *problem;
+};
+
+static void
+stop(struct reading *self, const char *problem)
+{
+    self->problem = problem;
+    XML_StopParser(self->parser, XML_FALSE);
+}
+
+static void
+on_begin(void *context, const char *name, const char **attributes)
+{
+    struct reading *self = context;
+    struct webdav_body *body = self->body;
+
+    (void) attributes;
+    if (++self->depth > DEPTH_MAX) {
+        stop(self, "elements are too deep");
+    } else if (self->prop && self->depth == self->prop + 1) {
+        if (body->count == WEBDAV_NAMES_MAX)
+            stop(self, "more than 64 properties");
+        else
+            body->names[body->count++] = memory_copy(name, strlen(name));
+    } else if (strcmp(name, "DAV:\npropname") == 0) {
+        body->wants_names = true;
+    } else if (!self->prop && strcmp(name, "DAV:\nprop") == 0) {
+        self->prop = self->depth;
+    } else if (!self->owner && strcmp(name, "DAV:\nowner") == 0) {
+        self->owner = self->depth;
+    }
+}
+
+static void
+on_end(void *context, const char *name)
+{
+    struct reading *self = context;
+
+    (void) name;
+    if (self->depth == self->prop)
+        self->prop = 0;
+    if (self->depth == self->owner)
+        self->owner = 0;
+    self->depth--;
+}
+
+static void
+on_text(void *context, const char *bytes, int length)
+{
+    struct reading *self = context;
+    struct bytes *owner = &self->body->owner;
+
+    if (self->owner && owner->length + (size_t) length <= OWNER_BYTES_MAX)
+        bytes_add(owner, (struct view){ bytes, (size_t) length });
+}
+
+/* Refuses all entities, because only a document type can define entities. */
+static void
+on_doctype(void *context, const char *name, const char *system, const char *public, int internal)
+{
+    (void) name;
+    (void) system;
+    (void) public;
+    (void) internal;
+    stop(context, "a document type is refused");
+}
+
+const char *
+webdav_body_parse(struct webdav_body *body, struct view document)
+{
+    struct reading self = { .body = body };
+
+    *body = (struct webdav_body){ .count = 0 };
+    if (document.length == 0)
+        return NULL;
+    self.parser = XML_ParserCreateNS(NULL, '\n');
+    if (!self.parser)
+        memory_exhausted();
+    XML_SetUserData(self.parser, &self);
+    XML_SetElementHandler(self.parser, on_begin, on_end);
+    XML_SetCharacterDataHandler(self.parser, on_text);
+    XML_SetStartDoctypeDeclHandler(self.parser, on_doctype);
+    if (XML_Parse(self.parser, document.at, (int) document.length, 1) != XML_STATUS_OK &&
+        !self.problem)
+        self.problem = XML_ErrorString(XML_GetErrorCode(self.parser));
+    XML_ParserFree(self.parser);
+    *bytes_more(&body->owner, 1) = '\0';
+    return self.problem;
+}
+
+bool
+webdav_body_read(struct request *request, struct webdav_body *body)
+{
+    const uint64_t size = upload_size(&request->upload);
+    char *document = memory_new(DOCUMENT_BYTES_MAX);
+    const char *problem = "longer than 64 KiB";
+
+    *body = (struct webdav_body){ .count = 0 };
+    if (size <= DOCUMENT_BYTES_MAX &&
+        upload_read(&request->upload, 0, document, (size_t) size) == (ssize_t) size)
+        problem = webdav_body_parse(body, (struct view){ document, (size_t) size });
+    free(document);
+    if (!problem)
+        return true;
+    answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "the XML is refused: %s", problem);
+    webdav_body_fini(body);
+    return false;
+}
+
+void
+webdav_body_fini(struct webdav_body *body)
+{
+    for (size_t i = 0; i < body->count; i++)
+        free(body->names[i]);
+    body->count = 0;
+    bytes_free(&body->owner);
+}
+
+/* ---- writing -------------------------------------------------------------------------------- */
+
+void
+xml_add(struct bytes *into, const char *text)
+{
+    bytes_add(into, view_of(text));
+}
+
+static const char *
+escape_of(char c)
+{
+    switch (c) {
+    case '&': return "&amp;";
+    case '<': return "&lt;";
+    case '>': return "&gt;";
+    case '"': return "&quot;";
+    default: return (unsigned char) c < 0x20 || c == 0x7f ? "?" : NULL;
+    }
+}
+
+void
+xml_add_text(struct bytes *into, const char *text)
+{
+    json_t *sound = text_json(text);
+
+    for (const char *at = json_string_value(sound); *at; at++) {
+        const char *escape = escape_of(*at);
+
+        bytes_add(into, escape ? view_of(escape) : (struct view){ at, 1 });
+    }
+    json_decref(sound);
+}
+
+void
+xml_add_element(struct bytes *into, const char *name)
+{
+    char *space = memory_copy(name, strlen(name));
+    char *local = strchr(space, '\n');
+
+    if (local)
+        *local = '\0';
+    xml_add(into, "<");
+    xml_add_text(into, local ? local + 1 : name);
+    xml_add(into, " xmlns=\"");
+    xml_add_text(into, local ? space : "");
+    xml_add(into, "\"/>");
+    free(space);
+}

@@ -1,0 +1,198 @@
+/* A new backup gets all files; what comes later is a change like any other. */
+
+#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/still_clock.h"
+#include "tests/check.h"
+
+#include <string.h>
+
+static void
+answer_all(void)
+{
+    const char *path, *after;
+
+    while (ledger_next(ledger, 0, &ledger_order)) {
+        while (
+            ledger_walk(ledger, 0, &path, &after)) { /* to count the files, then to compare them */
+            ledger_walk_found(ledger, 0, "/a", 1);
+            ledger_walk_paged(ledger, 0, false, view_of(""));
+        }
+        ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    }
+}
+
+static void
+a_backup_is_filled_once(void)
+{
+    struct ledger_state state;
+
+    begin_ledger(100);
+    ledger_resync(ledger, 0, "/", 1);
+    ledger_state(ledger, 0, &state);
+    check(strcmp(state.state, "filling") == 0);
+    answer_all(); /* and nobody asks for the state when that is done */
+    promise_file(2, "/b", 1);
+    ledger_state(ledger, 0, &state);
+    check(strcmp(state.state, "syncing") == 0 && state.pending == 1 && state.older == 0);
+    end_ledger();
+}
+
+/* A crash may leave a torn file with the right size and time. */
+static void
+what_is_under_way_is_not_just_compared_after_a_restart(void)
+{
+    static const enum change_kind kinds[] = { PUT, CHMOD };
+
+    for (unsigned i = 0; i < 2; i++) {
+        const char *path, *after;
+
+        begin_ledger(100);
+        promise(1, kinds[i], "/d/f", NULL);
+        await_order();
+        ledger_resync(ledger, 0, "/d", 2);
+        await_order();
+        check(ledger_walk(ledger, 0, &path, &after));
+        ledger_walk_found(ledger, 0, "/d/f", 7);
+        follow_ledger(100);
+        do
+            await_order();
+        while (strcmp(ledger_order.path, "/d/f") != 0);
+        check(ledger_order.kind == LAG_PATH && !ledger_order.compares);
+        end_ledger();
+    }
+}
+
+/* The operator lets the server in while the tree is still to be compared. */
+static void
+a_comparison_brings_the_new_mode_of_its_directory(void)
+{
+    const char *path, *after;
+
+    begin_ledger(100);
+    ledger_resync(ledger, 0, "/d", 1);
+    promise(2, CHMOD, "/d", NULL);
+    await_order();
+    check(ledger_order.kind == LAG_PRUNE);
+    check(ledger_walk(ledger, 0, &path, &after));
+    ledger_walk_found(ledger, 0, "/d", 0);
+    ledger_walk_paged(ledger, 0, false, view_of(""));
+    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    await_order();
+    check(ledger_order.kind == LAG_PATH && strcmp(ledger_order.path, "/d") == 0);
+    check(!ledger_order.compares);
+    end_ledger();
+}
+
+/*
+ * `tree` is being compared, and its first page has the file /t/f.  Then comes the tree of a
+ * recorded change, `changed`: the comparison lets it pass, and goes on behind it.
+ */
+static void
+interrupt_comparison(const char *tree, const char *changed)
+{
+    const bool counts = strcmp(tree, "/") == 0;
+    const char *path, *after;
+
+    begin_ledger(100);
+    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = changed },
+        NULL);
+    ledger_resync(ledger, 0, tree, 2);
+    await_order();
+    check(strcmp(ledger_order.path, tree) == 0 && ledger_walk(ledger, 0, &path, &after));
+    if (counts) {
+        ledger_walk_paged(ledger, 0, false, view_of(""));
+        check(ledger_walk(ledger, 0, &path, &after));
+    }
+    ledger_walk_found(ledger, 0, "/t/f", 1);
+    ledger_walk_paged(ledger, 0, true, view_of("/t/f"));
+    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    await_order();
+    check(strcmp(ledger_order.path, changed) == 0 && ledger_order.removes);
+}
+
+enum { REMOVED = 1, COPIED = 2, STEPS_MAX = 100000 };
+
+/* All succeeds from here on.  Returns what was done at the path. */
+static int
+settle(const char *at)
+{
+    struct ledger_state state = { .pending = 1 };
+    const char *path, *after;
+    int done = 0;
+
+    for (unsigned steps = 0; state.pending > 0; steps++) {
+        check(steps < STEPS_MAX);
+        while (ledger_walk(ledger, 0, &path, &after)) {
+            ledger_walk_found(ledger, 0, "/t/f", 1);
+            ledger_walk_paged(ledger, 0, false, view_of(""));
+        }
+        if (ledger_next(ledger, 0, &ledger_order)) {
+            const bool is_there = strcmp(ledger_order.path, at) == 0;
+
+            done |= is_there && ledger_order.removes ? REMOVED : 0;
+            done |=
+                is_there && ledger_order.kind == LAG_PATH && !ledger_order.compares ? COPIED : 0;
+            ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+        }
+        still_clock_pass_ms(20);
+        ledger_state(ledger, 0, &state);
+    }
+    return done;
+}
+
+static void
+a_comparison_goes_on_after_a_tree_that_failed(void)
+{
+    interrupt_comparison("/", "/u");
+    ledger_ended(ledger, 0, ledger_order.attempt, RETRY, CAUSE_IO, view_of("input/output error"));
+    settle("/");
+    end_ledger();
+}
+
+static void
+a_changed_tree_is_copied_where_a_comparison_was_before(void)
+{
+    interrupt_comparison("/", "/t");
+    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    check(settle("/t/f") & COPIED);
+    end_ledger();
+}
+
+static void
+a_tree_goes_though_its_comparison_was_half_done(void)
+{
+    interrupt_comparison("/t", "/u");
+    promise(3, REMOVE_TREE, "/t", NULL);
+    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    check(settle("/t") & REMOVED);
+    end_ledger();
+}
+
+/* A comparison of the whole backup is still to come, and removes nothing. */
+static void
+what_a_removal_had_to_pass_over_is_removed_later(void)
+{
+    interrupt_comparison("/", "/t");
+    ledger_passed(ledger, 0, ledger_order.attempt, "/t/closed", true, view_of("it is closed"));
+    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    check(settle("/t/closed") & REMOVED);
+    end_ledger();
+}
+
+static const struct test tests[] = {
+    { "a backup is filled once", a_backup_is_filled_once },
+    { "a changed tree is copied where a comparison was before",
+        a_changed_tree_is_copied_where_a_comparison_was_before },
+    { "a comparison goes on after a tree that failed",
+        a_comparison_goes_on_after_a_tree_that_failed },
+    { "a tree goes though its comparison was half done",
+        a_tree_goes_though_its_comparison_was_half_done },
+    { "what a removal had to pass over is removed later",
+        what_a_removal_had_to_pass_over_is_removed_later },
+    { "a comparison brings the new mode of its directory",
+        a_comparison_brings_the_new_mode_of_its_directory },
+    { "what is under way is not just compared after a restart",
+        what_is_under_way_is_not_just_compared_after_a_restart },
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,186 @@
+/* A backup refuses some paths: others go on, and these follow soon after their cause is gone. */
+
+#include "base/clock.h"
+#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/still_clock.h"
+#include "tests/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { WINDOW = 1000, FILES = 100, LARGE = 8 << 20, SOON_MS = 2 * BREAKER_MAX_MS };
+
+/* The backup, as it is at the moment. */
+static uint64_t free_bytes;
+static bool is_read_only, keeps_all; /* nothing can be written; nothing can be removed */
+
+static void
+answer(void)
+{
+    const bool is_removal = ledger_order.kind == REMOVE || ledger_order.kind == LAG_PRUNE;
+    enum outcome outcome = DONE;
+    enum cause cause = CAUSE_NONE;
+
+    if (is_read_only) {
+        outcome = REFUSED;
+        cause = CAUSE_PERMISSION_DENIED;
+    } else if (is_removal && keeps_all) {
+        outcome = RETRY;
+        cause = CAUSE_PERMISSION_DENIED;
+    } else if (ledger_order.size > free_bytes) {
+        outcome = RETRY;
+        cause = CAUSE_NO_SPACE;
+    }
+    ledger_ended(ledger, 0, ledger_order.attempt, outcome, cause, view_of("as it is"));
+}
+
+/* All that is due by now; says how many orders that was. */
+static unsigned
+answer_all(void)
+{
+    const char *path, *after;
+    unsigned orders = 0;
+
+    for (; ledger_next(ledger, 0, &ledger_order); orders++) {
+        if (ledger_walk(ledger, 0, &path, &after)) /* the primary has nothing there */
+            ledger_walk_paged(ledger, 0, false, view_of(""));
+        answer();
+    }
+    return orders;
+}
+
+static void
+begin_with_files(uint64_t size)
+{
+    char path[16];
+
+    begin_ledger(WINDOW);
+    is_read_only = keeps_all = false;
+    free_bytes = UINT64_MAX;
+    for (uint64_t seq = 1; seq <= FILES; seq++) {
+        snprintf(path, sizeof path, "/f%u", (unsigned) seq);
+        promise_file(seq, path, size);
+    }
+}
+
+static uint64_t
+pending(void)
+{
+    struct ledger_state is;
+
+    ledger_state(ledger, 0, &is);
+    return is.pending;
+}
+
+static void
+pass_ms(uint64_t ms)
+{
+    const uint64_t end_ms = clock_ms() + ms;
+
+    while (clock_ms() < end_ms) {
+        answer_all();
+        still_clock_pass_ms(100);
+    }
+}
+
+static void
+small_files_do_not_wait_for_large_ones(void)
+{
+    begin_with_files(LARGE);
+    free_bytes = 1 << 20;
+    check(answer_all() == 1); /* the others are as large, and are not sent */
+    promise_file(FILES + 1, "/small", 4);
+    check(answer_all() == 1 && pending() == FILES);
+    check(!ledger_is_down(ledger, 0));
+    end_ledger();
+}
+
+static void
+a_full_disk_that_has_room_again_is_filled_soon(void)
+{
+    begin_with_files(LARGE);
+    free_bytes = 0;
+    answer_all();
+    free_bytes = UINT64_MAX;
+    pass_ms(SOON_MS);
+    check(pending() == 0);
+    end_ledger();
+}
+
+static void
+a_removal_makes_room_for_the_next_file(void)
+{
+    begin_with_files(LARGE);
+    free_bytes = 0;
+    answer_all();
+    promise(FILES + 1, REMOVE, "/old", NULL);
+    check(answer_all() == 1);
+    free_bytes = UINT64_MAX;
+    promise_file(FILES + 2, "/new", LARGE);
+    check(answer_all() == 1 && pending() == FILES);
+    end_ledger();
+}
+
+static void
+what_was_refused_follows_when_the_rights_are_mended(void)
+{
+    begin_with_files(1);
+    is_read_only = true;
+    check(answer_all() == FILES);
+    is_read_only = false;
+    pass_ms(SOON_MS);
+    check(pending() == 0);
+    end_ledger();
+}
+
+/* One attempt after each wait, of whatever path. */
+static void
+what_is_refused_costs_little(void)
+{
+    unsigned orders = 0;
+
+    begin_with_files(1);
+    is_read_only = true;
+    answer_all();
+    for (int i = 0; i < 5; i++) {
+        still_clock_pass_ms(BREAKER_MAX_MS);
+        orders += answer_all();
+    }
+    check(orders <= 5 && pending() == FILES);
+    end_ledger();
+}
+
+static void
+a_backup_that_lets_nobody_remove_gets_new_files(void)
+{
+    char path[16];
+
+    begin_with_files(1);
+    answer_all();
+    keeps_all = true;
+    for (uint64_t seq = 1; seq <= FILES; seq++) {
+        snprintf(path, sizeof path, "/f%u", (unsigned) seq);
+        promise(FILES + seq, REMOVE, path, NULL);
+    }
+    answer_all();
+    promise_file(3 * FILES, "/new", 1);
+    check(answer_all() == 1 && pending() == FILES);
+    keeps_all = false;
+    pass_ms(SOON_MS);
+    check(pending() == 0);
+    end_ledger();
+}
+
+static const struct test tests[] = {
+    { "a backup that lets nobody remove gets new files",
+        a_backup_that_lets_nobody_remove_gets_new_files },
+    { "a full disk that has room again is filled soon",
+        a_full_disk_that_has_room_again_is_filled_soon },
+    { "a removal makes room for the next file", a_removal_makes_room_for_the_next_file },
+    { "small files do not wait for large ones", small_files_do_not_wait_for_large_ones },
+    { "what is refused costs little", what_is_refused_costs_little },
+    { "what was refused follows when the rights are mended",
+        what_was_refused_follows_when_the_rights_are_mended },
+};
+
+TEST_MAIN(tests)

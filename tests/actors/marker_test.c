@@ -1,0 +1,70 @@
+/* The text of a marker; it may come from anybody's disk. */
+
+#include "actors/marker.h"
+
+#include "base/memory.h"
+#include "tests/check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define ID "6d0d3c1e-8f5a-4c1e-9a55-0d6a1f6a2b10"
+#define WORKSPACE "2b7e1516-28ae-4d2a-abf7-158809cf4f3c"
+
+static void
+what_is_printed_is_read_again(void)
+{
+    struct marker marker = { .id = ID,
+        .workspace = WORKSPACE,
+        .name = "cold disk",
+        .seq = 4711,
+        .used_s = 1766440000,
+        .used_by = "db1:/srv/a b" };
+    struct marker found;
+    char text[MARKER_TEXT_BYTES];
+
+    for (uint64_t i = 1; i <= LIVES_MAX + 3; i++)
+        marker_add_life(&marker, (struct life){ UINT64_MAX - i, UINT64_MAX - 2000 + i });
+    marker_parse(&found, (struct view){ text, marker_print(&marker, text) });
+    check(memcmp(&found, &marker, sizeof found) == 0);
+    check(found.life_count == LIVES_MAX && !marker_find_life(&found, UINT64_MAX - 3));
+    check(marker_find_life(&found, UINT64_MAX - 4) == found.lives);
+}
+
+static void
+an_earlier_release_wrote_the_id_only(void)
+{
+    struct marker found;
+
+    marker_parse(&found, view_of(ID));
+    check(strcmp(found.id, ID) == 0 && !found.workspace[0] && !marker_last_life(&found));
+}
+
+static void
+any_bytes_are_read(void)
+{
+    static const char *const texts[] = { "", "\n", "\n\n\n", "role backup",
+        "x\nlife\nlife \nlife x",
+        "x\nlife 0 5\nused\nused \nseq -\nseq 99999999999999999999999999\nworkspace " };
+    char *large = memory_new(MARKER_TEXT_BYTES);
+    struct marker found;
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        marker_parse(&found, view_of(texts[i]));
+        check(found.life_count == 0);
+    }
+    for (int byte = 0; byte < 256; byte++) {
+        memset(large, byte, MARKER_TEXT_BYTES);
+        marker_parse(&found, (struct view){ large, MARKER_TEXT_BYTES });
+        check(strlen(found.id) < sizeof found.id);
+    }
+    free(large);
+}
+
+static const struct test tests[] = {
+    { "what is printed is read again", what_is_printed_is_read_again },
+    { "an earlier release wrote the id only", an_earlier_release_wrote_the_id_only },
+    { "any bytes are read", any_bytes_are_read },
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,85 @@
+/* The contract on a disk that keeps less of a file than others: tests/services/disk mounts it. */
+
+#include "tests/backends/support/contract.h"
+#include "tests/backends/support/folder.h"
+
+static const struct subject subject = { .kind = "local",
+    .place_new = folder_new,
+    .place_remove = folder_remove };
+
+/*
+ * It has no such names; FUSE keeps an open file under another name when it is removed; and the deepest
+ * tree takes minutes.
+ */
+static const char *const beyond_it[] = { "names_are_bytes", "list_in_byte_order",
+    "put_survives_removed_parent", "remove_tree_goes_deep" };
+
+static void
+run(const char *name, void (*sentence)(const struct subject *))
+{
+    for (size_t i = 0; i < sizeof beyond_it / sizeof *beyond_it; i++)
+        if (strcmp(name, beyond_it[i]) == 0)
+            return;
+    sentence(&subject);
+}
+
+#define SENTENCE(name, sentence)     \
+    static void name(void)           \
+    {                                \
+        run(#name, contract_##name); \
+    }
+#include "tests/backends/support/contract.def"
+
+/* exFAT takes both names for one; NTFS keeps two files, as others do. */
+static void
+a_name_that_is_taken_is_refused(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, &subject);
+    check(put(&scene, "/d/notes", "lower") == DONE);
+    if (put(&scene, "/d/NOTES", "UPPER") == DONE) {
+        check(is_file(&scene, "/d/notes", "lower") && is_file(&scene, "/d/NOTES", "UPPER"));
+        scene_end(&scene);
+        return;
+    }
+    check(strstr(scene.report.text, "/d/notes") && strstr(scene.report.text, "/d/NOTES"));
+    check(put(&scene, "/D/new", "x") == REFUSED && make(&scene, "/D") == REFUSED);
+    check(put(&scene, "/f", "x") == DONE && move(&scene, "/f", "/d/Notes") == REFUSED);
+    check(link_file(&scene, "/f", "/d/Notes") == REFUSED && is_file(&scene, "/f", "x"));
+    check(is_nothing(&scene, "/d/NOTES") && is_nothing(&scene, "/D/notes"));
+    check(drop(&scene, "/d/NOTES") == DONE && drop_tree(&scene, "/D") == DONE);
+    check(is_file(&scene, "/d/notes", "lower"));
+    check(move(&scene, "/d/notes", "/d/Notes") == DONE); /* its own */
+    check(is_file(&scene, "/d/Notes", "lower") && is_nothing(&scene, "/d/notes"));
+    scene_end(&scene);
+}
+
+static void
+a_name_that_cannot_be_is_refused(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, &subject);
+    check(put(&scene, "/report", "precious") == DONE);
+    if (move(&scene, "/report", "/report 10:30") != DONE) {
+        check(scene.report.cause == CAUSE_INVALID_PATH);
+        check(strstr(scene.report.text, "/report 10:30"));
+        check(put(&scene, "/a:b", "x") == REFUSED && scene.report.cause == CAUSE_INVALID_PATH);
+        check(put(&scene, "/a:b/c", "x") == REFUSED && scene.report.cause == CAUSE_INVALID_PATH);
+        check(is_file(&scene, "/report", "precious"));
+        check(names_are(&scene, "/", "report|"));
+    }
+    scene_end(&scene);
+}
+
+static const struct test tests[] = {
+    { "a file whose name is taken is refused, and the one that is there stays",
+        a_name_that_is_taken_is_refused },
+    { "a name that the disk cannot have is refused, and a rename to it changes nothing",
+        a_name_that_cannot_be_is_refused },
+#define SENTENCE(name, sentence) { sentence, name },
+#include "tests/backends/support/contract.def"
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,136 @@
+/* A server that is not root, and directories that their owner may not write to. */
+
+#include "base/memory.h"
+#include "tests/backends/support/folder.h"
+#include "tests/backends/support/scene.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { NOBODY = 65534 };
+
+static char *
+place_of_nobody(void)
+{
+    char *place = folder_new();
+
+    if (geteuid() == 0)
+        check(chown(place, NOBODY, NOBODY) == 0 && seteuid(NOBODY) == 0);
+    return place;
+}
+
+static void
+remove_as_before(const char *place)
+{
+    check(seteuid(getuid()) == 0);
+    folder_remove(place);
+}
+
+static const struct subject subject = { .kind = "local",
+    .place_new = place_of_nobody,
+    .place_remove = remove_as_before };
+
+static mode_t
+mode_on_disk(const struct scene *scene, const char *path)
+{
+    char *full = memory_print("%s%s", scene->place, path);
+    struct stat found;
+
+    check(stat(full, &found) == 0);
+    free(full);
+    return found.st_mode & 07777;
+}
+
+static bool
+has_mode(struct scene *scene, const char *path, uint32_t mode)
+{
+    return lookup(scene, path) == DONE && scene->entry.mode == mode;
+}
+
+static void
+begin_closed(struct scene *scene)
+{
+    scene_begin(scene, &subject);
+    check(change(scene, (struct change){ .kind = MKDIR, .path = "/mod", .mode = 0555 }) == DONE);
+}
+
+static void
+they_are_written_to(void)
+{
+    struct scene scene;
+
+    begin_closed(&scene);
+    check(put(&scene, "/mod/f", "x") == DONE && put(&scene, "/mod/sub/f", "x") == DONE);
+    check(set_mode(&scene, "/mod/sub", 0500) == DONE && put(&scene, "/mod/sub/g", "x") == DONE);
+    check(has_mode(&scene, "/mod", 0555) && has_mode(&scene, "/mod/sub", 0500));
+    check(drop(&scene, "/mod/sub/f") == DONE && move(&scene, "/mod/f", "/mod/sub/h") == DONE);
+    check(names_are(&scene, "/mod/sub", "g|h|"));
+    check(flush(&scene) == DONE);
+    check(mode_on_disk(&scene, "/mod") == 0555 && mode_on_disk(&scene, "/mod/sub") == 0500);
+    scene_end(&scene);
+}
+
+static void
+they_are_moved(void)
+{
+    struct scene scene;
+
+    begin_closed(&scene);
+    check(put(&scene, "/mod/f", "x") == DONE && move(&scene, "/mod", "/a/b") == DONE);
+    check(is_file(&scene, "/a/b/f", "x") && is_nothing(&scene, "/mod"));
+    check(flush(&scene) == DONE && mode_on_disk(&scene, "/a/b") == 0555);
+    scene_end(&scene);
+}
+
+static void
+nothing_of_them_stays(void)
+{
+    struct scene scene;
+
+    begin_closed(&scene);
+    check(put(&scene, "/mod/sub/secret", "x") == DONE);
+    check(set_mode(&scene, "/mod/sub", 0) == DONE);
+    check(put(&scene, "/p/closed/secret", "x") == DONE);
+    check(set_mode(&scene, "/p/closed", 0500) == DONE && set_mode(&scene, "/p", 0555) == DONE);
+    check(drop_tree(&scene, "/mod") == DONE && put(&scene, "/p", "a file now") == DONE);
+    check(drop(&scene, "/p") == DONE && folder_count(scene.place) == 0);
+    scene_end(&scene);
+}
+
+/* As it is after a crash between the two. */
+static void
+a_right_that_is_lent_is_not_told(void)
+{
+    struct scene scene;
+    char *mod;
+
+    begin_closed(&scene);
+    mod = memory_print("%s/mod", scene.place);
+    check(chmod(mod, 04755) == 0 && has_mode(&scene, "/mod", 0555));
+    check(put(&scene, "/mod/f", "x") == DONE && flush(&scene) == DONE);
+    check(mode_on_disk(&scene, "/mod") == 0555);
+    check(set_mode(&scene, "/mod", 0755) == DONE && has_mode(&scene, "/mod", 0755));
+    free(mod);
+    scene_end(&scene);
+}
+
+static void
+a_file_for_nobody_gets_a_mode_again(void)
+{
+    struct scene scene;
+
+    begin_closed(&scene);
+    check(put(&scene, "/f", "x") == DONE && set_mode(&scene, "/f", 0) == DONE);
+    check(set_mode(&scene, "/f", 0600) == DONE && is_file(&scene, "/f", "x"));
+    scene_end(&scene);
+}
+
+static const struct test tests[] = {
+    { "they are written to, and keep their mode", they_are_written_to },
+    { "they are moved elsewhere", they_are_moved },
+    { "nothing of them stays", nothing_of_them_stays },
+    { "a right that is lent is not told", a_right_that_is_lent_is_not_told },
+    { "a file that is readable for nobody gets a mode again", a_file_for_nobody_gets_a_mode_again },
+};
+
+TEST_MAIN(tests)

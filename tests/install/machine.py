@@ -1,0 +1,142 @@
+"""machine - a bare Debian with systemd as process 1 of its own namespaces; it starts within a second.
+
+    with Machine(directory, package) as machine:
+        machine.say("systemctl", "is-active", "knarr")
+
+The files are an overlay in memory over a bare root, which is made once and kept in `directory`.  Packages come from where
+this machine has its own.  All that runs inside ends with this program, however that ends.
+"""
+
+import os
+import shutil
+import subprocess
+
+PATIENCE_SECONDS = 240
+
+# Arguments: the bare root, the package, a cgroup's name.  Mounts and what they hold end with the namespace.
+PREPARE = """
+mount -t tmpfs none /mnt
+mkdir /mnt/upper /mnt/work /mnt/root /mnt/cgroups
+mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mnt/root
+cp "$2" /mnt/root/knarr.deb
+cp /etc/resolv.conf /mnt/root/etc/
+mount -t proc none /mnt/root/proc
+chroot /mnt/root apt-get -q -y --no-install-recommends install /knarr.deb
+umount /mnt/root/proc
+mount -t cgroup2 none /mnt/cgroups
+mkdir "/mnt/cgroups/$3"
+echo $$ >"/mnt/cgroups/$3/cgroup.procs"
+exec setpriv --pdeathsig KILL unshare --pid --fork --kill-child --mount --uts --ipc --net --cgroup sh -euc "$4"
+"""
+
+BOOT = """
+cd /mnt/root
+mount -t proc none proc
+mount -t sysfs -o ro none sys
+mount -t cgroup2 none sys/fs/cgroup
+mount -t tmpfs -o mode=755 none run
+mount -t tmpfs -o mode=755 none dev
+for device in null zero full random urandom tty; do
+    : >dev/$device
+    mount --bind /dev/$device dev/$device
+done
+mkdir dev/pts dev/shm
+mount -t devpts -o newinstance,ptmxmode=666 none dev/pts
+ln -s pts/ptmx dev/ptmx
+mkdir old
+pivot_root . old
+umount -l /old
+rmdir /old
+mount --make-rshared / # as on a real machine: services see what is mounted later
+exec env -i container=knarr-test /sbin/init </dev/null
+"""
+
+
+class Unable(Exception):
+    """This machine cannot start another one, and why."""
+
+
+def bare_root(directory):
+    """Whole, or not there."""
+    root = os.path.join(directory, "root")
+    if os.path.isdir(root):
+        return root
+    mirror = subprocess.run(
+        ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Codename: bookworm", "Origin: Debian"],
+        capture_output=True, text=True).stdout.split("\n")[0]
+    shutil.rmtree(root + ".new", ignore_errors=True)
+    os.makedirs(root + ".new")
+    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", "bookworm", root + ".new",
+                           *([mirror] if mirror else [])], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if done.returncode != 0:
+        raise Unable("debootstrap cannot make a bare Debian:\n" + done.stdout[-2000:])
+    os.rename(root + ".new", root)
+    return root
+
+
+def look_around():
+    if os.geteuid() != 0:
+        raise Unable("only root can start a machine in namespaces")
+    if not shutil.which("debootstrap"):
+        raise Unable("debootstrap is not installed")
+    tried = subprocess.run(["unshare", "--pid", "--fork", "--mount", "--uts", "--ipc", "--net", "--cgroup", "sh", "-euc",
+                            "mount -t tmpfs none /mnt; mkdir /mnt/a; mount -t cgroup2 none /mnt/a; mkdir /mnt/a/knarr-test; "
+                            "rmdir /mnt/a/knarr-test"], capture_output=True, text=True)
+    if tried.returncode != 0:
+        raise Unable("no namespaces with mounts and cgroups here: " + tried.stderr.strip())
+
+
+def name_of(process):
+    try:
+        with open("/proc/%s/comm" % process) as file:
+            return file.read().strip()
+    except (FileNotFoundError, ProcessLookupError):
+        return ""  # it has ended
+
+
+class Machine:
+    def __init__(self, directory, package):
+        look_around()
+        self.cgroup = "knarr-test-%d" % os.getpid()
+        self.log = open(os.path.join(directory, "log"), "w+")
+        self.outer = subprocess.Popen(
+            ["unshare", "--mount", "sh", "-euc", PREPARE, "sh", bare_root(directory), package, self.cgroup, BOOT],
+            stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.outer.kill()
+        self.outer.wait()
+        self.log.close()
+        subprocess.run(["unshare", "--mount", "sh", "-c", """
+            mount -t cgroup2 none /mnt
+            until find "/mnt/$1" -depth -type d -exec rmdir {} + 2>/dev/null; do [ -d "/mnt/$1" ] || break; done""", "sh",
+                        self.cgroup], timeout=PATIENCE_SECONDS)
+
+    def init(self):
+        """The number of its process 1 here, once that is systemd."""
+        if self.outer.poll() is not None:
+            self.log.seek(0)
+            raise AssertionError("the machine did not start:\n" + self.log.read()[-4000:])
+        with open("/proc/%d/task/%d/children" % (self.outer.pid, self.outer.pid)) as file:
+            children = file.read().split()
+        return next((child for child in children if name_of(child) == "systemd"), None)
+
+    def run(self, *words, user="root", **more):
+        root = "/proc/%s/root" % self.init()
+        command = words if user == "root" else ("runuser", "-u", user, "--", *words)
+        return subprocess.run(["nsenter", "--target", self.init(), "--all", "--root=" + root, "--wd=" + root, "env", "-i",
+                               "PATH=/usr/sbin:/usr/bin", *command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=PATIENCE_SECONDS, **more)
+
+    def say(self, *words, code=0, user="root"):
+        """What a command prints; its exit status must be as told."""
+        done = self.run(*words, user=user)
+        assert done.returncode == code, "%s: exit status %d, expected %d\n%s" % (
+            " ".join(words), done.returncode, code, done.stdout)
+        return done.stdout
+
+    def shell(self, script, **more):
+        return self.say("sh", "-euc", script, **more)

@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""service_story - the package on a bare Debian: what it says about itself is done, as an ordinary user does it.
+
+    service_story.py BUILD
+
+One machine for all sentences, in this order: each begins where the one before it ended.  Exit status 77: this machine cannot
+start another one.
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
+                os.path.join(os.path.dirname(os.path.abspath(__file__)), "../stories")]
+
+from machine import Machine, Unable
+from support import has, same, until
+
+MEMBER, STRANGER = "ann", "bob"
+WAIT = ("--wait", "--timeout", "60")
+
+
+def local(name, place):
+    return {"name": name, "backend": "local", "local": {"local_dir": place}}
+
+
+def configure(machine, *items, **own):
+    """With quick retries, and with a comment."""
+    text = json.dumps({"storage": {"workspace": "/var/lib/knarr", "agfs": {
+        "backups": {"retry_interval_ms": 50, "retry_backoff_base_ms": 10, "items": items},
+        "knarr": {"breaker_max_ms": 200, **own}}}})
+    machine.say("sh", "-euc", 'echo "$1" >/etc/openviking/ov.conf', "sh", "// for a test\n" + text)
+
+
+def write(machine, name, *more):
+    machine.say("knarr", "write", "viking://resources/" + name, "--content", name, *more, user=MEMBER)
+
+
+def process(machine, unit):
+    return machine.say("systemctl", "show", "--value", "-p", "MainPID", unit).strip()
+
+
+def reason(machine, name):
+    found = json.loads(machine.say("knarr", "sync", "status", "--json", user=MEMBER))
+    return next(backup for backup in found["backups"] if backup["name"] == name)["reason"]
+
+
+def serves_at_once(machine):
+    same(machine.say("systemctl", "is-active", "knarr"), "active\n")
+    same(machine.say("knarr", "tree", user=MEMBER), "viking://\n")
+    write(machine, "first")
+    same(machine.say("knarr", "read", "viking://resources/first", user=MEMBER), "first")
+    has(machine.say("knarr", "grep", "fir", user=MEMBER), "first")
+    until(lambda: "http://127.0.0.1:1933 answers" in machine.say("knarr", "doctor", user="knarr"), "HTTP")
+
+
+def http(machine, user):
+    """The status that HTTP answers to that user."""
+    return machine.say("bash", "-c", 'exec 3<>/dev/tcp/127.0.0.1/1933; printf "GET /api/v1/fs/ls?uri=viking:// HTTP/1.0\\r\\n\\r\\n" '
+                       '>&3; head -c 12 <&3', user=user)[-3:]
+
+
+def names_the_group(machine):
+    same((http(machine, MEMBER), http(machine, STRANGER)), ("200", "403"))
+    said = machine.say("knarr", "ls", "viking://", code=2, user=STRANGER)
+    command = re.search("say: sudo (usermod -aG knarr bob), and log in again", said)
+    assert command, said
+    said = machine.say("knarr", "--endpoint", "ipc:///var/lib/knarr/.knarr/knarr.sock", "ls", code=1, user=STRANGER)
+    has(said, command.group(1))
+    machine.shell(command.group(1))
+    machine.say("knarr", "ls", "viking://", user=STRANGER)
+    until(lambda: http(machine, STRANGER) == "200", "HTTP for the new member")
+    same(machine.run("cat", "/var/lib/knarr/.knarr/catalog.db", user=STRANGER).returncode, 1)
+
+
+def names_the_owner(machine):
+    machine.say("mkdir", "/mnt/backup")
+    configure(machine, local("disk", "/mnt/backup"), local("new", "/srv/copies/new"))
+    machine.say("systemctl", "reload", "knarr")
+    write(machine, "second")
+    for name in ("disk", "new"):
+        command = re.search("for the user knarr; say: sudo (.*)", until(lambda: reason(machine, name), "a reason"))
+        assert command, reason(machine, name)
+        machine.shell(command.group(1))
+    write(machine, "third", *WAIT)
+    for place in ("/mnt/backup", "/srv/copies/new"):
+        same(machine.say("cat", place + "/default/resources/third"), "third")
+
+
+def disk_comes_later(machine):
+    """Mounted while the server runs, below a home."""
+    machine.shell("mkdir -p /home/ann/usb; mount -t tmpfs none /home/ann/usb; chown knarr: /home/ann/usb; chmod o+x /home/ann")
+    configure(machine, local("usb", "/home/ann/usb"))
+    machine.say("systemctl", "reload", "knarr")
+    write(machine, "fourth", *WAIT)
+    same(machine.say("cat", "/home/ann/usb/default/resources/fourth"), "fourth")
+
+
+def serves_by_tcp(machine):
+    configure(machine, endpoint="tcp://127.0.0.1:1934")
+    has(machine.say("systemctl", "reload", "knarr", code=1), "")
+    machine.say("systemctl", "restart", "knarr")
+    has(machine.say("knarr", "health", user=MEMBER), "tcp://127.0.0.1:1934")
+    write(machine, "fifth")
+
+
+def has_a_worker(machine):
+    configure(machine, {"name": "far", "backend": "remote"})
+    machine.say("systemctl", "restart", "knarr")
+    worker = {"server": "ipc:///var/lib/knarr/.knarr/workers.sock", "backup": local("far", "/srv/far")}
+    machine.say("sh", "-euc", 'install -d -o knarr /srv/far; echo "$1" >/etc/knarr/far.conf', "sh", json.dumps(worker))
+    machine.say("systemctl", "enable", "--now", "knarr-worker@far")
+    write(machine, "sixth", *WAIT)
+    same(machine.say("cat", "/srv/far/default/resources/sixth"), "sixth")
+
+
+def guides_example_works(machine):
+    """Its paths are relative, and a client is called from anywhere."""
+    machine.say("cp", "/usr/share/doc/knarr/minimal.conf", "/etc/openviking/ov.conf")
+    machine.say("systemctl", "restart", "knarr")
+    write(machine, "guide", *WAIT)
+    same(machine.say("cat", "/var/lib/knarr/data/backup/default/resources/guide"), "guide")
+
+
+def upgrade_restarts(machine):
+    before = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
+    machine.say("dpkg", "--install", "/knarr.deb")
+    after = [process(machine, unit) for unit in ("knarr", "knarr-worker@far")]
+    assert "0" not in after and not set(before) & set(after), (before, after)
+    has(machine.say("cat", "/etc/openviking/ov.conf"), "for a test")
+    write(machine, "seventh", *WAIT)
+
+
+def removal_keeps_data(machine):
+    machine.say("dpkg", "--remove", "knarr")
+    same(machine.say("systemctl", "list-units", "--no-legend", "knarr*"), "")
+    for place in ("/var/lib/knarr/viking", "/srv/far"):
+        same(machine.say("cat", place + "/default/resources/seventh"), "seventh")
+    machine.say("dpkg", "--install", "/knarr.deb")
+    write(machine, "eighth", *WAIT)
+
+
+def purge_keeps_data(machine):
+    machine.say("dpkg", "--purge", "knarr")
+    same(machine.say("systemctl", "list-units", "--no-legend", "knarr*"), "")
+    machine.say("test", "!", "-e", "/etc/openviking/ov.conf")
+    for place in ("/var/lib/knarr/viking", "/srv/far"):
+        same(machine.say("cat", place + "/default/resources/eighth"), "eighth")
+    same(machine.say("find", "/etc/systemd", "-name", "knarr*"), "")
+
+
+SENTENCES = [
+    ("an installed service runs after the boot, and members of the group use it", serves_at_once),
+    ("who is not in the group reads the command that helps", names_the_group),
+    ("a backup that knarr may not write to says the command that helps", names_the_owner),
+    ("a disk that is mounted later is a backup", disk_comes_later),
+    ("the service listens on tcp", serves_by_tcp),
+    ("the guide's minimal configuration works as it is", guides_example_works),
+    ("a worker is a service, too", has_a_worker),
+    ("an upgrade restarts the server and its workers, and keeps the configuration", upgrade_restarts),
+    ("removal stops all and keeps data, and a new installation goes on", removal_keeps_data),
+    ("a purge removes the configuration and keeps data", purge_keeps_data),
+]
+
+
+def package_of(build, directory):
+    done = subprocess.run(["cpack", "-G", "DEB", "-B", directory], cwd=build, capture_output=True, text=True)
+    same(done.returncode, 0, done.stdout + done.stderr)
+    return next(os.path.join(directory, name) for name in os.listdir(directory) if name.endswith(".deb"))
+
+
+def tell(machine):
+    until(lambda: machine.init() and machine.run("systemctl", "is-system-running").stdout == "running\n", "the boot")
+    for user in (MEMBER, STRANGER):
+        machine.say("useradd", "--create-home", user)
+    machine.say("usermod", "-aG", "knarr", MEMBER)
+    for sentence, story in SENTENCES:
+        try:
+            story(machine)
+        except Exception:
+            print("NOT SO", sentence)
+            print(machine.run("journalctl", "-u", "knarr*", "-n", "40", "--no-pager").stdout)
+            raise
+        print("ok", sentence, flush=True)
+
+
+def main():
+    build = os.path.abspath(sys.argv[1])
+    kept = os.path.join(build, "machine")
+    os.makedirs(kept, exist_ok=True)
+    try:
+        with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
+            with Machine(kept, package_of(build, directory)) as machine:
+                tell(machine)
+    except Unable as why:
+        print("skipped:", why)
+        sys.exit(77)
+
+
+main()

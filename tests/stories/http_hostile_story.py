@@ -1,0 +1,167 @@
+#!/usr/bin/python3
+"""HTTP from those who mean harm, or do not know better."""
+
+import os
+import resource
+import socket
+import urllib.parse
+
+from http_support import ask, connect, gateway_of, read, serve, write
+from support import PATIENCE_SECONDS, flaky, main, same, until
+
+A = "viking://resources/a.txt"
+SMUGGLED = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
+
+
+def dial(place):
+    address = urllib.parse.urlsplit(place.url)
+    return socket.create_connection((address.hostname, address.port), PATIENCE_SECONDS)
+
+
+def say(place, *parts):
+    """All that comes until the server closes the connection, or is silent with an answer given."""
+    with dial(place) as connection:
+        connection.sendall(b"\r\n".join(parts))
+        answer = b""
+        while True:
+            more = connection.recv(65536)
+            if not more:
+                return answer
+            answer += more
+
+
+def post(*headers, body=b""):
+    return (b"POST /api/v1/content/write HTTP/1.1", b"Host: 127.0.0.1", *headers, b"", body)
+
+
+def ambiguous(place):
+    """Whatever a proxy could read in another way ends the connection."""
+    serve(place)
+    length = b"Content-Length: %d" % len(SMUGGLED)
+    for headers in ((length, b"Content-Length: 0"), (b"Content-Length: 0", length), (length, length),
+                    (length, b"Transfer-Encoding: chunked"), (b"Transfer-Encoding: gzip, chunked",),
+                    (b"Transfer-Encoding: chunked", b"Transfer-Encoding: identity"), (b"Transfer-Encoding : chunked",),
+                    (b"Content-Length : 5",), (b"Content-Length: +5",), (b"Content-Length: 5, 5",), (b"Content-Length: -1",),
+                    (b"Content-Length: 0x10",), (b"Host: elsewhere",), (b"Bad(name): x",), (b"Content-Length:",)):
+        answer = say(place, *post(*headers, body=SMUGGLED))
+        same((answer[:12], b"HTTP/1.1 200" in answer), (b"HTTP/1.1 400", False), headers)
+    same(ask(place, "GET", "/health").status, 200)
+
+
+def targets(place):
+    serve(place)
+    write(place, A, "a")
+    for target in ("/../etc/passwd", "/webdav/%2e%2e/%2e%2e/etc/passwd", "/a%00b", "/%zz", "/health?a=%0", "health", "*"):
+        answer = say(place, b"GET %s HTTP/1.1" % target.encode(), b"Host: 127.0.0.1", b"Connection: close", b"", b"")
+        same(answer[:12], b"HTTP/1.1 400", target)
+    for uri in ("viking://resources/../../secret", "viking://resources/.sync_log.json", "viking://_system/x", "/etc/passwd",
+                "viking://resources/%2e%2e/x", "viking://resources//a.txt", "viking://resources/a.txt\\..\\b"):
+        status = ask(place, "GET", "/api/v1/content/download", query={"uri": uri}).status
+        same(status in (400, 403, 404), True, "%s: %d" % (uri, status))
+
+
+def oversized(place):
+    """More than a server should hold for somebody."""
+    serve(place)
+    answer = say(place, b"GET /health HTTP/1.1", b"Host: 127.0.0.1", b"X: " + b"x" * 100000, b"Connection: close", b"", b"")
+    same(answer[:11], b"HTTP/1.1 43", answer[:40])
+    answer = say(place, b"GET /health?" + b"x" * 100000 + b" HTTP/1.1", b"Connection: close", b"", b"")
+    same(answer[:10], b"HTTP/1.1 4", answer[:40])
+    same(ask(place, "GET", "/health", query=[("a", "b")] * 100).status, 400)
+    deep = b"[" * 100000
+    same(ask(place, "POST", "/api/v1/content/write", deep).error(400, "INVALID_ARGUMENT")["code"], "INVALID_ARGUMENT")
+    same(ask(place, "GET", "/health").status, 200)
+
+
+def slow_clients(place):
+    """They cost nothing: others are served at once, and no thread waits."""
+    serve(place)
+    write(place, A, "x" * 3000000)
+    started = []
+    for i in range(300):
+        connection = dial(place)
+        if i % 3 == 0:  # half a header
+            connection.sendall(b"GET /health HT")
+        elif i % 3 == 1:  # half a body
+            connection.sendall(b"\r\n".join(post(b"Content-Length: 1000", body=b"{")))
+        else:  # an answer that nobody reads
+            connection.sendall(b"GET /api/v1/content/download?uri=%s HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" % A.encode())
+        started.append(connection)
+    for i in range(20):
+        same(len(read(place, A)), 3000000)
+    for connection in started:  # and go without a word
+        connection.close()
+    same(ask(place, "GET", "/health").status, 200)
+
+
+def idle(place):
+    """Ten thousand connections that are not used, and one that is."""
+    least = 10500
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard < least:
+        print("left out: %d descriptors are allowed" % hard)
+        return
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, least), hard))
+    serve(place)
+    write(place, A, "a")
+    there = [dial(place) for _ in range(10000)]
+    same(read(place, A), "a")
+    with open("/proc/%d/status" % gateway_of(place)) as status:
+        kib = int(next(line for line in status if line.startswith("VmRSS")).split()[1])
+    same(kib < 256 << 10, True, "%d KiB" % kib)
+    for connection in there:
+        connection.close()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+
+
+def uploads(place):
+    """What is too large for memory goes through a file without a name, and nothing is left of it."""
+    serve(place)
+    content = "0123456789abcdef" * (1 << 20)
+    connection = connect(place)
+    connection.putrequest("POST", "/api/v1/content/write")
+    connection.putheader("Transfer-Encoding", "chunked")
+    connection.endheaders()
+    body = ('{"uri":"%s","content":"%s"}' % (A, content)).encode()
+    for at in range(0, len(body), 100003):
+        part = body[at:at + 100003]
+        connection.send(b"%x\r\n%s\r\n" % (len(part), part))
+    connection.send(b"0\r\n\r\n")
+    same(connection.getresponse().status, 200)
+    same(place.knarr("read", A) == content, True)
+    same([name for name in os.listdir(place.path("data/.knarr/gateway")) if not name.startswith("origins.db")], [])
+
+
+def vanished(place):
+    """A client that waits for a backup and goes is forgotten, and its change stays."""
+    def is_open():
+        with open("/proc/%d/net/tcp" % gateway) as table:  # connections that the server's side has not closed
+            return sum(line.split()[1].endswith(":%04X" % port) and line.split()[3] in ("01", "08") for line in table.readlines()[1:])
+
+    control = place.say("control", "change down")
+    serve(place, items=[flaky("b1", place.path("b1"), control)])
+    gateway, port = gateway_of(place), urllib.parse.urlsplit(place.url).port
+    waiting = dial(place)
+    body = b'{"uri":"%s","content":"stays","wait":true}' % A.encode()
+    waiting.sendall(b"\r\n".join(post(b"Content-Length: %d" % len(body), body=body)))
+    until(lambda: ask(place, "GET", "/api/v1/content/read", query={"uri": A}).status == 200, "the change")
+    answer = ask(place, "POST", "/api/v1/content/write", {"uri": A + "2", "content": "late", "wait": True, "timeout": 0.3})
+    same("safe on the primary" in answer.error(504, "DEADLINE_EXCEEDED")["message"], True, answer.body)
+    same(is_open(), 1)
+    waiting.close()
+    until(lambda: is_open() == 0, "the gateway has noticed")
+    same((read(place, A), read(place, A + "2")), ("stays", "late"))
+
+
+stories = [
+    ("a length that can be read in two ways is refused", ambiguous),
+    ("no path leads out", targets),
+    ("what is too large is refused", oversized),
+    ("slow clients cost nothing", slow_clients),
+    ("ten thousand idle connections cost little", idle),
+    ("an upload of any size takes little memory", uploads),
+    ("who waits and goes is forgotten", vanished),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,139 @@
+#!/usr/bin/python3
+"""Who may use HTTP: keys, roles, headers; and which web pages."""
+
+import base64
+import json
+import os
+import subprocess
+
+from http_support import ask, serve
+from support import has, main, same
+
+ROOT = "a root key"
+A = "viking://resources/a"
+READ = "/api/v1/content/read"
+STATUS = "/api/v1/system/backend/sync-status"
+
+
+def key(place, *words):
+    return place.knarr("key", *words, name="knarr-gateway").strip()
+
+
+def write(place, content, **headers):
+    return ask(place, "POST", "/api/v1/content/write", {"uri": A, "content": content}, headers=headers)
+
+
+def read(place, **headers):
+    return ask(place, "GET", READ, query={"uri": A}, headers=headers)
+
+
+def keys(place):
+    """A user's key names the user; the root key has no files."""
+    serve(place, server={"root_api_key": ROOT})
+    ann, bob, admin = key(place, "ann"), key(place, "bob", "--account", "other"), key(place, "ann", "--admin")
+    same(write(place, "ann's", **{"X-API-Key": ann}).status, 200)
+    same(read(place, Authorization="Bearer " + admin).result(), "ann's")
+    same(read(place, **{"X-API-Key": bob, "X-OpenViking-Account": "default"}).status, 404)
+    basic = base64.b64encode(("ann:" + ann).encode()).decode()
+    same(read(place, Authorization="Basic " + basic).result(), "ann's")
+    for wrong in (None, ROOT + "x", "x", "a.b.c", ann[:-1] + ("A" if ann[-1] != "A" else "B"), bob.split(".")[0] + ann[ann.index("."):]):
+        read(place, **({"X-API-Key": wrong} if wrong else {})).error(401, "UNAUTHENTICATED")
+    has(read(place, **{"X-API-Key": ROOT}).error(403, "PERMISSION_DENIED")["message"], "knarr-gateway key USER")
+    same([ask(place, "POST", STATUS, {"uri": "viking://resources"}, headers={"X-API-Key": one}).status
+          for one in (ROOT, admin, ann)], [200, 200, 403])
+    who = ask(place, "GET", "/health", headers={"X-API-Key": ann}).json()
+    same((who["auth_mode"], who["account_id"], who["user_id"], who["role"]), ("api_key", "default", "ann", "user"))
+    same("role" in ask(place, "GET", "/health").json(), False)
+
+
+def openvikings_users(place):
+    """Those that it has registered go on with their keys."""
+    def part(text):
+        return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
+
+    known = ".".join(map(part, ("team", "carl", "5" * 64)))
+    users = place.path("data/viking/team/_system/users.json")
+    os.makedirs(os.path.dirname(users))
+    with open(users, "w") as file:
+        json.dump({"users": {"carl": {"role": "admin", "key": known}}}, file)
+    serve(place, server={"root_api_key": ROOT})
+    same(write(place, "carl's", **{"X-API-Key": known}).status, 200)
+    same(ask(place, "GET", "/api/v1/system/sync/" + A, headers={"X-API-Key": known}).result()["path"], "/team/resources/a")
+    read(place, **{"X-API-Key": ".".join(map(part, ("team", "carl", "6" * 64)))}).error(401, "UNAUTHENTICATED")
+    with open(users, "w") as file:
+        file.write("{}")
+    read(place, **{"X-API-Key": known}).error(401, "UNAUTHENTICATED")
+
+
+def trusted(place):
+    """A proxy in front has asked who it is."""
+    serve(place, server={"auth_mode": "trusted", "root_api_key": ROOT})
+    who = {"X-API-Key": ROOT, "X-OpenViking-Account": "team", "X-OpenViking-User": "dora"}
+    same(write(place, "dora's", **who).status, 200)
+    same(place.knarr("--account", "team", "read", A), "dora's")
+    read(place, **{**who, "X-API-Key": "x"}).error(401, "UNAUTHENTICATED")
+    read(place, **{**who, "X-OpenViking-User": ""}).error(400, "INVALID_ARGUMENT")
+    for role, status in (("user", 403), ("admin", 200), ("root", 400)):
+        same(ask(place, "POST", STATUS, {"uri": A}, headers={**who, "X-OpenViking-Role": role}).status, status, role)
+
+
+def strangers_pages(place):
+    """A page that a browser on this machine shows can reach the server, too."""
+    serve(place)
+    same(write(place, "mine").status, 200)
+    own = place.url.split("//")[1]
+    same(read(place, Origin="http://" + own).status, 200)
+    for headers in ({"Origin": "https://elsewhere.example"}, {"Origin": "null"}, {"Host": "elsewhere.example:1933"}):
+        read(place, **headers).error(403, "PERMISSION_DENIED")
+    asked = {"Origin": "https://elsewhere.example", "Access-Control-Request-Method": "POST",
+             "Access-Control-Request-Headers": "x-api-key"}
+    same(ask(place, "OPTIONS", READ, headers=asked).status, 405)
+    place.stop()
+    serve(place, server={"cors_origins": ["https://elsewhere.example"]})
+    answer = read(place, Origin="https://elsewhere.example")
+    same((answer.result(), answer.headers["Access-Control-Allow-Origin"]), ("mine", "https://elsewhere.example"))
+    answer = ask(place, "OPTIONS", READ, headers=asked)
+    same((answer.status, answer.headers["Access-Control-Allow-Headers"]), (204, "x-api-key"))
+
+
+def other_users(place):
+    """HTTP is open to those whom the server's own socket is open to."""
+    def status_for(group):
+        done = subprocess.run(["/usr/bin/python3", "-c", "import sys, urllib.request, urllib.error\n"
+                               "try: print(urllib.request.urlopen(sys.argv[1]).status)\n"
+                               "except urllib.error.HTTPError as error: print(error.code, error.read().decode())",
+                               place.url + "/api/v1/fs/ls?uri=viking://resources"],
+                              capture_output=True, text=True, user=65534, group=group, extra_groups=[])
+        return done.stdout
+
+    if os.getuid() != 0:
+        print("left out: only root can be others")
+        return
+    serve(place)
+    has(status_for(65534), "403", "usermod -aG")
+    place.stop()
+    os.chmod(place.directory, 0o755)
+    place.as_user = {"umask": 0o007, "group": 65534}  # the group of nobody may connect
+    serve(place)
+    same(status_for(65534), "200\n")
+
+
+def without_a_key(place):
+    """Only this machine may reach a server without a key."""
+    place.configure(server={"host": "0.0.0.0"})
+    server = place.spawn()
+    same(server.wait(), 2)
+    has(place.said(), "server.host", "set server.root_api_key")
+
+
+stories = [
+    ("a key names its user, and the root key has no files", keys),
+    ("the users that OpenViking has registered go on", openvikings_users),
+    ("a proxy may tell who it is", trusted),
+    ("pages of others are refused", strangers_pages),
+    ("without a key other users of the machine are refused", other_users),
+    ("without a key a server is for its own machine", without_a_key),
+]
+
+if __name__ == "__main__":
+    main(stories)

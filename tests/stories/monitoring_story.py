@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+"""What monitors are told: /metrics, /ready, and the tables of `ov status`."""
+
+import os
+import re
+import shutil
+import subprocess
+
+from http_support import ask, serve
+from support import content_of, flaky, has, main, same, until
+
+A = "viking://resources/a.txt"
+HERE = os.path.dirname(os.path.abspath(__file__))
+MONITORING = os.path.join(HERE, "../../docs/monitoring")
+SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
+
+
+def metrics(place):
+    """{'name{label="value"}': number}.  Each sample must be behind its type, and there only once."""
+    answer = ask(place, "GET", "/metrics")
+    same((answer.status, answer.headers["Content-Type"]), (200, "text/plain; version=0.0.4; charset=utf-8"))
+    found, known = {}, ""
+    for line in answer.body.decode().splitlines():
+        if line.startswith("# TYPE "):
+            known = line.split()[2]
+        elif not line.startswith("#"):
+            name, labels, value = SAMPLE.fullmatch(line).groups()
+            same(re.sub("_(bucket|sum|count)$", "", name) if name.startswith(known + "_") else name, known)
+            key = "%s{%s}" % (name, labels) if labels else name
+            assert key not in found, key
+            found[key] = float(value)
+    return found
+
+
+def metrics_with(place, fits, what):
+    """The first that fit."""
+    def found():
+        told = metrics(place)
+        return told if fits(told) else None
+
+    return until(found, what)
+
+
+def one_down(place, **settings):
+    """Backup b1 is well, and b2 is down and lacks a file."""
+    control = place.say("control", "")
+    serve(place, items=[{"name": "b1", "backend": "local", "local": {"local_dir": place.path("b1")}},
+                        flaky("b2", place.path("b2"), control)], **settings)
+    place.in_sync()
+    place.say("control", "all down")
+    place.write(A, "12345")
+    until(lambda: place.status("b2")["state"] == "down", "b2 is down")
+
+
+def lag(place):
+    one_down(place)
+    state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
+    found = metrics_with(place, lambda told: told[state % "down"] == 1, "b2 is down")
+    same((found[state % "idle"], found['knarr_backup_lag_seconds{backup="b2"}'] > 0), (0, True))
+    same((found['knarr_backup_pending_changes{backup="b1"}'], found['knarr_backup_pending_changes{backup="b2"}'] > 0,
+          found['knarr_backup_pending_bytes{backup="b2"}']), (0, True, 5))
+    same((0 < found['knarr_place_free_bytes{place="b1"}'] < found['knarr_place_size_bytes{place="b1"}'],
+          found["openviking_service_readiness"]), (True, 1))
+
+
+def requests(place):
+    serve(place)
+    for path, status in (("/health", 200), ("/health", 200), ("/api/v1/fs/stat", 400), ("/nowhere", 404)):
+        same(ask(place, "GET", path).status, status)
+    name = 'openviking_http_requests_total{method="%s",route="%s",status="%d"}'
+    counts = {name % row: count for row, count in (
+        (("GET", "/health", 200), 2), (("GET", "/api/v1/fs/stat", 400), 1), (("", "", 404), 1))}
+    found = metrics_with(place, lambda told: counts.items() <= told.items(), counts)
+    same(found['openviking_http_request_duration_seconds_bucket{method="GET",route="/health",le="+Inf"}'], 2)
+
+
+def documents(place):
+    """Alerts and dashboard use metrics that are there; Prometheus itself finds nothing wrong."""
+    serve(place)
+    for file in ("knarr.rules.yml", "grafana.json"):
+        text = content_of(os.path.join(MONITORING, file)).decode()
+        used = set(re.findall(r"\b(?:knarr|openviking)(?:_[a-z]+)+", text))
+        same(len(used) > 5, True, used)
+        until(lambda: used <= {re.sub("{.*", "", key) for key in metrics(place)}, "%s: %s" % (file, used))
+    if not shutil.which("promtool"):
+        print("left out: promtool is not installed")
+        return
+    told = ask(place, "GET", "/metrics").body
+    for words, text in ((["check", "metrics"], told), (["check", "rules", MONITORING + "/knarr.rules.yml"], b""),
+                        (["test", "rules", HERE + "/../monitoring/rules_test.yml"], b"")):
+        done = subprocess.run(["promtool", *words], input=text, capture_output=True)
+        same((done.returncode, done.stderr), (0, b""), " ".join(words))
+
+
+def ready(place):
+    one_down(place, knarr={"ready_max_lag_s": 1})
+    until(lambda: ask(place, "GET", "/ready").status == 503, "not ready")
+    found = ask(place, "GET", "/ready").json()
+    same(found["status"], "not_ready")
+    has(found["checks"]["agfs"]["checks"]["multiwrite_sync"], "backup 'b2' has lacked changes for ")
+    place.say("control", "")
+    until(lambda: ask(place, "GET", "/ready").status == 200, "ready again")
+
+
+def tables(place):
+    """`ov status` reads numbers from the row TOTAL."""
+    one_down(place)
+
+    def told():
+        found = ask(place, "GET", "/api/v1/observer/system").result()
+        return found if not found["is_healthy"] else None
+
+    system = until(told, "b2 is told")
+    has(system["errors"][0], "backup 'b2' is down")
+    same((system["components"]["b1"]["is_healthy"], system["components"]["b2"]["has_errors"]), (True, True))
+    rows = [[cell.strip() for cell in line.split("|")] for line in system["components"]["queue"]["status"].splitlines()]
+    total = dict(zip(rows[1], next(row for row in rows if "TOTAL" in row)))
+    same((int(total["Pending"]) > 0, total["In Progress"], total["Errors"]), (True, "0", "0"))
+    same(ask(place, "GET", "/api/v1/observer/queue").result()["name"], "queue")
+    ask(place, "GET", "/api/v1/observer/vikingdb").error(501, "UNIMPLEMENTED")
+
+
+stories = [
+    ("metrics tell what a backup lacks", lag),
+    ("metrics count requests by route", requests),
+    ("alerts and dashboard use metrics that exist", documents),
+    ("the server is not ready while a backup lags too much", ready),
+    ("ov status shows what the backups lack", tables),
+]
+
+if __name__ == "__main__":
+    main(stories)

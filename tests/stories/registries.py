@@ -1,0 +1,43 @@
+"""registries - OpenViking's own clients, from where their users have them; for stories that need them.
+
+    command_line(directory)     "ov" of npm
+    sdk(directory)              a directory for PYTHONPATH with openviking_sdk of PyPI
+
+None, and a word on standard output, where a registry cannot be reached.
+"""
+
+import glob
+import os
+import subprocess
+import tarfile
+
+COMMAND_LINE = "@openviking/cli-linux-x64@0.4.20"
+SDK = "openviking-sdk"
+SECONDS = 120
+
+
+def fetched(what, command, directory):
+    try:
+        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, timeout=SECONDS)
+        if done.returncode == 0:
+            return True
+        reason = done.stderr.decode(errors="replace").strip().splitlines()[-1:]
+    except (OSError, subprocess.TimeoutExpired) as failure:
+        reason = [str(failure)]
+    print("left out: %s cannot be fetched: %s" % (what, " ".join(reason)), flush=True)
+    return False
+
+
+def command_line(directory):
+    if not fetched(COMMAND_LINE, ["npm", "pack", "--silent", COMMAND_LINE], directory):
+        return None
+    package = glob.glob(os.path.join(directory, "openviking-cli-*.tgz"))[0]
+    with tarfile.open(package) as tar:
+        tar.extract("package/bin/ov", directory)
+    return os.path.join(directory, "package/bin/ov")
+
+
+def sdk(directory):
+    target = os.path.join(directory, "sdk")
+    command = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--target", target, SDK]
+    return target if fetched(SDK, command, directory) else None

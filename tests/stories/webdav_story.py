@@ -1,0 +1,123 @@
+#!/usr/bin/python3
+"""WebDAV: what clients decide by, and copies that leave no half target."""
+
+import os
+import signal
+
+from http_support import ask, connect, dav, destination, gateway_of, on_primary, serve
+from support import main, same, until
+
+ROOT = "viking://resources/"
+NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
+
+
+def statuses(place, agfs=None):
+    """What clients decide by."""
+    serve(place, agfs=agfs)
+    same(dav(place, "OPTIONS", "").headers["DAV"], "1, 2")
+    for status, method, path, body, headers in (
+            (201, "PUT", "a", b"1", {}), (204, "PUT", "a", b"2", {}), (412, "PUT", "a", b"2", {"If-None-Match": "*"}),
+            (412, "PUT", "b", b"2", {"If-Match": "*"}), (409, "PUT", "no/a", b"1", {}),
+            (201, "MKCOL", "d", None, {}), (405, "MKCOL", "d", None, {}), (405, "MKCOL", "a", None, {}),
+            (409, "MKCOL", "no/d", None, {}), (415, "MKCOL", "e", b"x", {}), (405, "PUT", "d", b"1", {}),
+            (405, "GET", "d/", None, {}), (404, "GET", "no", None, {}), (404, "PROPFIND", "no", None, {}),
+            (201, "COPY", "a", None, destination(place, "d/a")), (204, "COPY", "a", None, destination(place, "d/a")),
+            (412, "COPY", "a", None, destination(place, "d/a", Overwrite="F")), (409, "COPY", "a", None, destination(place, "no/a")),
+            (400, "COPY", "d", None, destination(place, "d/e")), (400, "MOVE", "d", None, destination(place, "d")),
+            (400, "COPY", "a", None, {}), (400, "COPY", "a", None, {"Destination": "/elsewhere"}),
+            (400, "COPY", "a", None, {"Destination": "/webdav/resources/%2e%2e/user"}),
+            (404, "MOVE", "no", None, destination(place, "x")), (201, "MOVE", "a", None, destination(place, "x")),
+            (204, "MOVE", "d", None, destination(place, "x")), (200, "LOCK", "x", b"", {}), (201, "LOCK", "new", b"", {}),
+            (204, "UNLOCK", "new", None, {}), (207, "PROPPATCH", "x", b"", {}), (405, "DELETE", "", None, {}),
+            (400, "PROPFIND", "", b'<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', {}),
+            (204, "DELETE", "x", None, {}), (404, "DELETE", "x", None, {}),
+            (201, "PUT", "y", b"3", {"X-OC-Mtime": "1"}), (204, "PUT", "y", b"4", {"X-OC-Mtime": "2"}),
+            (204, "PUT", "y", b"5", {"If-Match": "*"}), (412, "PUT", "y", b"6", {"If-None-Match": "*"})):
+        answer = ask(place, method, "/webdav/resources/" + path, body, headers=headers)
+        same(answer.status, status, "%s %s %s: %s" % (method, path, headers, answer.body))
+    same((dav(place, "GET", "y").body, dav(place, "GET", "new").body), (b"5", b""))
+    same(set(on_primary(place)), {b"new", b"y"})
+
+
+def unseen_statuses(place):
+    """With redirects the gateway cannot see what is there, and asks the server."""
+    statuses(place, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
+
+
+def make_many(place, count, name):
+    """Files that are there before the server."""
+    top = place.path("data/viking/default/resources/many")
+    for i in range(count):
+        os.makedirs(os.path.join(top, str(i // 100)), exist_ok=True)
+        with open(os.path.join(top, str(i // 100), name % i), "w") as file:
+            file.write(str(i))
+
+
+def long_listing(place):
+    """Longer than what is kept in memory."""
+    make_many(place, 100, "%d " + "ü" * 100)
+    top = place.path("data/viking/default/resources/many")
+    for i in range(1200):
+        open(os.path.join(top, "%d " % i + "ü" * 110), "w").close()
+    serve(place)
+    body = dav(place, "PROPFIND", "many", Depth="1").body
+    same((len(body) > 1 << 20, body.count(b"<D:response>"), body.endswith(b"</D:multistatus>\n")), (True, 1202, True))
+
+
+# ---- copies --------------------------------------------------------------------------------
+
+
+def notes(place):
+    return [name for name in os.listdir(place.path("data/.knarr/gateway")) if name.startswith("staging-")]
+
+
+def partial(place):
+    return [name for name in os.listdir(place.path("data/viking/default/resources")) if b".partial" in os.fsencode(name)]
+
+
+def half_copy(place):
+    """The gateway is killed in the middle of a copy: nothing of the target is there, and the next one cleans up."""
+    make_many(place, 300, "%d")
+    serve(place)
+    connection = connect(place)
+    connection.request("COPY", "/webdav/resources/many", headers=destination(place, "copy"))
+    until(lambda: partial(place), "a copy that grows")
+    os.kill(gateway_of(place), signal.SIGKILL)
+    connection.close()
+    until(lambda: not notes(place) and not partial(place), "the next gateway removes it")
+    same(on_primary(place, "copy"), {})
+    same(dav(place, "COPY", "many", **destination(place, "copy")).status, 201)
+    same(on_primary(place, "copy"), on_primary(place, "many"))
+
+
+def recovery(place):
+    """What is left of a change that a killed gateway had begun: there is a row for each moment."""
+    rows = (  # source, replaced and target exist: what is at the target afterwards, and what else is there
+        ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
+        ("partial", "srt", "t", "r"), ("", "sr-", "r", "s"), ("", "-rt", "t", ""), ("", "s-t", "t", "s"))
+    serve(place)
+    for i, (kind, there, expected, others) in enumerate(rows):
+        uris = {letter: "%s%d/%s" % (ROOT, i, letter) for letter in "srt"}
+        for letter in there.replace("-", ""):
+            place.write(uris[letter] + "/file", letter)
+        texts = ("default", "default", uris["t"], uris["s"], uris["r"], kind)
+        with open(place.path("data/.knarr/gateway/staging-%d" % i), "wb") as note:
+            note.write("".join(text + "\0" for text in texts).encode())
+    os.kill(gateway_of(place), signal.SIGKILL)
+    until(lambda: not notes(place), "all notes are gone")
+    for i, (kind, there, expected, others) in enumerate(rows):
+        found = on_primary(place, str(i))
+        same(found.get(b"t/file"), expected and expected.encode(), rows[i])
+        same([letter for letter in "sr" if letter.encode() in found], list(others), rows[i])
+
+
+stories = [
+    ("each answer has the status that clients expect", statuses),
+    ("the same where only the server sees the files", unseen_statuses),
+    ("a long listing comes whole", long_listing),
+    ("a copy that is interrupted leaves no half target", half_copy),
+    ("the next gateway ends what a killed one has begun", recovery),
+]
+
+if __name__ == "__main__":
+    main(stories)
