@@ -295,23 +295,20 @@ owe_all_again(struct journal *self, struct report *report)
 
 /* ---- the primary -------------------------------------------------------------------- */
 
-/* Is the directory that a RENAME names still at its old name? */
 static enum outcome
-is_unmoved(struct journal *self, const struct op *op, bool *unmoved, struct report *report)
+look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
 {
     struct backend_args args = self->primary;
     struct backend *primary;
     enum outcome outcome;
-    struct entry entry;
 
     args.is_reader = true;
     outcome = self->primary_kind->open(&primary, &args, report);
     if (outcome != DONE)
-        return outcome;
-    outcome = backend_look(self->primary_kind, primary, op->path, &entry, report);
-    *unmoved = outcome == DONE && entry.is_directory && entry.version == op->inode;
+        return RETRY;
+    outcome = backend_look(self->primary_kind, primary, path, entry, report);
     self->primary_kind->close(&primary);
-    return outcome == RETRY ? outcome : DONE;
+    return outcome;
 }
 
 /* Recovery begins with the last RENAME of a directory: all before it was flushed. */
@@ -320,17 +317,24 @@ find_begin(struct journal *self, struct report *report)
 {
     struct redo *redo = self->redo;
     struct again *rename = NULL;
-    enum outcome outcome = DONE;
-    bool unmoved = false;
+    enum outcome outcome;
+    struct entry old;
+    bool is_unmoved;
 
     for (struct again *again = redo->found; again; again = again->hh.next)
         if (again->op->kind == RENAME && again->op->inode != 0 && !again->is_aborted)
             rename = again;
     if (!rename)
         return DONE;
-    outcome = is_unmoved(self, rename->op, &unmoved, report);
-    redo->begin_seq = unmoved ? rename->seq : rename->seq + 1;
-    return outcome;
+    outcome = look_at_primary(self, rename->op->path, &old, report);
+    is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
+    redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    /* In a bucket, the last object of the old name may be left.  Listings would show that name. */
+    if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND) {
+        redo->left++;
+        journal_own_change(self, REMOVE_TREE, rename->op->path);
+    }
+    return outcome == RETRY ? outcome : DONE;
 }
 
 static void
