@@ -66,8 +66,9 @@ on_extra(void *arg, struct envelope *envelope)
         return;
     path = view_dup(m->path);
     is_missing = is_recorded(self, path, m->is_directory);
-    if ((is_missing || !m->is_directory) && !is_changing(self, path) &&
-        !ledger_will_change(self->ledger, backup, m->attempt, path))
+    if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
+        ledger_overtaken(self->ledger, backup, m->attempt);
+    else if (is_missing || !m->is_directory)
         catalog_held_put(self->catalog,
             &(struct catalog_held){ .backup = self->ids[backup],
                 .path = path,

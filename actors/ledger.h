@@ -149,6 +149,12 @@ bool ledger_next(struct ledger *, unsigned backup, struct order *);
 bool ledger_is_fault(const struct ledger *, unsigned backup, uint64_t attempt, enum cause);
 
 /*
+ * The attempt has found no file on the primary, because a later change has removed the file.  The
+ * backup still has an old version, so the attempt acknowledges no write.
+ */
+void ledger_overtaken(struct ledger *, unsigned backup, uint64_t attempt);
+
+/*
  * How it ended.  Gives back the seq that the journal may note as applied; 0 if
  * there is none, as for a mark that a failed RENAME or a walk has left.
  */

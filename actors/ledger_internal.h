@@ -86,7 +86,8 @@ struct sent {
     uint64_t attempt;
     struct mark *mark; /* NULL: the walk it was for was given up */
     bool is_probe;
-    bool prunes_tree; /* a LAG_PRUNE in front of a walk */
+    bool prunes_tree;  /* a LAG_PRUNE in front of a walk */
+    bool is_overtaken; /* see ledger_overtaken() */
 };
 
 struct moved {

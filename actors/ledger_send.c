@@ -387,6 +387,15 @@ tree_pruned(struct ledger *ledger, struct backup *b, const struct sent *sent, en
         sent->mark->tries++;
 }
 
+void
+ledger_overtaken(struct ledger *ledger, unsigned backup, uint64_t attempt)
+{
+    struct sent *sent = find_sent(&ledger->backups[backup], attempt);
+
+    if (sent && sent->mark && (sent->mark->kind == PUT || sent->mark->kind == LAG_PATH))
+        sent->is_overtaken = true;
+}
+
 uint64_t
 ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outcome outcome,
     enum cause cause, struct view reason)
@@ -400,6 +409,9 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     HASH_DEL(b->sent, sent);
     if (sent->prunes_tree) {
         tree_pruned(ledger, b, sent, outcome, cause, reason);
+    } else if (outcome == DONE && sent->is_overtaken && sent->mark->links) {
+        ledger_note_success(b);
+        fail(ledger, b, sent, RETRY, CAUSE_BUSY, view_of("the file was removed before the copy"));
     } else if (outcome == DONE) {
         applied_seq = sent->mark->is_exact ? sent->mark->seq : 0;
         ledger_note_success(b);

@@ -242,6 +242,30 @@ end_removal(struct wait *wait)
     end_ledger();
 }
 
+/* The backup finds no file on the primary, and keeps its old version until the removal arrives. */
+static void
+a_copy_that_a_removal_overtook_acknowledges_nothing(void)
+{
+    struct wait *wait = wait_new(1, 1, 1, 1);
+    uint64_t copy;
+
+    begin_ledger();
+    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = PUT, .path = "/d/f" }, wait);
+    check(ledger_next(ledger, 0, &order));
+    copy = order.attempt;
+    ledger_promise(ledger, 0, &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" },
+        NULL);
+    check(ledger_next(ledger, 0, &order) && order.is_barrier);
+    ledger_overtaken(ledger, 0, copy);
+    end_well(copy);
+    check(wait_acked(wait) == 0);
+    end_well(order.attempt);
+    check(ledger_next(ledger, 0, &order) && strcmp(order.path, "/d/f") == 0);
+    end_well(order.attempt);
+    check(wait_acked(wait) == 1);
+    end_removal(wait);
+}
+
 static void
 a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced(void)
 {
@@ -468,6 +492,8 @@ a_path_is_told_once(void)
 }
 
 static const struct test tests[] = {
+    { "a copy that a removal overtook acknowledges nothing",
+        a_copy_that_a_removal_overtook_acknowledges_nothing },
     { "a backup that refuses is not down", a_backup_that_refuses_is_not_down },
     { "a path is told once", a_path_is_told_once },
     { "what goes on while it is copied is no failure",
