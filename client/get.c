@@ -8,8 +8,6 @@
 
 #include "client/change.h"
 
-#include <stdio.h>
-
 enum { IN_FLIGHT = 4 };
 
 struct ask { /* a READ, and later its answer */
@@ -100,15 +98,6 @@ find_ask(struct get *self, uint64_t id)
     return NULL;
 }
 
-static void
-tell_source(struct knarr_result *result, const struct message_content *content)
-{
-    snprintf(result->source, sizeof result->source, "%.*s", VIEW(content->source));
-    result->stale_ms = content->stale_ms;
-    result->seq = content->seq;
-    result->version = content->version;
-}
-
 static enum outcome
 learn(struct get *self, const struct message_content *content, struct report *report)
 {
@@ -117,7 +106,7 @@ learn(struct get *self, const struct message_content *content, struct report *re
         self->size = content->size;
         self->version = content->version;
         self->end = least(self->end, self->size);
-        tell_source(self->ending.result, content);
+        result_content(self->ending.result, content);
         return DONE;
     }
     if (content->size == self->size && content->version == self->version)

@@ -150,6 +150,28 @@ enum knarr_outcome knarr_get(struct knarr *, const char *uri, uint64_t offset, u
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_need *, struct knarr_result *);
 
+enum { KNARR_BATCH_FILES = 256, KNARR_BATCH_FILE_BYTES = 64 << 10 }; /* limits of a batch */
+
+struct knarr_file { /* a small file in a batch */
+    const char *uri;
+    void *bytes;   /* of a write: the content; of a read: room for the content */
+    size_t length; /* of `bytes` */
+    uint32_t mode; /* of a write; 0: the default, or the present mode */
+    struct knarr_result result;
+};
+
+/*
+ * Write or read many small files. The requests overlap, so a batch is several times as fast as
+ * single calls. The order of the writes is undefined. Each file gets its own result. After a lost
+ * connection or a stop of the server, files without an answer get KNARR_RETRY.
+ *
+ * A read gives the first `length` bytes; result.size is the size of the whole file. A batch ignores
+ * `mode` and `mtime_ns` of the wish, and `backup` and `version` of the need.
+ */
+void knarr_write_batch(struct knarr *, struct knarr_file *, size_t count,
+    const struct knarr_wish *);
+void knarr_read_batch(struct knarr *, struct knarr_file *, size_t count, const struct knarr_need *);
+
 enum knarr_outcome knarr_truncate(struct knarr *, const char *uri, uint64_t size,
     const struct knarr_wish *, struct knarr_result *);
 enum knarr_outcome knarr_remove(struct knarr *, const char *uri, bool recursive,

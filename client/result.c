@@ -93,6 +93,15 @@ result_answer(struct knarr_result *result, struct knarr *knarr, struct envelope 
     return DONE;
 }
 
+void
+result_content(struct knarr_result *result, const struct message_content *content)
+{
+    snprintf(result->source, sizeof result->source, "%.*s", VIEW(content->source));
+    result->stale_ms = content->stale_ms;
+    result->seq = content->seq;
+    result->version = content->version;
+}
+
 enum knarr_outcome
 result_end(const struct ending *ending, enum outcome outcome)
 {

@@ -17,6 +17,9 @@ enum knarr_outcome result_report(struct knarr_result *, enum outcome, const stru
 enum outcome result_answer(struct knarr_result *, struct knarr *, struct envelope *,
     struct report *);
 
+/* Copy the source and the version of a CONTENT. */
+void result_content(struct knarr_result *, const struct message_content *);
+
 /* The end of a request: the result, and a report for failures without an ANSWER. */
 struct ending {
     struct knarr_result *result;

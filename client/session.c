@@ -348,6 +348,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     if (is_in(span, id))
         return DONE;
     if (message->tag == LEAVING) {
+        self->is_left = true;
         outcome = ask_anew(self, span, message->leaving.heard, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }

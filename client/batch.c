@@ -1,0 +1,181 @@
+/*
+ * batch - many small files with a single wait.
+ *
+ *     WRITE WRITE WRITE ...  ──▶
+ *                            ◀── ANSWER ANSWER ANSWER ...   in any order
+ *
+ * The requests have consecutive numbers, so the number of an answer is the index of its file. The
+ * server makes all writes that have arrived durable with a single sync.
+ */
+
+#include "client/change.h"
+
+struct batch {
+    struct knarr *session;
+    struct knarr_file *files;
+    size_t count;
+    struct message request; /* the fields that are equal for all files */
+    struct span span;
+    bool is_answered[KNARR_BATCH_FILES];
+    struct report report;
+};
+
+static enum outcome
+send_request(struct batch *self, const struct knarr_file *file)
+{
+    struct message message = self->request;
+    struct body body;
+
+    self->span.last = session_id(self->session);
+    if (file == self->files)
+        self->span.first = self->span.last;
+    if (message.tag == READ) {
+        message.read.id = self->span.last;
+        message.read.uri = view_of(file->uri);
+        message.read.length = file->length;
+        return session_say(self->session, &message, NULL, &self->report);
+    }
+    message.write.id = self->span.last;
+    message.write.uri = view_of(file->uri);
+    message.write.size = file->length;
+    message.write.mode = file->mode;
+    body_copy(&body, (struct view){ file->bytes, file->length });
+    return session_say(self->session, &message, &body, &self->report);
+}
+
+static enum outcome
+on_content(struct batch *self, struct knarr_file *file, struct envelope *envelope)
+{
+    const struct message_content *content = &envelope_message(envelope)->content;
+    const struct view bytes = body_view(envelope_body(envelope));
+
+    if (self->request.tag != READ || content->offset != 0 ||
+        bytes.length != (content->size < file->length ? content->size : file->length))
+        return session_garbled(self->session, "a read was answered with other bytes",
+            &self->report);
+    if (bytes.length > 0)
+        memcpy(file->bytes, bytes.at, bytes.length);
+    result_report(&file->result, DONE, &self->report);
+    result_content(&file->result, content);
+    file->result.size = content->size;
+    return DONE;
+}
+
+static enum outcome
+on_answer(struct batch *self, struct knarr_file *file, struct envelope *envelope)
+{
+    if (self->request.tag == READ && envelope_message(envelope)->answer.outcome == DONE)
+        return session_garbled(self->session, "a read was answered without bytes", &self->report);
+    return result_answer(&file->result, self->session, envelope, &self->report);
+}
+
+static enum outcome
+on_message(struct batch *self, struct envelope *envelope)
+{
+    const struct message *message = envelope_message(envelope);
+    const bool is_content = message->tag == CONTENT;
+    size_t i;
+    enum outcome outcome;
+
+    if (message->tag == GO)
+        return DONE; /* the files need no more credit */
+    if (!is_content && message->tag != ANSWER)
+        return session_garbled(self->session, "a request was not answered", &self->report);
+    i = (size_t) ((is_content ? message->content.id : message->answer.id) - self->span.first);
+    if (self->is_answered[i])
+        return session_garbled(self->session, "a request was answered twice", &self->report);
+    outcome = (is_content ? on_content : on_answer)(self, &self->files[i], envelope);
+    self->is_answered[i] = outcome == DONE;
+    return outcome;
+}
+
+static enum outcome
+await_answer(struct batch *self, size_t i)
+{
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && !self->is_answered[i]) {
+        struct envelope *envelope = NULL;
+
+        outcome = session_hear(self->session, self->span, &envelope, &self->report);
+        if (outcome == DONE)
+            outcome = on_message(self, envelope);
+        envelope_close(&envelope);
+    }
+    return outcome;
+}
+
+static enum outcome
+check_limits(struct batch *self)
+{
+    bool fits = self->count <= KNARR_BATCH_FILES;
+
+    for (size_t i = 0; i < self->count; i++)
+        fits = fits && self->files[i].length <= KNARR_BATCH_FILE_BYTES;
+    return fits ? DONE
+                : report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+                      "a batch has at most %d files of at most %d bytes", KNARR_BATCH_FILES,
+                      KNARR_BATCH_FILE_BYTES);
+}
+
+static void
+run(struct batch *self)
+{
+    enum outcome outcome = check_limits(self);
+
+    for (size_t i = 0; i < self->count; i++)
+        result_init(&self->files[i].result);
+    if (outcome == DONE && self->count > 0)
+        outcome = session_open(self->session, &self->report);
+    for (size_t i = 0; i < self->count && outcome == DONE; i++)
+        outcome = send_request(self, &self->files[i]);
+    for (size_t i = 0; i < self->count && outcome == DONE; i++)
+        outcome = await_answer(self, i);
+    for (size_t i = 0; i < self->count; i++)
+        if (i >= KNARR_BATCH_FILES || !self->is_answered[i])
+            result_report(&self->files[i].result, outcome, &self->report);
+}
+
+void
+knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
+    const struct knarr_wish *wished)
+{
+    const struct knarr_wish wish = wish_of(wished);
+
+    run(&(struct batch){
+        .session = session,
+        .files = files,
+        .count = count,
+        .request = {
+            .tag = WRITE,
+            .write = {
+                .how = wish.how,
+                .offset = wish.offset,
+                .acks = wish.acks,
+                .wait = wish.wait,
+                .timeout_ms = wish.timeout_ms,
+            },
+        },
+    });
+}
+
+void
+knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
+    const struct knarr_need *needed)
+{
+    const struct knarr_need need = needed ? *needed : (struct knarr_need){ .min_seq = 0 };
+
+    run(&(struct batch){
+        .session = session,
+        .files = files,
+        .count = count,
+        .request = {
+            .tag = READ,
+            .read = {
+                .consistency = need.consistency,
+                .stale_ms = need.stale_ms,
+                .min_seq = need.min_seq,
+            },
+        },
+    });
+}

@@ -1,0 +1,152 @@
+#include "client/knarr.h"
+#include "tests/check.h"
+#include "tests/client/support/fake.h"
+
+#include <string.h>
+
+enum { FILES = 3 };
+
+struct server {
+    enum { FAITHFUL, STOPS, ANSWERS_TWICE, SENDS_TOO_MUCH } manner;
+    uint64_t ids[FILES];
+    size_t count;
+};
+
+static struct fake fake;
+static struct server server;
+static struct knarr *knarr;
+static struct knarr_file files[KNARR_BATCH_FILES + 1];
+static char contents[FILES][8];
+
+static void
+answer(enum message_tag request, size_t i)
+{
+    const char *content = server.manner == SENDS_TOO_MUCH ? "abcdefgh" : i == 0 ? "ab" : "abcd";
+
+    if (i == 1)
+        fake_answer(&fake, server.ids[i], REFUSED, CAUSE_NO_SPACE, "no room");
+    else if (request == WRITE)
+        fake_answer(&fake, server.ids[i], DONE, CAUSE_NONE, "");
+    else
+        fake_say(&fake,
+            &(struct message){ .tag = CONTENT,
+                .content = { .id = server.ids[i], .size = i == 0 ? 2 : 100 } },
+            view_of(content));
+}
+
+/* Answers only after the last request, and in reverse order. */
+static void
+hear(struct fake *self, const struct message *message, struct view body)
+{
+    check(message->tag == READ || view_is(body, "1234"));
+    server.ids[server.count++] = message->tag == READ ? message->read.id : message->write.id;
+    if (server.count < FILES)
+        return;
+    answer(message->tag, 2);
+    if (server.manner == STOPS) {
+        fake_say(self, &(struct message){ .tag = LEAVING }, view_of(""));
+        return;
+    }
+    answer(message->tag, server.manner == ANSWERS_TWICE ? 2 : 1);
+    answer(message->tag, 0);
+}
+
+static void
+begin(struct server manner)
+{
+    struct knarr_result result;
+
+    server = manner;
+    fake = (struct fake){ .hear = hear };
+    fake_start(&fake);
+    knarr = knarr_open(fake.endpoint, NULL, &result);
+    check(knarr);
+    for (size_t i = 0; i < FILES; i++) {
+        strcpy(contents[i], "12345");
+        files[i] = (struct knarr_file){ .uri = "viking://a", .bytes = contents[i], .length = 4 };
+    }
+}
+
+static void
+end(void)
+{
+    for (size_t i = 0; i < FILES; i++)
+        knarr_result_clear(&files[i].result);
+    knarr_close(&knarr);
+    fake_end(&fake);
+}
+
+static void
+writes_overlap_and_each_has_its_result(void)
+{
+    begin((struct server){ .manner = FAITHFUL });
+    knarr_write_batch(knarr, files, FILES, NULL);
+    check(files[0].result.outcome == KNARR_DONE && files[2].result.outcome == KNARR_DONE);
+    check(files[1].result.outcome == KNARR_REFUSED);
+    check(strcmp(files[1].result.reason, "no room") == 0);
+    end();
+}
+
+static void
+a_read_reports_the_size_of_the_whole_file(void)
+{
+    begin((struct server){ .manner = FAITHFUL });
+    knarr_read_batch(knarr, files, FILES, NULL);
+    check(files[0].result.outcome == KNARR_DONE && files[0].result.size == 2);
+    check(strcmp(contents[0], "ab345") == 0);
+    check(files[1].result.outcome == KNARR_REFUSED);
+    check(files[2].result.outcome == KNARR_DONE && files[2].result.size == 100);
+    check(strcmp(contents[2], "abcd5") == 0);
+    end();
+}
+
+static void
+after_a_stop_unanswered_files_say_retry(void)
+{
+    begin((struct server){ .manner = STOPS });
+    knarr_write_batch(knarr, files, FILES, NULL);
+    check(files[0].result.outcome == KNARR_RETRY && files[1].result.outcome == KNARR_RETRY);
+    check(files[2].result.outcome == KNARR_DONE);
+    end();
+}
+
+static void
+a_second_answer_is_a_protocol_error(void)
+{
+    begin((struct server){ .manner = ANSWERS_TWICE });
+    knarr_write_batch(knarr, files, FILES, NULL);
+    check(strstr(files[0].result.reason, "answered twice"));
+    end();
+}
+
+static void
+too_many_bytes_never_reach_the_buffer(void)
+{
+    begin((struct server){ .manner = SENDS_TOO_MUCH });
+    knarr_read_batch(knarr, files, FILES, NULL);
+    check(files[2].result.outcome == KNARR_REFUSED && strcmp(contents[2], "12345") == 0);
+    end();
+}
+
+static void
+a_batch_beyond_the_limits_is_not_sent(void)
+{
+    begin((struct server){ .manner = FAITHFUL });
+    knarr_write_batch(knarr, files, KNARR_BATCH_FILES + 1, NULL);
+    check(files[KNARR_BATCH_FILES].result.outcome == KNARR_REFUSED);
+    files[1].length = KNARR_BATCH_FILE_BYTES + 1;
+    knarr_write_batch(knarr, files, FILES, NULL);
+    check(strstr(files[0].result.reason, "at most") && fake.heard == 0);
+    end();
+}
+
+static const struct test tests[] = {
+    { "writes overlap, and each write has its result", writes_overlap_and_each_has_its_result },
+    { "a read reports the size of the whole file", a_read_reports_the_size_of_the_whole_file },
+    { "after a stop, unanswered files say retry", after_a_stop_unanswered_files_say_retry },
+    { "a second answer is a protocol error", a_second_answer_is_a_protocol_error },
+    { "too many bytes never reach the buffer", too_many_bytes_never_reach_the_buffer },
+    { "a batch beyond the limits is not sent", a_batch_beyond_the_limits_is_not_sent },
+};
+
+TEST_MAIN(tests)
