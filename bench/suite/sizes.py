@@ -1,4 +1,5 @@
-"""W9: larger files, up to one that is streamed."""
+"""W9: larger files, up to one that is streamed.
+W10: a directory of small files, against a client that waits for each file."""
 
 import os
 import time
@@ -6,7 +7,7 @@ import time
 from suite.pairs import Row, interleave, number, row
 from suite.place import call
 from suite.server import Server
-from suite.writes import against_classic
+from suite.writes import against_classic, classic
 
 rate = number('rate')
 GIB = 1 << 30
@@ -50,3 +51,33 @@ def streamed(bench):
     yield row('W9', '1 GiB streamed, N = 1, MB/s ÷ cp + fsync, twice', results, rate, 0.9)
     yield Row('W9', 'growth of the server’s RSS meanwhile, MiB', [grown], 16, at_most=True,
               unit=' MiB')
+
+
+def w10(bench):
+    place = bench.image.directory(bench.unique('directory'))
+    source, count = os.path.join(place, 'source'), bench.many(20_000)
+    for number in range(count):
+        directory = os.path.join(source, str(number // 200))
+        os.makedirs(directory, exist_ok=True)
+        with open(os.path.join(directory, str(number)), 'wb') as file:
+            file.write(os.urandom(1024))
+    with Server(bench.programs, place) as server:
+        def timed(*words):
+            start = time.monotonic()
+            server.knarr(*words)
+            return {'rate': count / (time.monotonic() - start)}
+
+        def settle():
+            server.drain()
+            bench.image.settle()
+
+        rounds = bench.rounds(ROUNDS)
+        results = interleave(
+            rounds, settle, lambda i: timed('put', '-r', source, f'viking://resources/all-{i}'),
+            lambda i: server.load('write', 'new', tag=f'single-{i}', seconds=bench.seconds))
+        yield row('W10', f'put -r of {count:,} files of 1 KiB ÷ 1 client', results, rate, 5)
+        results = interleave(
+            rounds, settle,
+            lambda i: timed('get', '-r', 'viking://resources/all-0', f'{place}/got-{i}'),
+            classic(bench, 1, 1, 1024))
+        yield row('W10', 'get -r of these files ÷ D1', results, rate, 4)

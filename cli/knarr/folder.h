@@ -2,7 +2,10 @@
 #define CLI_KNARR_FOLDER_H
 
 /*
- * folder - sends and fetches directories, file by file.
+ * folder - sends and fetches directories.
+ *
+ * Small files travel in batches, large files travel alone.  If a file fails in a batch for a reason
+ * that may pass, such as a restart of the server, the file travels again, alone.
  *
  * Files that only the target has stay there.  After a failed file, the next file follows, unless
  * the server is gone.  Only files and directories are sent.  A link or a device is reported and

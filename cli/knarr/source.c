@@ -38,6 +38,12 @@ source_close(struct source *self)
     self->fd = STDIN_FILENO;
 }
 
+bool
+source_read(struct source *self, void *into)
+{
+    return pread(self->fd, into, (size_t) self->size, 0) == (ssize_t) self->size;
+}
+
 static ssize_t
 more(void *context, void *into, size_t room)
 {

@@ -24,6 +24,9 @@ struct source {
 bool source_open(struct source *, const char *name);
 void source_close(struct source *);
 
+/* Reads the whole content of a regular file: `size` bytes.  False: an error, or fewer bytes. */
+bool source_read(struct source *, void *into);
+
 /* Sends the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,
     const struct knarr_wish *, struct knarr_result *);

@@ -170,19 +170,100 @@ write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *
     return self.error ? local_failed(result, to, "written", self.error) : result->outcome;
 }
 
+static bool
+is_special(const char *target)
+{
+    struct stat there;
+
+    return stat(target, &there) == 0 && !S_ISREG(there.st_mode) && !S_ISDIR(there.st_mode);
+}
+
 enum knarr_outcome
 target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
     const struct knarr_need *need, struct knarr_result *result)
 {
-    struct stat there;
-
     memset(result, 0, sizeof *result);
     if (strcmp(target, "-") == 0)
         return target_print(knarr, entry->uri, 0, UINT64_MAX, need, result);
-    if (stat(target, &there) == 0 && !S_ISREG(there.st_mode) && !S_ISDIR(there.st_mode))
+    if (is_special(target))
         return write_through(knarr, entry, target, need, result);
     return replace_file(knarr, entry, target, need, result);
 }
+
+/* ---- batches ----------------------------------------------------------------------------- */
+
+/* A temporary file that waits for the sync. */
+struct draft {
+    char *path;
+    int fd;        /* -1: no temporary file */
+    bool is_whole; /* all bytes are written */
+    dev_t device;
+};
+
+static struct draft
+draft_write(const struct knarr_file *file, const char *target)
+{
+    struct draft self = { .path = temporary_beside(target), .fd = -1 };
+    const size_t size = (size_t) file->result.size;
+    struct stat about;
+
+    if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
+        !is_special(target))
+        self.fd = mkstemp(self.path);
+    self.is_whole = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
+        set_mode(self.fd, file->mode) && fstat(self.fd, &about) == 0;
+    self.device = self.is_whole ? about.st_dev : 0;
+    return self;
+}
+
+/* A sync of the file system covers all its drafts.  Usually all drafts are on the same device. */
+static bool
+drafts_sync(const struct draft *drafts, size_t count)
+{
+    const struct draft *synced = NULL;
+
+    for (const struct draft *draft = drafts; draft < drafts + count; draft++) {
+        if (!draft->is_whole || (synced && synced->device == draft->device))
+            continue;
+        if (syncfs(draft->fd) != 0)
+            return false;
+        synced = draft;
+    }
+    return true;
+}
+
+/* A network file system may report a failed write only at close(). */
+static bool
+draft_publish(struct draft *self, const char *target, bool is_synced)
+{
+    const bool is_published = self->fd >= 0 && close(self->fd) == 0 && self->is_whole &&
+        is_synced && rename(self->path, target) == 0;
+
+    if (self->fd >= 0 && !is_published)
+        unlink(self->path);
+    free(self->path);
+    return is_published;
+}
+
+void
+target_store_batch(const struct knarr_file *files, char *const targets[], size_t count,
+    bool is_stored[])
+{
+    struct draft drafts[KNARR_BATCH_FILES];
+    sigset_t all, before;
+    bool is_synced;
+
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before); /* an interrupt would leave temporary files */
+    for (size_t i = 0; i < count; i++)
+        drafts[i] = draft_write(&files[i], targets[i]);
+    is_synced = drafts_sync(drafts, count);
+    for (size_t i = 0; i < count; i++)
+        is_stored[i] = draft_publish(&drafts[i], targets[i], is_synced);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
+/* ---- standard output --------------------------------------------------------------------- */
 
 enum knarr_outcome
 target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,

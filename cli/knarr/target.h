@@ -16,6 +16,13 @@
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_need *, struct knarr_result *);
 
+/*
+ * Stores the files of a batch that was read, with a single sync for all files.  Sets is_stored[i]
+ * for each new target.  After any problem, target_get() can try the file again and name the reason.
+ */
+void target_store_batch(const struct knarr_file *, char *const targets[], size_t count,
+    bool is_stored[]);
+
 /* Prints bytes [offset, offset + length) on standard output. */
 enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     const struct knarr_need *, struct knarr_result *);

@@ -230,6 +230,41 @@ def directories(place):
     same(tree(place.path("b1/default/resources/copy")), tree(place.path("source")))
 
 
+def across_a_restart(place, directory, *words):
+    """Runs a command, and restarts the server soon after the first file in the directory."""
+    client = place.begin(*words)
+    until(lambda: os.path.isdir(directory) and os.listdir(directory), "the first file")
+    same(place.stop(), 0)
+    place.start()
+    errors = client.communicate(timeout=PATIENCE_SECONDS)[1]
+    same(client.returncode, 0, errors)
+
+
+def batches(place):
+    place.configure()
+    place.start()
+    os.mkdir(place.path("source"))
+    sizes = [0, 64 << 10, (64 << 10) + 1] + [100] * 3000  # the limit of a batch, and beyond
+    for number, size in enumerate(sizes):
+        with open(place.path("source", str(number)), "wb") as file:
+            file.write(os.urandom(size))
+    os.chmod(place.path("source/7"), 0o700)
+    uri = "viking://resources/copy"
+    across_a_restart(place, place.path("data/viking/default/resources/copy"),
+                     "put", "-r", place.path("source"), uri)
+    across_a_restart(place, place.path("got"), "get", "-r", uri, place.path("got"))
+    same(tree(place.path("got")) == tree(place.path("source")), True)
+    same(len(os.listdir(place.path("got"))), len(sizes), "no temporary files")
+    same(stat.S_IMODE(os.stat(place.path("got/7")).st_mode), 0o700)
+
+    os.remove(place.path("got/8"))
+    os.mkdir(place.path("got/8"))
+    os.remove(place.path("got/9"))
+    has(place.refused("get", "-r", uri, place.path("got")), "got/8 cannot be written")
+    same(content_of(place.path("got/9")), content_of(place.path("source/9")))
+    same(len(os.listdir(place.path("got"))), len(sizes), "no temporary files after a failure")
+
+
 def through_a_pipe(place):
     """What is no file is written to, and not replaced."""
     place.configure()
@@ -352,6 +387,7 @@ stories = [
     ("200 MiB stream through small memory", streams),
     ("a pipe can be put and got", from_pipe),
     ("directories can be put and got", directories),
+    ("thousands of small files are put and got, also across a restart", batches),
     ("a pipe gets what is read, and stays a pipe", through_a_pipe),
     ("the Python example puts and gets", python_client),
     ("the Python example is short", python_client_is_short),
