@@ -6,16 +6,16 @@
 #include <string.h>
 
 struct absence {
-    struct change change; /* first: the backend hands back a pointer to it */
+    struct change change; /* first member: the backend returns a pointer to it */
     struct lookup lookup;
     struct prune_caller caller;
     const struct backend_kind *kind;
     struct backend *backend;
     uint64_t seq;
     char *path;
-    char *above; /* looked for, here and there */
+    char *above; /* the parent to look up, in the backup and on the primary */
     bool removes, is_alone;
-    bool is_tidying; /* the path has gone, and what is above it may be empty */
+    bool is_tidying; /* the path is removed; its parents may be empty */
 };
 
 struct absence *
@@ -70,7 +70,7 @@ static void
 on_changed(struct change *change, enum outcome outcome, const struct report *report)
 {
     struct absence *absence = (struct absence *) change;
-    /* What is not empty here has come to be since, and has a change of its own. */
+    /* A directory with content was created later, and has its own change. */
     bool is_newer = outcome != DONE &&
         (report->cause == CAUSE_DIRECTORY_NOT_EMPTY || report->cause == CAUSE_IS_A_DIRECTORY);
 
@@ -176,7 +176,7 @@ absence_heard(struct absence *absence, enum outcome outcome, const struct report
             ended(absence, DONE, NULL);
         return;
     }
-    /* A file by now has a change of its own, but not for us if it is excluded here. */
+    /* A new file on the primary has its own change, but a policy may exclude this backup. */
     if (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY) {
         change(absence, MKDIR, absence->above, mode);
     } else if (outcome == DONE || is_gone) {

@@ -2,16 +2,18 @@
 #define ACTORS_ABSENCE_H
 
 /*
- * absence - a path that the primary does not have.  If a recorded change removed it,
- * it goes here, too; else it stays, and is told as an extra one.  Directories above it
- * that the primary has were made by what once stood there, and are made here.
+ * absence - make a backup match a path that the primary does not have.
  *
- *     its parent is here        the path is removed; a directory only if empty
- *     its parent is not here,   ask for the parent, and upwards, until the
- *       or is a file            primary has one: that is made, with all above it
+ * If a recorded change removed the path, the backup removes the path, too. Otherwise the path stays
+ * and is reported as an extra file. The removed file may have created parent directories on the
+ * primary. The backup creates these directories, too.
  *
- * If nothing else happens meanwhile, directories go, too, that this leaves empty and the primary
- * does not have.
+ *     the backup has the parent    remove the path; a directory only if empty
+ *     the parent is missing,       ask the primary for each parent, upwards; create
+ *       or is a file               the first existing directory, with its parents
+ *
+ * If no other change runs meanwhile (`is_alone`), the backup also removes parents that become empty
+ * and that the primary does not have.
  */
 
 #include "actors/prune.h"
@@ -24,7 +26,7 @@ struct absence *absence_new(const struct backend_kind *, struct backend *, const
 void absence_free(struct absence **);
 
 void absence_begin(struct absence *);
-/* What the primary has at the path asked for: DONE a file, else the cause says. */
+/* The primary's answer for the requested path. DONE: a file. Otherwise, see the cause. */
 void absence_heard(struct absence *, enum outcome, const struct report *, uint32_t mode);
 
 #endif

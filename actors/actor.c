@@ -1,11 +1,11 @@
 /*
- * actor - the loop every actor runs on.
+ * actor - the event loop of every actor.
  *
- * zactor_new() waits for the thread's first signal but drops its status, so a
- * thread that could not open its state would look like one that could.  We
- * therefore send a second, spoken answer on the pipe: READY, or the reason.
+ * zactor_new() waits for the thread's first signal but drops the status, so a failure to open the
+ * state would look like success. The thread therefore sends a second answer on the pipe: READY, or
+ * the reason for the failure.
  *
- * The socket for strangers is a ROUTER with every bound there is.
+ * The socket for clients ("strangers") is a ROUTER with every available limit set.
  */
 
 #include "actors/actor.h"
@@ -29,18 +29,18 @@
 #include <unistd.h>
 
 enum {
-    TURN_MESSAGES = 512, /* heard before settled() is called */
+    TURN_MESSAGES = 512, /* received before settled() is called */
     /*
-     * Bytes of a frame that libzmq makes room for as soon as it is announced; it
-     * drops a peer that announces more.  A body that is a little too long, which
-     * is refused in words, comes through.
+     * Bytes of a frame. libzmq allocates a frame as soon as a peer announces it, and disconnects a
+     * peer that announces more. A body that is slightly too long still arrives, and gets an error
+     * message.
      */
     STRANGER_FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
-    STRANGER_BACKLOG = 48, /* messages a peer may leave unread: 48 MiB in chunks */
+    STRANGER_BACKLOG = 48, /* unread messages per peer: 48 MiB in chunks */
     STRANGER_HANDSHAKE_MS = 5000,
     OUTLETS_MAX = 128,
-    LAST_TURNS = 256, /* of an actor that was told to stop */
-    LAST_MS = 1000,   /* for what it has begun */
+    LAST_TURNS = 256, /* after the request to stop */
+    LAST_MS = 1000,   /* to finish work in progress */
     LAST_NAP_MS = 5,
     NAP_MAX_MS = 3600000,
     EARS = 3,
@@ -50,7 +50,7 @@ enum {
 
 #define NEVER UINT64_MAX
 
-static _Atomic uint64_t stop_by_ms = NEVER; /* until the supervisor stops them all */
+static _Atomic uint64_t stop_by_ms = NEVER; /* NEVER until the supervisor stops all actors */
 
 struct actor {
     char name[MAILBOX_NAME_BYTES];
@@ -58,7 +58,7 @@ struct actor {
     zactor_t *thread;
 };
 
-struct boot { /* lives on the owner's stack until the answer came */
+struct boot { /* on the owner's stack until the thread has answered */
     const struct actor_kind *kind;
     const char *name;
     const void *args;
@@ -66,8 +66,8 @@ struct boot { /* lives on the owner's stack until the answer came */
 };
 
 /*
- * A socket that is listened to.  Its descriptor is signalled only by what comes
- * after the socket was asked and had nothing; until then there may be more.
+ * A socket that the loop reads. Its descriptor signals only messages that arrive after a read found
+ * the socket empty. Until that read, the socket may have more messages.
  */
 struct ear {
     zsock_t *socket; /* or NULL */
@@ -80,16 +80,16 @@ struct host {
     void *self;
     zsock_t *pipe;
     struct ear mailbox, strangers;
-    struct door *door; /* the strangers' */
-    zactor_t *curve;   /* who knows their keys, or NULL */
+    struct door *door; /* limits the connections of clients */
+    zactor_t *curve;   /* checks the keys of clients; or NULL */
     struct outlet outlets[OUTLETS_MAX];
     size_t outlet_count;
     pthread_mutex_t *guard; /* or NULL */
     const struct backend_kind *driven_kind;
     struct backend *const *driven; /* or NULL */
     uint64_t wake_ms;
-    uint64_t untold, quiet_until_ms; /* wrong messages; the log is not told of them before */
-    const atomic_bool *is_stopping;  /* the owner's */
+    uint64_t untold, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
+    const atomic_bool *is_stopping;  /* belongs to the owner */
 };
 
 static struct outlet *
@@ -103,7 +103,10 @@ outlet_to(struct host *host, const char *name)
     return &host->outlets[host->outlet_count++];
 }
 
-/* Actors stop one by one: then the last words to one that has ended are no news, else once. */
+/*
+ * Log only the first failed post to an ended actor. During shutdown such failures are normal,
+ * because actors stop one by one.
+ */
 void
 host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
 {
@@ -123,7 +126,7 @@ enum reply
 host_reply(struct host *host, struct view peer, const struct message *message,
     struct body *take_body)
 {
-    host->strangers.may_have = true; /* sending, too, may take note of what has come */
+    host->strangers.may_have = true; /* a send can consume the signal of new input */
     if (message_send(zsock_resolve(host->strangers.socket), peer, message, take_body))
         return REPLY_SENT;
     return errno == EAGAIN ? REPLY_LATER : REPLY_NEVER;
@@ -207,7 +210,7 @@ find_handler(const struct actor_kind *kind, enum message_tag tag)
     return NULL;
 }
 
-/* One line a second, whoever says thousands of wrong things. */
+/* Log at most one line per second, even for thousands of wrong messages. */
 static void
 warn(struct host *host, const char *event, const char *message, bool is_stranger)
 {
@@ -222,7 +225,7 @@ warn(struct host *host, const char *event, const char *message, bool is_stranger
     host->quiet_until_ms = now + WARN_MS;
 }
 
-/* A stranger says only what clients say, and nobody within does. */
+/* Clients may send only CLIENT messages, and actors may not send CLIENT messages. */
 static void
 hear(struct host *host, struct envelope *envelope, bool is_stranger)
 {
@@ -236,7 +239,7 @@ hear(struct host *host, struct envelope *envelope, bool is_stranger)
         warn(host, "not_for_me", message_name(tag), is_stranger);
 }
 
-/* Hear what has come; returns how many messages were read. */
+/* Handle the waiting messages. Returns the number of messages read. */
 static int
 drain(struct host *host, struct ear *ear)
 {
@@ -312,13 +315,13 @@ descriptor(zsock_t *socket)
 static bool
 is_told_to_stop(struct host *host)
 {
-    return zsock_events(host->pipe) & ZMQ_POLLIN; /* the owner says only $TERM */
+    return zsock_events(host->pipe) & ZMQ_POLLIN; /* the owner sends only $TERM */
 }
 
 /*
- * To ask a ZeroMQ socket costs some system calls, and zmq_poll() asks each one
- * twice.  So one poll() of the descriptors says who is worth asking, and who
- * is asked is asked until there is nothing.
+ * Checking a ZeroMQ socket costs several system calls, and zmq_poll() checks each socket twice. So
+ * a single poll() of the descriptors selects the sockets, and the loop reads a selected socket
+ * until it is empty.
  */
 static void
 run(struct host *host)
@@ -329,7 +332,7 @@ run(struct host *host)
         descriptor(host->strangers.socket),
     };
 
-    heard[0].revents = POLLIN; /* it was written to, and has not been asked since */
+    heard[0].revents = POLLIN; /* the pipe was written to, and not checked since */
     while (!heard[0].revents || !is_told_to_stop(host)) {
         int own_ms = -1, watched = watch(host, heard + EARS, &own_ms);
         const int other_ms = poll_timeout_ms(host);
@@ -346,7 +349,7 @@ run(struct host *host)
     }
 }
 
-/* What strangers have begun to say by now may still be heard and answered, if that does not take long. */
+/* Give client requests in progress a short time to complete. */
 static void
 end_what_is_begun(struct host *host)
 {
@@ -368,9 +371,8 @@ end_what_is_begun(struct host *host)
 }
 
 /*
- * What was posted before we were told to stop is heard, and nothing that waits
- * for a time goes on.  Those who stop first post no more, so the bound is for
- * what others cannot help posting meanwhile.
+ * Handle the messages that were posted before the request to stop. Timers no longer fire. Stopped
+ * actors post no more, so LAST_TURNS only limits the messages from actors that still run.
  */
 static void
 finish(struct host *host)
@@ -401,7 +403,7 @@ thread_main(zsock_t *pipe, void *arg)
     enum outcome outcome = REFUSED;
 
     zsock_signal(pipe, 0);
-    prctl(PR_SET_NAME, boot->name); /* as top -H and perf show it */
+    prctl(PR_SET_NAME, boot->name); /* shown by top -H and perf */
     host->kind = boot->kind;
     snprintf(host->name, sizeof host->name, "%s", boot->name);
     host->self = memory_new(boot->kind->size);
@@ -424,7 +426,7 @@ thread_main(zsock_t *pipe, void *arg)
     free(host);
 }
 
-/* The table and the protocol must agree on who hears what. */
+/* The handler table and the protocol must agree on the receiver of each message. */
 static bool
 hears_only_its_own(const struct actor_kind *kind)
 {
@@ -461,7 +463,7 @@ actors_stop_by(uint64_t ms)
     stop_by_ms = ms;
 }
 
-/* zactor_destroy() would wait for ever for one whose disk has stopped to answer. */
+/* zactor_destroy() would wait forever for an actor whose disk hangs. */
 bool
 actor_stop_by(struct actor **actor, uint64_t ms)
 {
@@ -471,7 +473,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
 
     if (!*actor)
         return true;
-    zsock_set_sndtimeo(pipe, 0); /* it may have ended by itself, when it could not open */
+    zsock_set_sndtimeo(pipe, 0); /* the thread may have ended after a failed open */
     if (!atomic_exchange(&(*actor)->is_stopping, true))
         zstr_send(pipe, "$TERM");
     if (zmq_poll(&item, 1, ms > now ? (long) (ms - now) : 0) <= 0)

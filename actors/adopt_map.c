@@ -1,23 +1,22 @@
 /*
- * What a start takes over from .redirect.json: which files of a directory are
- * kept on backups instead of the primary.
+ * Import .redirect.json (a "map") at the start. A map lists the files of one directory that are
+ * stored on backups (the "targets") instead of the primary.
  *
- *     the map names it    a target has it, at its path     then
- *     ----------------    -----------------------------    ----------------------------------
- *     yes                 as the catalog says, or not       as the catalog says
- *                           at all
- *     yes                 newer than the primary's file,    a stub: the targets keep what they
- *                           or another than the catalog's     have under a name of its own
- *     yes                 older than the primary's file     it is on the primary
- *     yes                 none can be asked, and the        nothing yet: the map stays as it
- *                           catalog says nothing, or those    is, and the next start asks again
- *                           that can lack what was written
- *     no                  whatever                          no stub
+ *     in the map    the target's file at that path      result
+ *     ----------    --------------------------------    -------------------------------------
+ *     yes           matches the catalog, or missing     the catalog stays as it is
+ *     yes           newer than the primary's file,      a stub; the targets keep the content
+ *                     or differs from the catalog         under a separate name
+ *     yes           older than the primary's file       the file is on the primary
+ *     yes           no target is reachable, and the     undecided: the map stays unchanged,
+ *                     catalog has no row; or the          and the next start asks again
+ *                     reachable targets are outdated
+ *     no            any                                 no stub
  *
- * Where the map was old when we ended, or the catalog is behind the journal, the catalog is right but for
- * what OpenViking's log says, and for files that have come to the primary.
+ * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
+ * The exceptions are names in OpenViking's log and files that have appeared on the primary.
  *
- * The map has no sizes and no times: those of the first target that answers hold.
+ * A map has no sizes and no times. These values come from the first target that answers.
  */
 
 #include "actors/recovery_internal.h"
@@ -35,10 +34,10 @@ enum { MAP_BYTES_MAX = 64 << 20 };
 struct maps {
     struct journal *journal;
     const struct sidecar_home *primary;
-    struct backend *backups[BACKUPS_MAX]; /* opened when they are asked first */
+    struct backend *backups[BACKUPS_MAX]; /* opened on first use */
     bool is_down[BACKUPS_MAX];
-    bool is_behind;  /* the catalog is */
-    json_t *changed; /* names in this directory, by its log */
+    bool is_behind;  /* the catalog is behind the journal */
+    json_t *changed; /* names in this directory's sync log */
     uint64_t adopted, unread;
 };
 
@@ -60,13 +59,13 @@ maps_adopt_changed(struct maps *self, const char *name)
     json_object_set_new(self->changed, name, json_true());
 }
 
-/* ---- looking ---------------------------------------------------------------------------- */
+/* ---- lookups ---------------------------------------------------------------------------- */
 
 struct looking {
     struct entry entry;
     enum outcome outcome;
     bool is_missing;
-    bool is_old; /* OpenViking has written to another one since */
+    bool is_old; /* OpenViking has since written to another target */
 };
 
 static struct looking
@@ -86,14 +85,14 @@ look(const struct backend_kind *kind, struct backend *backend, const char *path)
     return looking;
 }
 
-/* By OpenViking, since we ended. */
+/* True if OpenViking changed the path after our last stop. */
 static bool
 is_changed(const struct maps *self, const char *path)
 {
     return json_object_get(self->changed, path_name(view_of(path)).at);
 }
 
-/* What it lacks by our own books it does not have. */
+/* If the catalog lists the path as pending, the backup's file does not count. */
 static struct looking
 look_at_backup(struct maps *self, unsigned b, const char *path)
 {
@@ -114,7 +113,7 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
     return look(kind, self->backups[b], path);
 }
 
-/* The first target that has it; RETRY if none has, and one cannot be asked. */
+/* Find the first target with the file. RETRY: not found, and a target is unreachable. */
 static struct looking
 look_at_targets(struct maps *self, const json_t *targets, const char *path)
 {
@@ -159,7 +158,7 @@ adopt_stub(struct maps *self, const char *path, const struct entry *entry)
     catalog_away_put(self->journal->catalog, &away, &report); /* a failure breaks the catalog */
 }
 
-/* False: nobody can say yet what it is. */
+/* False: the state of the file cannot be decided yet. */
 static bool
 adopt_entry(struct maps *self, const char *path, const json_t *targets)
 {
@@ -183,7 +182,7 @@ adopt_entry(struct maps *self, const char *path, const json_t *targets)
 
 struct missing {
     const json_t *entries;
-    json_t *names; /* of those that the map does not name */
+    json_t *names; /* of stubs that are not in the map */
 };
 
 static void
@@ -191,14 +190,17 @@ find_missing(void *context, const struct catalog_away *away)
 {
     struct missing *missing = context;
     const char *name = path_name(view_of(away->path)).at;
-    json_t *text = json_string(name); /* NULL: a map cannot name it */
+    json_t *text = json_string(name); /* NULL: the name cannot appear in a map */
 
     if (text && !json_object_get(missing->entries, name))
         json_array_append(missing->names, text);
     json_decref(text);
 }
 
-/* What is not there any more without OpenViking's doing is not on the primary, either. */
+/*
+ * Forget stubs that are not in the map. If `is_partial`, a stub stays unless OpenViking changed the
+ * path or the primary has the file.
+ */
 static void
 forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
 {
@@ -228,7 +230,7 @@ leave_for_later(struct maps *self, const char *directory, const char *why)
     LOG(WARN, "redirects_unknown", "directory=%s reason=%s", log_quote(directory), log_quote(why));
 }
 
-/* What the catalog does not know is nobody's but the map's, unless that was old. */
+/* Only the map knows a file that is not in the catalog. But an outdated map is not trusted. */
 static bool
 is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
 {
@@ -286,7 +288,7 @@ maps_adopt(struct maps *self, const char *directory, bool is_there)
     json_object_clear(self->changed);
 }
 
-/* True if nothing is left for the next start. */
+/* True if no work is left for the next start. */
 bool
 maps_adopt_end(struct maps **maps)
 {

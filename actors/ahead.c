@@ -1,11 +1,11 @@
 /*
- * ahead - what is at the paths of a request, asked for before it is needed.
+ * ahead - prefetch the primary's state of a request's paths.
  *
- *     request ──▶ its paths, and what is above a new one ──▶ then() ──▶ look() finds it here
- *             ──▶ the content of its file ─────────────────▶ then() ──▶ and read_whole() that
+ *     request ──▶ its paths, and parents of a new path ──▶ then() ──▶ look() uses the result
+ *             ──▶ the content of its file ───────────────▶ then() ──▶ read_whole() uses it
  *
- * An object store takes its time to answer.  So the paths of many requests are asked for side by side, and
- * what validates one of them need not wait.  A primary that ends at once is asked when it is needed.
+ * An object store answers slowly. So the router looks up the paths of many requests in parallel,
+ * and validation never waits. A synchronous primary needs no prefetch.
  */
 
 #include "actors/router_internal.h"
@@ -26,15 +26,15 @@ struct seen {
 };
 
 struct ahead {
-    struct lookup lookup; /* first: the backend hands back a pointer to it */
+    struct lookup lookup; /* first member: the backend returns a pointer to it */
     struct ahead *prev, *next;
     struct router *router;
-    struct request *request; /* NULL: it has ended meanwhile */
+    struct request *request; /* NULL: the request has ended meanwhile */
     void (*then)(struct request *);
-    struct seen seen[SEEN_MAX]; /* the last one may still be asked for */
+    struct seen seen[SEEN_MAX]; /* the last lookup may be in progress */
     size_t count;
-    struct reading reading; /* or this is */
-    struct seen content;    /* how it ended */
+    struct reading reading; /* or this read is in progress */
+    struct seen content;    /* the result of the read */
 };
 
 static void
@@ -89,9 +89,9 @@ ahead_has_content(const struct router *self, const char *path, uint64_t size, ch
     return true;
 }
 
-/* ---- which path is next -------------------------------------------------------------------- */
+/* ---- choosing the next path ---------------------------------------------------------------- */
 
-/* Where something new is to be, or NULL; that the directory is there is asked, too. */
+/* The path that the request creates, or NULL. Its parents are looked up, too. */
 static const char *
 new_path(const struct request *r)
 {
@@ -105,7 +105,7 @@ is_missing(const struct seen *seen)
         (seen->report.cause == CAUSE_NOT_FOUND || seen->report.cause == CAUSE_NOT_A_DIRECTORY);
 }
 
-/* As parents_fit() will go up; false: all that it will look at is known. */
+/* Go up like parents_fit(). False: every path that parents_fit() needs is known. */
 static bool
 next_above(const struct ahead *ahead, char path[PATH_BYTES_MAX + 1])
 {
@@ -140,9 +140,9 @@ next_path(const struct ahead *ahead, char path[PATH_BYTES_MAX + 1])
     return false;
 }
 
-/* ---- asking ----------------------------------------------------------------------------------- */
+/* ---- lookups --------------------------------------------------------------------------------- */
 
-/* One request may go on within another one's end. */
+/* Calls can nest: the end of one request may continue another request. */
 static void
 go_on(struct ahead *ahead)
 {

@@ -1,14 +1,13 @@
 /*
- * answers - how they reach a client that may be slow to read them.
+ * answers - deliver answers to a client that may read slowly.
  *
  *     session_say ──▶ the socket, which holds 48 messages of a client
  *          └─full──▶ unsent ──offered again soon──▶ the socket
  *
- * ZeroMQ counts messages, not bytes, and says "later" when there are too many.
- * What it does not take waits here, and until all of it has gone, nothing that
- * is answered with much (lookups.c) is begun for that client.  So one that
- * reads nothing loses no answer to the requests it may have, and costs at most
- * (48 + LOOKUPS_AT_WORK) * CHUNK_BYTES = 56 MiB of contents.
+ * ZeroMQ counts messages, not bytes, and rejects a message when its queue is full. Rejected answers
+ * wait here, and the session is "late". A late session starts no request with a large answer
+ * (lookups.c). So a client that does not read loses no answer to its permitted requests, and costs
+ * at most (48 + LOOKUPS_AT_WORK) * CHUNK_BYTES = 56 MiB of content.
  */
 
 #include "actors/router_internal.h"
@@ -21,7 +20,7 @@
 
 enum { OFFER_FIRST_MS = 1, OFFER_LAST_MS = 128 };
 
-/* An answer that the socket has not taken yet. */
+/* An answer that the socket has not accepted yet. */
 struct unsent {
     struct unsent *prev, *next;
     struct body body;
@@ -91,7 +90,7 @@ session_say_go(struct request *r, uint64_t credit)
 {
     r->credit_owed += credit;
     if (r->credit_owed == 0 || session_is_late(r->session))
-        return; /* one GO tells it all, when it is no longer */
+        return; /* one GO grants all credit when the session is no longer late */
     session_say(r->router, r->session,
         &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->credit_owed } }, NULL);
     r->credit_owed = 0;
@@ -108,7 +107,7 @@ unsent_free(struct session *session)
     free(first);
 }
 
-/* The first that waits, to the socket; false if it must wait on. */
+/* Offer the oldest unsent answer to the socket. False: the answer must wait longer. */
 static bool
 offer_first(struct router *self, struct session *session)
 {
@@ -127,7 +126,7 @@ offer_first(struct router *self, struct session *session)
     return has_gone;
 }
 
-/* All that was held back because it was late. */
+/* Resume the work that was held back while the session was late. */
 static void
 go_on(struct router *self, struct session *session)
 {

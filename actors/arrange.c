@@ -1,31 +1,30 @@
 /*
- * arrange - files that are there already go to where the policies have them by now.
+ * arrange - migrate existing files to match the current policies.
  *
- * A reload leaves every file where it is until it is written.  On request all are
- * gone through, page by page, as the primary has them:
+ * After a reload, a file stays in place until its next write. On request, the journal checks every
+ * file of the primary, page by page. One walk of the tree is a "pass".
  *
- *     it shall be                  and is                    so
- *     -------------------------    ----------------------    ---------------------------------
- *     on backups instead of the    on the primary            it is redirected, as if written
- *       primary                                                now, and copied anew
- *                                  on some of them           the others come to keep it
- *                                  on all, and on others     the others let go
- *     on the primary               kept by backups           it is brought back
- *     sealed, or not               otherwise, or with a      it is written again
- *                                    retired key
- *     on a backup, too             not there, or another     its path is owed, unless it is a cache
- *                                                              that may lack it
- *     a directory                  not on a backup           likewise
- *     not on a backup              there                     its path is compared, and counts
- *                                                              as none
+ *     wanted                    found                     action
+ *     ----------------------    ----------------------    -------------------------------------
+ *     on backups instead of     on the primary            redirect like a new write, copy again
+ *       the primary             on some targets           the other targets keep it, too
+ *                               also on other backups     the other backups release it
+ *     on the primary            kept by backups           recall the content
+ *     encrypted, or not         the opposite, or with     write the file again
+ *                                 a retired key
+ *     also on a backup          missing or different      enqueue the path, unless the backup is
+ *                                                           a cache that may omit the file
+ *     a directory               not on a backup           the same
+ *     not on a backup           on that backup            compare the path, as if the primary
+ *                                                           had no file
  *
- * What a backup has is asked of its store, by size, time and seal.  All that was found is
- * owed or open like after any change, and outlives a crash as that does; and so does
- * the wish, until once through the tree nothing was wrong.  Content that comes back is not
- * promised, and a crash takes it away again: so it has ended with the next checkpoint only.
+ * A backup's store checks its files by size, time and encryption. A finding becomes a pending path
+ * or an open redirect, and survives a crash like the result of any change. The request to migrate
+ * (the "wish") is durable, too, until a pass finds nothing wrong. Recalled content is not in the
+ * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
- * A directory that may not be listed keeps nobody waiting: who asks is told of it, and a
- * start looks once more.
+ * A directory that may not be listed does not block the migration. The answer to the client reports
+ * the directory, and the next start tries again.
  */
 
 #include "actors/offload_internal.h"
@@ -42,13 +41,13 @@
 
 enum {
     CHECKS_MAX = ERRANDS_MAX / 2, /* for one page of the tree */
-    RECALLS_MAX = 64,             /* under way, before the next page is asked for */
-    REST_MIN_MS = 100,            /* before it begins again, longer each time */
+    RECALLS_MAX = 64,             /* in progress; more recalls delay the next page */
+    REST_MIN_MS = 100,            /* delay before the next pass; grows each time */
     REST_MAX_MS = 10 * 60 * 1000,
-    DOUBLINGS = 6, /* of the time before a page is asked for once more */
+    DOUBLINGS = 6, /* of the delay before a failed page is requested again */
 };
 
-#define WISH "arrange" /* a number of the catalog: 1 until all is right */
+#define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
 
 static bool
 has_retired_key(const struct journal *self)
@@ -57,8 +56,8 @@ has_retired_key(const struct journal *self)
 }
 
 /*
- * What is on its way to a backup may have been read before it got the new key.  So the first time
- * through is never the last where a key was replaced.
+ * Content in transit to a backup may have been read before it got the new key. So after a key
+ * change, the first pass is never the last.
  */
 static struct arranging
 first_time(const struct journal *self)
@@ -66,7 +65,7 @@ first_time(const struct journal *self)
     return (struct arranging){ .is_on = true, .is_right = !has_retired_key(self) };
 }
 
-/* Answered when a checkpoint keeps the wish. */
+/* The request is answered after a checkpoint has saved the wish. */
 static void
 begin(struct journal *self, uint64_t request)
 {
@@ -77,7 +76,7 @@ begin(struct journal *self, uint64_t request)
     self->arranging.request = request;
     catalog_set_number(self->catalog, WISH, 1, &report);
     if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms(); /* and as somebody waits for it, a checkpoint is due */
+        self->dirty_ms = clock_ms(); /* a client waits, so a checkpoint is due */
 }
 
 void
@@ -133,7 +132,7 @@ on_rearrange(void *arg, struct envelope *envelope)
         begin(self, m->request);
         return;
     }
-    if (m->begin) { /* what it has passed may be wrong by now: once more, and soon */
+    if (m->begin) { /* files already checked may be wrong now: start another pass soon */
         self->arranging.is_right = false;
         self->arranging.rest_ms = 0;
         self->arranging.due_ms = 0;
@@ -141,7 +140,7 @@ on_rearrange(void *arg, struct envelope *envelope)
     tell(self, m->request);
 }
 
-/* What was right is so after any start, too; and so is that nothing is wished any more. */
+/* This checkpoint makes the results durable, so it can also clear the wish. */
 void
 arrange_commits(struct journal *self)
 {
@@ -164,9 +163,9 @@ arrange_committed(struct journal *self)
     self->arranging.request = 0;
 }
 
-/* ---- one file, as redirects have it --------------------------------------------------- */
+/* ---- one file: redirects -------------------------------------------------------------- */
 
-/* Counted the first time through; after that it is on its way. */
+/* Count only in the first pass. In later passes, the file is already being moved. */
 static void
 note_wrong(struct journal *self)
 {
@@ -185,7 +184,7 @@ put(struct journal *self, const struct catalog_away *away)
     moves_soon(self);
 }
 
-/* What a target has there may be old: the primary lets go of nothing but for a fresh copy. */
+/* A target's file may be old, so copy again before the primary releases the content. */
 void
 arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
@@ -216,7 +215,7 @@ redirect(struct journal *self, const char *path, const struct message_place *pla
         arrange_redirect(self, path, place->size, place->mtime_ns, (uint32_t) place->mode);
 }
 
-/* From the backups that keep it, or from where it is: as it would be written now. */
+/* Write the file again with the current settings, from the keepers or from the primary. */
 static void
 write_again(struct journal *self, const char *path)
 {
@@ -238,7 +237,7 @@ copy_wanted(struct journal *self, struct view keepers, uint64_t wanted, char *id
     return length;
 }
 
-/* Those that are no targets any more let go when all that are have it. */
+/* Former targets release the content only when every current target has it. */
 static void
 change_keepers(struct journal *self, struct catalog_away *away, uint64_t wanted)
 {
@@ -258,9 +257,9 @@ change_keepers(struct journal *self, struct catalog_away *away, uint64_t wanted)
     }
 }
 
-/* ---- one file, as a backup has it -------------------------------------------------------- */
+/* ---- one file: backups ------------------------------------------------------------------- */
 
-/* What backups keep of a file, if that may need a retired key; else 0. */
+/* The id of the file's kept content, if the content may need a retired key; otherwise 0. */
 static uint64_t
 kept_with_old_key(const struct journal *self, const char *path)
 {
@@ -298,19 +297,19 @@ ask_backup(struct journal *self, unsigned backup, const char *path,
 
     if (!self->backups[backup].receives)
         return;
-    if (ledger_target(self->ledger, backup, path, &owed)) { /* it comes anyway */
+    if (ledger_target(self->ledger, backup, path, &owed)) { /* already pending */
         if (has_retired_key(self) && owed.is_sent && owed.seq <= self->arranging.since)
-            self->arranging.is_right = false; /* but perhaps with the old key */
+            self->arranging.is_right = false; /* but maybe with the old key */
         return;
     }
-    /* What is owed above may be that directory alone. */
+    /* A pending parent may stand for that directory alone, without this path. */
     if (!ledger_lacks(self->ledger, backup, path, &lack) && errand_may_go(self, backup))
         ask_store(self, backup + 1, path, place);
     else
-        self->arranging.is_right = false; /* nobody knows */
+        self->arranging.is_right = false; /* the state is unknown */
 }
 
-/* Of a cache that is full, files leave; and a lazy one gets none but those that are written. */
+/* A full cache evicts files, and a lazy cache gets only newly written files. */
 static bool
 may_lack(const struct journal *self, unsigned backup)
 {
@@ -338,7 +337,7 @@ arrange_checked(struct journal *self, const struct errand *errand, const struct 
         return;
     }
     if (errand->is_directory) {
-        if (!has_directory) /* nor need it be there later: some object stores have none */
+        if (!has_directory) /* no further pass: some object stores have no directories */
             journal_owe(self, backup, PUT, errand->path, 0);
         return;
     }
@@ -346,14 +345,14 @@ arrange_checked(struct journal *self, const struct errand *errand, const struct 
     if (is_wanted ? m->outcome == DONE || (!is_there && may_lack(self, backup)) : !is_there)
         return;
     if (is_wanted && is_there && kept_with_old_key(self, errand->path)) {
-        write_again(self, errand->path); /* another copy of what is kept would need that key, too */
+        write_again(self, errand->path); /* a new copy would need the old key, too */
         return;
     }
     note_wrong(self);
     journal_owe(self, backup, PUT, errand->path, errand->size);
 }
 
-/* ---- all of them --------------------------------------------------------------------------- */
+/* ---- the whole tree ------------------------------------------------------------------------ */
 
 static void
 look_at_file(struct journal *self, const char *path, const struct message_place *place)
@@ -364,7 +363,7 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
     bool is_away = catalog_away_get(self->catalog, path, &away) && away.is_away;
 
     if (is_away && has_retired_key(self))
-        map_changes(self, path); /* so that it needs no retired key */
+        map_changes(self, path); /* rewrite the map, so it needs no retired key */
     if (is_away && is_redirected)
         change_keepers(self, &away, targets->set);
     else if (is_away)
@@ -387,7 +386,7 @@ look_at(struct journal *self, const struct message_place *place)
     free(path);
 }
 
-/* A page may begin with the last one of the page before. */
+/* A page may repeat the last directory of the previous page. */
 static void
 note_closed(struct journal *self, const struct message_unlisted *closed)
 {
@@ -398,7 +397,7 @@ note_closed(struct journal *self, const struct message_unlisted *closed)
     free(arranging->closed_last);
     arranging->closed_last = view_dup(closed->path);
     arranging->closed++;
-    if (arranging->rest_ms == 0) /* once, and not each time through */
+    if (arranging->rest_ms == 0) /* log only in the first pass */
         LOG(WARN, "not_arranged", "path=%s", log_quote(arranging->closed_last));
 }
 
@@ -409,9 +408,9 @@ arrange_walked(struct journal *self, const struct message_walked *m, struct view
     struct message message;
 
     if (!arranging->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
-        return; /* a former journal asked */
+        return; /* the answer is for a previous journal */
     arranging->is_asked = false;
-    if (m->outcome != DONE) { /* also if it may not be read: what is in it was not looked at */
+    if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
         if (arranging->failures == 0)
             LOG(WARN, "arranging_waits", "reason=%.*s", VIEW(m->reason));
         arranging->due_ms = clock_ms() + (REST_MIN_MS << arranging->failures);
@@ -430,7 +429,7 @@ arrange_walked(struct journal *self, const struct message_walked *m, struct view
     arranging->is_through = !m->more;
 }
 
-/* Once through: was all as it shall be?  Then a checkpoint is due. */
+/* End a pass. If the pass found nothing wrong, a checkpoint is due; otherwise repeat. */
 static void
 conclude(struct journal *self)
 {
@@ -462,7 +461,7 @@ arrange_work(struct journal *self)
         self->moves.later)
         return UINT64_MAX;
     if (arranging->is_through && self->is_checkpointing)
-        return UINT64_MAX; /* only one that begins now has all of it */
+        return UINT64_MAX; /* only a new checkpoint covers the whole pass */
     if (arranging->is_through)
         conclude(self);
     if (arranging->is_over)

@@ -1,16 +1,19 @@
 /*
- * away - redirected files, as the journal knows them.
+ * away - the journal's records of redirected files.
  *
- *     a change of the path             its row
- *     ----------------------------    ------------------------------------------------
- *     PUT, or RENAME to it, of what    new: the content is on the primary, and shall
- *       a policy redirects               leave; offload.c sees to that
+ * A redirected file has a row in the catalog's table `away`. Backups (the "keepers") store the
+ * content, and the primary has only a stub.
+ *
+ *     change of the path               effect on the row
+ *     -----------------------------    ------------------------------------------------
+ *     PUT, or RENAME to the path,      new row: the content is on the primary, and
+ *       if a policy redirects it         offload.c will move it
  *     STUB                             the primary has only a stub
- *     RENAME of a stub or directory    goes with it, and the content stays where it is
- *     any other                        goes
+ *     RENAME of a stub or directory    the row moves; the content stays in place
+ *     any other change                 the row is deleted
  *
- * Content is named by the change that made it.  So where it is kept does not
- * depend on what the file is called, and no two contents have one name.
+ * The content id (`kept`) is the seq of the change that wrote the content. So the location of the
+ * content does not depend on the file name, and ids are unique.
  */
 
 #include "actors/offload_internal.h"
@@ -52,9 +55,9 @@ kept_made_up(struct journal *self)
     return self->moves.made_up;
 }
 
-/* ---- in step with the primary ------------------------------------------------------- */
+/* ---- following the primary's changes ------------------------------------------------ */
 
-/* If the catalog cannot take it, its next checkpoint fails and says why. */
+/* If the catalog fails here, the next checkpoint fails and reports the cause. */
 static void
 put(struct journal *self, const struct catalog_away *away)
 {
@@ -65,7 +68,7 @@ put(struct journal *self, const struct catalog_away *away)
         moves_soon(self);
 }
 
-/* What was there, and below it if it was a directory, is no more. */
+/* Forget the row of the path and, for a directory, the rows below. */
 static void
 forget(struct journal *self, const char *path, bool is_tree)
 {
@@ -78,7 +81,7 @@ forget(struct journal *self, const char *path, bool is_tree)
         catalog_away_forget(self->catalog, path);
 }
 
-/* The primary has new content at a path: shall it leave? */
+/* The primary has new content at `path`. Add a row if a policy redirects the file. */
 static void
 note_content(struct journal *self, const char *path, const struct op *op)
 {
@@ -96,7 +99,7 @@ note_content(struct journal *self, const char *path, const struct op *op)
             .is_open = true });
 }
 
-/* Its row may be missing, or another one: names of content may be made up, and a crash forgets them. */
+/* The row may be missing or different: a crash loses generated content ids. */
 static void
 note_stub(struct journal *self, const struct op *op)
 {
@@ -158,8 +161,8 @@ note(struct journal *self, const struct op *op)
 }
 
 /*
- * A start does all changes behind the checkpoint again, here as well; so what the
- * checkpoint makes durable must not have them.
+ * Recovery repeats every change after the checkpoint, also in this table. So the checkpoint in
+ * progress must not contain later changes.
  */
 static bool
 must_wait(const struct journal *self, uint64_t seq)
@@ -201,7 +204,7 @@ away_doubt(struct journal *self, const char *path)
         litter_tidy(self, path, away.kept);
 }
 
-/* What shall be recalled may have moved by one of those that wait. */
+/* Queue the recall after the deferred changes, which may have moved the file. */
 void
 on_recall(void *arg, struct envelope *envelope)
 {
@@ -234,7 +237,7 @@ away_catch_up(struct journal *self)
     }
 }
 
-/* By a change that the books do not have yet. */
+/* True if a deferred change affects the path. The table does not have that change yet. */
 static bool
 has_changed(const struct journal *self, const char *path)
 {
@@ -248,9 +251,10 @@ has_changed(const struct journal *self, const char *path)
 }
 
 /*
- * The router has looked at the file, and nobody changes it now.  If it is another one, or gone, a change was done
- * after the primary had said that it failed: so the books have the one before.  That it looks the same says little:
- * it may have been away and come back by renames, and then has another row soon.
+ * The router has looked up the file and holds the path lock. If the file differs or is gone, the
+ * primary applied a change after reporting its failure, and the table has the previous file. An
+ * equal file proves little: renames may have moved the file away and back, and then the file soon
+ * gets another row.
  */
 enum outcome
 away_check(struct journal *self, struct op *op, struct report *report)
@@ -277,7 +281,7 @@ away_check(struct journal *self, struct op *op, struct report *report)
     return DONE;
 }
 
-/* ---- at the start ---------------------------------------------------------------------- */
+/* ---- startup --------------------------------------------------------------------------- */
 
 struct loading {
     struct backend *primary;
@@ -307,7 +311,7 @@ away_load(struct journal *self, struct report *report)
     struct loading loading = { 0 };
     enum outcome outcome;
 
-    if (!self->moves.are_used || self->is_successor) /* then the primary knows them */
+    if (!self->moves.are_used || self->is_successor) /* the primary already knows the stubs */
         return DONE;
     assert(self->primary_kind == &backend_tiered);
     args.is_reader = true;
@@ -321,7 +325,7 @@ away_load(struct journal *self, struct report *report)
     return DONE;
 }
 
-/* ---- who keeps it ------------------------------------------------------------------------ */
+/* ---- finding the keepers ----------------------------------------------------------------- */
 
 struct naming {
     struct view keepers;
@@ -339,7 +343,7 @@ name_absent(void *context, const struct catalog_backup *row)
             row->name);
 }
 
-/* Those that are up first, each in the order of the targets. */
+/* Keepers that are up come first. Within both groups, keep the order of the targets. */
 static size_t
 order_keepers(struct journal *self, struct view keepers, char order[BACKUPS_MAX])
 {
@@ -356,7 +360,7 @@ order_keepers(struct journal *self, struct view keepers, char order[BACKUPS_MAX]
     return count;
 }
 
-/* And it is to be written there again, from them. */
+/* Find backups with a copy of a damaged file, and have the primary's file rewritten. */
 static size_t
 find_copies(struct journal *self, struct view damaged, char order[BACKUPS_MAX])
 {
@@ -386,7 +390,7 @@ on_locate(void *arg, struct envelope *envelope)
     } else if (catalog_away_find(self->catalog, m->kept, &away)) {
         naming.keepers = away.keepers;
         count = order_keepers(self, away.keepers, order);
-        if (count == 0) /* none that is configured */
+        if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
     host_post(self->host, "reader",

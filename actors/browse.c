@@ -7,26 +7,26 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { NAMES_MAX = 256 /* in a page, and so lookups at once */ };
+enum { NAMES_MAX = 256 /* names per page, and lookups at once */ };
 
 struct found {
-    struct lookup lookup; /* first */
+    struct lookup lookup; /* must be the first member */
     struct browse *browse;
     char *path;
     bool is_there;
 };
 
 struct browse {
-    struct listing listing; /* first */
+    struct listing listing; /* must be the first member */
     struct browse **all, *prev, *next;
     struct host *host;
     const struct backend_kind *kind;
     struct backend *backend;
     uint64_t request;
     char *path, *after;
-    char *last; /* name that was listed, or NULL */
+    char *last; /* the last listed name, or NULL */
     struct found *found;
-    size_t count, asked; /* asked: lookups under way */
+    size_t count, asked; /* asked: lookups in progress */
     enum outcome outcome;
     struct report report;
 };
@@ -107,7 +107,7 @@ tell_page(const struct browse *self)
     }
     m->more = i < self->count || self->listing.has_more;
     if (i < self->count)
-        m->next = path_name(view_of(self->found[i - 1].path)); /* a page has room for one */
+        m->next = path_name(view_of(self->found[i - 1].path)); /* one entry always fits */
     else if (m->more)
         m->next = view_of(self->last);
     body_copy(&body, (struct view){ page, used });
@@ -125,9 +125,9 @@ end(struct browse *self)
     browse_free(self);
 }
 
-/* ---- what is there ------------------------------------------------------------------------ */
+/* ---- listing and lookups ------------------------------------------------------------------ */
 
-/* A file that went after it was listed is no failure. */
+/* A file that was removed after the listing is not a failure. */
 static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
@@ -147,7 +147,7 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
 static void
 look_up_late(struct browse *self)
 {
-    self->asked = 1; /* else the first lookup that ends at once ends the page */
+    self->asked = 1; /* so that a synchronous lookup cannot end the page early */
     for (size_t i = 0; i < self->count && self->outcome == DONE; i++) {
         struct found *found = &self->found[i];
 
@@ -170,7 +170,7 @@ add(struct browse *self, char *take_path, const struct entry *entry)
     self->found[self->count++] = (struct found){ .lookup = { .entry = *entry }, .path = take_path };
 }
 
-/* As a walk does, it passes over internal names, and over what systems put at the top of a disk. */
+/* Like a walk, skip internal names and the system's entries at the root of a disk. */
 static void
 on_found(struct listing *listing, const char *name, const struct entry *entry)
 {

@@ -2,23 +2,23 @@
 #define ACTORS_BROWSE_H
 
 /*
- * browse - one page of a directory of a backup, from a BROWSE to its BROWSED.
+ * browse - list one page of a backup's directory, from BROWSE to BROWSED.
  *
- *     list the names ──▶ look up what the listing does not tell ──▶ BROWSED
+ *     list the names ──▶ look up the details that the listing omits ──▶ BROWSED
  *
- * A bucket tells the time of a file only to a request for that file.  So all files of a page are
- * looked up at the same time.
+ * A bucket returns the time of a file only in a request for that file. So all files of a page are
+ * looked up in parallel.
  */
 
 #include "actors/actor.h"
 #include "backends/backend.h"
 
-struct browse; /* the first of all that are under way; NULL: none */
+struct browse; /* head of the list of browses in progress; NULL: none */
 
 void browse_begin(struct browse **, struct host *, const struct backend_kind *, struct backend *,
     const struct message_browse *);
 void browse_refuse(struct host *, uint64_t request, enum outcome, const struct report *);
-/* After the backend was closed.  `why` is told to those that wait; NULL: nothing is told. */
+/* Call after closing the backend. Waiting requests fail with `why`; NULL sends no answer. */
 void browses_end(struct browse **, const struct report *why);
 
 #endif

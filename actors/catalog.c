@@ -1,20 +1,17 @@
 /*
  * catalog - one SQLite file behind a narrow interface.
  *
- * The file is in WAL mode, so a commit is one append and one fsync of the
- * catalog's own write-ahead file; pages move into the database when that file
- * has grown to some megabytes.  It is opened exclusively: there is one user,
- * and no shared-memory file to keep.
+ * The file is in WAL mode, so a commit is one append and one fsync of the catalog's own write-ahead
+ * file. Pages move into the database when that file reaches a few megabytes. The file is opened
+ * exclusively: it has one user and needs no shared-memory file.
  *
- * There is always one transaction open, and only a checkpoint (or a change of
- * the backups) commits it.  Therefore a failure that SQLite answers by rolling
- * the transaction back is final for this handle: the changes before it are
- * gone, and a later commit would claim a checkpoint that is not true.  The
- * handle then fails every further call with the first report; opening it again
- * begins at the last checkpoint, from where the journal redoes the rest.
+ * One transaction is always open. Only a checkpoint or a change of the backups commits it. So if
+ * SQLite rolls the transaction back after a failure, the handle is broken for good: the earlier
+ * changes are lost, and a later commit would record a false checkpoint. Every further call then
+ * fails with the first report. Reopening returns to the last checkpoint, and the journal redoes the
+ * rest.
  *
- * A format that is not ours or newer than ours is refused, never guessed at; an
- * older one of ours becomes the newest, in one transaction.
+ * A foreign or newer format is refused. An older format is upgraded, each step in one transaction.
  */
 
 #include "actors/catalog_internal.h"
@@ -34,7 +31,7 @@ enum {
     FILE_MODE = 0600,
 };
 
-#define CHECKPOINT "checkpoint" /* the number that says up to which seq all is here */
+#define CHECKPOINT "checkpoint" /* name of the number: the catalog is complete up to this seq */
 
 static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA journal_mode = WAL;"
@@ -55,7 +52,7 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
     "CREATE TABLE litter (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"                   \
     " commits INTEGER NOT NULL);"
 
-/* The release before passes over this table, so it may go on with the file. */
+/* The previous release ignores this table, and so can still use the file. */
 #define HELD                                                                                      \
     "CREATE TABLE IF NOT EXISTS held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER " \
     "NOT NULL,"                                                                                   \
@@ -75,9 +72,9 @@ static const char schema[] =
     " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
     "CREATE INDEX lag_by_seq ON lag (backup, seq);" SHEET AWAY;
 
-/* From each format to the next. */
+/* upgrades[n] converts format n to format n + 1. */
 static const char *const upgrades[FORMAT] = {
-    [1] = "ALTER TABLE lag DROP COLUMN clear;", /* it was never used */
+    [1] = "ALTER TABLE lag DROP COLUMN clear;", /* never used */
     [2] = SHEET,
     [3] = AWAY,
 };
@@ -130,7 +127,7 @@ failed(struct catalog *self, int error, struct report *report)
 {
     enum outcome outcome = describe(self, error, report);
 
-    if (sqlite3_get_autocommit(self->db)) /* no transaction is open any more */
+    if (sqlite3_get_autocommit(self->db)) /* SQLite has ended the transaction */
         break_down(self, outcome, report);
     return outcome;
 }
@@ -142,7 +139,7 @@ catalog_begin(struct catalog *self, enum statement statement)
 {
     sqlite3_stmt *prepared = self->statements[statement];
 
-    assert(!sqlite3_stmt_busy(prepared)); /* `each` may not ask the same question again */
+    assert(!sqlite3_stmt_busy(prepared)); /* `each` must not run the same query again */
     return prepared;
 }
 
@@ -238,7 +235,7 @@ catalog_column_path(sqlite3_stmt *statement, int index, char *into)
     return into;
 }
 
-/* "/a": all between "/a/" and "/a0", for '0' follows '/'. */
+/* Below "/a" are the paths between "/a/" and "/a0", because '0' follows '/'. */
 void
 catalog_bind_below(sqlite3_stmt *statement, int index, struct catalog_range *range,
     const char *path, const char *after)
@@ -279,7 +276,7 @@ ask_number(struct catalog *self, const char *sql, int *number, struct report *re
     return error == SQLITE_OK ? DONE : describe(self, error, report);
 }
 
-/* By this SQL the file comes to be of the format; or it stays as it was. */
+/* Run the SQL `how` and set the format, in one transaction. */
 static enum outcome
 become(struct catalog *self, int format, const char *how, struct report *report)
 {
@@ -292,7 +289,7 @@ become(struct catalog *self, int format, const char *how, struct report *report)
     return outcome;
 }
 
-/* What kind of file it is: an empty one becomes a catalog. */
+/* Check the type and format of the file. An empty file becomes a catalog. */
 static enum outcome
 identify(struct catalog *self, struct report *report)
 {
@@ -339,7 +336,7 @@ prepare(struct catalog *self, struct report *report)
     return DONE;
 }
 
-/* SQLite would make the file readable for all; its companions get the same mode. */
+/* SQLite would create the file world-readable. Its companion files inherit this mode. */
 static enum outcome
 make_file(const struct catalog *self, struct report *report)
 {

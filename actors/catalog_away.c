@@ -1,9 +1,9 @@
 /*
- * The tables of redirected files, and of content that nobody wants any more.
+ * The tables of redirected files (`away`) and of garbage content (`litter`).
  *
- * Whatever takes a row of `away` out, or puts another content in its place,
- * leaves its keepers as litter.  That may be removed from them when the
- * transaction that says so is committed: until then a crash brings back the row.
+ * When a row of `away` is deleted or gets other content, the old content becomes litter. The
+ * keepers may remove litter only after the commit of that transaction. Before the commit, a crash
+ * restores the row.
  */
 
 #include "actors/catalog_internal.h"
@@ -32,7 +32,7 @@ get_away(sqlite3_stmt *statement, struct catalog_away *away, char *path)
     away->is_open = catalog_column_number(statement, 7);
 }
 
-/* The row that the statement finds, with its keepers kept; its path goes into `path`. */
+/* Fetch one row. The catalog keeps a copy of the keepers; the path is written to `path`. */
 static bool
 take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_away *away, char *path)
 {
@@ -72,7 +72,7 @@ catalog_away_get(struct catalog *self, const char *path, struct catalog_away *aw
     return found;
 }
 
-/* Its path is not told: who asks has another use for the answer. */
+/* Sets away->path to NULL: the callers do not need the path. */
 bool
 catalog_away_find(struct catalog *self, uint64_t kept, struct catalog_away *away)
 {
@@ -145,7 +145,7 @@ catalog_away_in(struct catalog *self, const char *directory,
     catalog_end_untold(self, statement);
 }
 
-/* ---- changing --------------------------------------------------------------------- */
+/* ---- changes ---------------------------------------------------------------------- */
 
 static void
 leave_litter(struct catalog *self, const char *path)
@@ -168,7 +168,7 @@ has_other_content(struct catalog *self, const struct catalog_away *away)
     return catalog_end_untold(self, statement) && is_other;
 }
 
-/* Its keepers may be those of the last answer: so nothing is asked for them here. */
+/* away->keepers may point into the result of the last get, so do not call a get here. */
 enum outcome
 catalog_away_put(struct catalog *self, const struct catalog_away *away, struct report *report)
 {
@@ -176,7 +176,7 @@ catalog_away_put(struct catalog *self, const struct catalog_away *away, struct r
 
     if (has_other_content(self, away))
         leave_litter(self, away->path);
-    catalog_litter_put(self, away->kept, view_of("")); /* a start may do again what made it */
+    catalog_litter_put(self, away->kept, view_of("")); /* recovery may redo the change */
     statement = catalog_begin(self, AWAY_PUT);
     catalog_bind_path(statement, 1, away->path);
     catalog_bind_number(statement, 2, away->kept);
@@ -229,7 +229,7 @@ catalog_away_move(struct catalog *self, const char *path, const char *to)
     statement = catalog_begin(self, AWAY_MOVE_BELOW);
     catalog_bind_below(statement, 1, &range, path, "");
     catalog_bind_path(statement, 3, to);
-    catalog_bind_number(statement, 4, strlen(path) + 1); /* counted from 1: the slash */
+    catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
     catalog_run_untold(self, statement);
 }
 

@@ -1,4 +1,4 @@
-/* The table of backups: who is who, for ever. */
+/* The table of backups: the permanent identity of each backup. */
 
 #include "actors/catalog_internal.h"
 
@@ -42,7 +42,7 @@ catalog_backup_by_place(struct catalog *self, const char *place_id, struct catal
     return find(self, BACKUP_BY_PLACE, place_id, backup);
 }
 
-/* Run it and commit; `id` is the row that may have the name already. */
+/* Add or update a row, without a commit. Two active backups cannot share a name. */
 static enum outcome
 put(struct catalog *self, enum statement how, const struct catalog_backup *backup,
     struct report *report)

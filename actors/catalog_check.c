@@ -1,10 +1,10 @@
 /*
- * Looking at a catalog that nobody has open, and changing nothing.
+ * Inspect a catalog that no process has open, without changing it.
  *
- * A database in WAL mode wants a write-ahead file even to be read.  Where a
- * clean stop left none, the file is opened as immutable.  Where a crash left
- * one, its pages must be seen, which takes a connection that could write: it is
- * told not to, and not to move those pages into the database at its end.
+ * A database in WAL mode needs a write-ahead file even for reading. A clean stop leaves no such
+ * file, so the database is opened as immutable. After a crash, the pages in the write-ahead file
+ * must be read, which needs a writable connection. That connection is set to query only, and does
+ * not move the pages into the database when it closes.
  */
 
 #include "actors/catalog.h"
@@ -16,7 +16,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 
-/* An URI: the path's own '?', '#' and '%' are escaped. */
+/* Build a URI, and escape '?', '#' and '%' in the path. */
 static char *
 file_uri(const char *file, const char *parameters)
 {
@@ -32,7 +32,7 @@ file_uri(const char *file, const char *parameters)
     return uri;
 }
 
-/* -1: there is no such file. */
+/* -1: the file does not exist. */
 static off_t
 size_of(const char *file)
 {

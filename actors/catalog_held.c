@@ -1,6 +1,6 @@
 /*
- * The table of held files: a backup has them and the primary does not, and no recorded
- * change removed them.  They are neither served nor removed.
+ * The table of held files. A backup has these files and the primary does not, but no recorded
+ * change removed them. Held files are neither served nor removed.
  */
 
 #include "actors/catalog_internal.h"

@@ -2,11 +2,11 @@
 #define ACTORS_CATALOG_INTERNAL_H
 
 /*
- * What the files of the catalog share: its statements, each compiled once, and
- * the one way in which SQLite's failures become reports.
+ * Shared by the files of the catalog: the SQL statements, each compiled once, and the conversion of
+ * SQLite failures into reports.
  *
- * A path is bound as a BLOB, which SQLite orders as memcmp does.  Numbers of
- * 64 bits are stored as SQLite's signed ones and come back as they were.
+ * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
+ * signed integers and come back unchanged.
  */
 
 #include "actors/catalog.h"
@@ -123,7 +123,7 @@ enum statement {
         STATEMENT_COUNT
 };
 
-/* What one backup lacks, in all; and how many files it holds. */
+/* Totals of one backup: pending rows and bytes, held and missing files. */
 struct lag_sum {
     uint32_t backup;
     uint64_t rows, bytes;
@@ -132,50 +132,50 @@ struct lag_sum {
 };
 
 struct catalog {
-    char *file; /* for sentences */
+    char *file; /* for error messages */
     sqlite3 *db;
     sqlite3_stmt *statements[STATEMENT_COUNT];
     uint64_t checkpoint_seq;
-    uint64_t commits; /* since it was opened, from 1 */
+    uint64_t commits; /* since catalog_open; the first commit is number 1 */
     struct lag_sum *sums;
-    char reason[PATH_BYTES_MAX + 1]; /* what catalog_lag_get handed out */
-    char *keepers;                   /* what the last look into `away` handed out */
+    char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_lag_get */
+    char *keepers;                   /* returned by the last lookup in `away` */
 
-    catalog_changed *changed; /* told of rows of lag; or NULL */
+    catalog_changed *changed; /* called when rows of lag change; or NULL */
     void *watcher;
 
     /*
-     * A change could not be made and nobody was told, or SQLite gave up the
-     * transaction: what is in it must never be committed.
+     * A change failed without a report, or SQLite abandoned the transaction. The transaction must
+     * never be committed.
      */
     bool is_broken;
     enum outcome broken_outcome;
     struct report broken_report;
 };
 
-/* The statement, ready to be bound; every use ends in catalog_end or catalog_run. */
+/* Returns the statement, ready for binding. End every use with catalog_end or catalog_run. */
 sqlite3_stmt *catalog_begin(struct catalog *, enum statement);
-/* The next row is there; false at the end or on a failure, which catalog_end tells. */
+/* Step to the next row. False at the end or on a failure, which catalog_end reports. */
 bool catalog_row(sqlite3_stmt *);
 enum outcome catalog_end(struct catalog *, sqlite3_stmt *, struct report *);
-/* For statements whose rows nobody wants. */
+/* Run and end a statement, ignoring its rows. */
 enum outcome catalog_run(struct catalog *, sqlite3_stmt *, struct report *);
-/* The same where nobody can be told: a failure breaks the catalog. */
+/* Variants for callers without a report: a failure breaks the catalog. */
 bool catalog_end_untold(struct catalog *, sqlite3_stmt *);
 bool catalog_run_untold(struct catalog *, sqlite3_stmt *);
 
-/* Commit what the transaction holds and open the next one. */
+/* Commit the transaction and open the next transaction. */
 enum outcome catalog_commit(struct catalog *, struct report *);
 
 void catalog_bind_number(sqlite3_stmt *, int index, uint64_t);
 void catalog_bind_text(sqlite3_stmt *, int index, const char *);
-void catalog_bind_path(sqlite3_stmt *, int index, const char *); /* stays the caller's */
+void catalog_bind_path(sqlite3_stmt *, int index, const char *); /* not copied */
 uint64_t catalog_column_number(sqlite3_stmt *, int index);
 const char *catalog_column_path(sqlite3_stmt *, int index, char *into); /* PATH_BYTES_MAX + 1 */
 
 /*
- * Bind `index` and the next: the exclusive bounds of all paths below `path`
- * that come after `after`.  They stay bound until the statement's end.
+ * Bind `index` and `index + 1` to the exclusive bounds of the paths below `path` and after `after`.
+ * The bounds stay bound until the statement ends.
  */
 struct catalog_range {
     char least[PATH_BYTES_MAX + 2], most[PATH_BYTES_MAX + 2];
@@ -183,7 +183,7 @@ struct catalog_range {
 void catalog_bind_below(sqlite3_stmt *, int index, struct catalog_range *, const char *path,
     const char *after);
 
-struct view catalog_column_bytes(sqlite3_stmt *, int index); /* good until the next step */
+struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the next step */
 
 /* Fill the sums from the table, at open. */
 enum outcome catalog_load_sums(struct catalog *, struct report *);

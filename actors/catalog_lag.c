@@ -1,4 +1,4 @@
-/* The table of lag: what each backup lacks, and how much that is in all. */
+/* The table `lag`: the pending paths of each backup, and their totals. */
 
 #include "actors/catalog_internal.h"
 
@@ -59,7 +59,7 @@ catalog_lag_sum(struct catalog *self, uint32_t backup, uint64_t *rows, uint64_t 
     *bytes = sum->bytes;
 }
 
-/* ---- who is told ------------------------------------------------------------------ */
+/* ---- change notification ---------------------------------------------------------- */
 
 void
 catalog_watch(struct catalog *self, catalog_changed *changed, void *context)
@@ -80,7 +80,7 @@ tell_changed(struct catalog *self, const char *path, bool is_tree)
 /* The columns in the order of the table. */
 enum { BACKUP, PATH, SEQ, KIND, MODE, SIZE, SINCE, FAILURES, REST, DEAD, REASON };
 
-/* Added to the kind in the table.  Rows of older releases have neither, so they remove nothing. */
+/* Flags in the column `kind`. Rows of older releases have no flags, and so remove no files. */
 enum { REMOVES = 256, COMPARES = 512, KIND_MASK = 255 };
 
 static void
@@ -277,7 +277,7 @@ catalog_lag_by_path(struct catalog *self, uint32_t backup, const char *path, con
     return count;
 }
 
-/* What comes in order right behind a path, and right behind all that is below it. */
+/* Set `from` to the first position after a path ('\1'), or after its subtree ('0'). */
 static void
 set_from(char *from, const char *path, size_t length, char behind)
 {

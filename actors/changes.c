@@ -1,5 +1,5 @@
 /*
- * changes - what clients ask to change, from the request to the claim.
+ * changes - a client's change, from the request to the claim (the path lock).
  */
 
 #include "actors/router_internal.h"
@@ -10,7 +10,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* False: refused and answered. The configuration's count is cut to what there is; this is not. */
+/*
+ * False: refused and answered. Too many acks are an error here; only the configured count is
+ * reduced to the number of backups.
+ */
 static bool
 set_wishes(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
 {
@@ -69,7 +72,9 @@ write_makes_sense(struct request *r, const struct message_write *m, uint64_t len
     return false;
 }
 
-/* A stage is an open file, and the server has only so many of those. */
+/*
+ * Each upload holds an open file (the stage), and the server has a limited number of descriptors.
+ */
 static bool
 has_upload_to_spare(struct request *r)
 {
@@ -86,8 +91,8 @@ has_upload_to_spare(struct request *r)
 }
 
 /*
- * A large body is staged before the claim, with the mode that the file has by
- * then.  What cannot become of it is told before it comes, and again behind it.
+ * Stage a large body before the claim, with the file's current mode. Reject an impossible upload
+ * before its data arrives, and check again afterwards.
  */
 static void
 stage_large(struct request *r)
@@ -106,7 +111,7 @@ stage_large(struct request *r)
     upload_begin(r, NULL, 0, r->size, false);
 }
 
-/* Its DATA may come before that is known. */
+/* DATA may arrive before the check in stage_large(). */
 static void
 begin_large(struct request *r)
 {
@@ -118,7 +123,7 @@ begin_large(struct request *r)
     ahead_ask(r, stage_large);
 }
 
-/* What builds on the old file needs the claim first; its DATA may come before that. */
+/* A patch of the old file needs the claim first. DATA may arrive before the claim. */
 static void
 begin_patch(struct request *r)
 {

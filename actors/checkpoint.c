@@ -1,24 +1,22 @@
 /*
- * checkpoint - when records of the journal may go.
+ * checkpoint - let the journal release old records.
  *
  *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the ledger, commit the catalog,
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *
- * Everything posted to the primary before the FLUSH is applied before it, so
- * all changes up to the last one promised by then are durable on the primary
- * when FLUSHED comes.  Only then is known what OpenViking must find in the maps of
- * redirected files (maps.c): these are made durable, too, before the catalog says so.
- * What backups still lack goes to the catalog in the transaction that names the
- * checkpoint.  A crash before the commit leaves the old checkpoint and all records
- * after it.
+ * The primary applies every change posted before the FLUSH first. So when FLUSHED arrives, all
+ * changes logged before the FLUSH are durable on the primary. Only then is the content of
+ * OpenViking's redirect maps known (maps.c). The maps are also made durable before the catalog
+ * commits. One transaction saves the pending paths of the backups and the checkpoint's seq. A crash
+ * before the commit leaves the old checkpoint and all later records.
  *
- * The rename of a directory that waits for a flush of its own does not hold it up:
- * with two clients that rename there is always one.
+ * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
+ * clients, some rename always waits.
  *
- * When the router has ended, or pauses, there is a last one, behind all that it sent;
- * and when it has ended, what that says is told to OpenViking.  Who pauses goes on to wait
- * for answers: so what the primary refused has to be told before, also while the log is full.
+ * When the router ends or pauses, a last checkpoint follows the router's last change. If the router
+ * has ended, the result is then exported for OpenViking. A paused router still waits for answers.
+ * So the primary's refusals must be answered first, even while the log is full.
  */
 
 #include "actors/journal_internal.h"
@@ -29,7 +27,7 @@
 
 #include <inttypes.h>
 
-enum { CHECKPOINT_CHANGES = 32768 }; /* so many changes at most are redone by a start */
+enum { CHECKPOINT_CHANGES = 32768 }; /* recovery redoes at most this many changes */
 
 static bool
 is_due(const struct journal *self)
@@ -51,7 +49,7 @@ tell_finished(struct journal *self, uint64_t pause)
         &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1, pause } }, NULL);
 }
 
-/* If a pause did not come about, this also ends the haste that it brought. */
+/* If a pause was cancelled, SETTLE also stops the immediate checkpoints for that pause. */
 void
 on_settle(void *arg, struct envelope *envelope)
 {
@@ -62,7 +60,7 @@ on_settle(void *arg, struct envelope *envelope)
     self->pause = 0;
 }
 
-/* Whatever was promised since. */
+/* Answer the SETTLE, even if more changes were logged since. */
 static void
 tell_settled(struct journal *self)
 {
@@ -145,7 +143,7 @@ complete(struct journal *self, struct report *report)
     sheets_committed(self);
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
-    return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* they go later */
+    return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
 }
 
 void
@@ -166,7 +164,7 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
         outcome = complete(self, &report);
     self->is_checkpointing = false;
     if (outcome != DONE) {
-        /* What was not flushed is in the journal: a start applies it again. */
+        /* The journal still has the unflushed changes: the next start applies them again. */
         journal_break(self, &report);
         return;
     }

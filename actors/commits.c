@@ -1,5 +1,5 @@
 /*
- * commits - what is promised, and how that is answered.
+ * commits - send a change to the journal, and answer the client.
  */
 
 #include "actors/router_internal.h"
@@ -13,7 +13,10 @@
 
 #include <string.h>
 
-/* What --wait waits for is what policy names; what the configuration says is cut to that, even to none. */
+/*
+ * --wait waits for every backup that the policies select. The configured count is limited to these
+ * backups, even to zero.
+ */
 static uint64_t
 acks_of(const struct request *r, uint64_t targets)
 {
@@ -60,11 +63,11 @@ plan_of(struct request *r, enum change_kind kind)
     };
 
     if (kind == STUB)
-        return (struct plan){ 0 }; /* they have it */
+        return (struct plan){ 0 }; /* the backups already have the content */
     return plan_change(r->router->conf, r->router->targets, &subject);
 }
 
-/* Of the file that there is when it is done, or was until then. */
+/* The size of the file after a PUT, or before any other change. */
 static uint64_t
 size_of(const struct request *r, enum change_kind kind)
 {
@@ -73,7 +76,7 @@ size_of(const struct request *r, enum change_kind kind)
     return r->old.is_directory ? 0 : r->old.size;
 }
 
-/* Of the file: that of the write, to the nanosecond the same in every place. */
+/* The file's mtime: the time of the write, equal to the nanosecond in every place. */
 static enum outcome
 find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct report *report)
 {
@@ -107,7 +110,7 @@ change_plan(struct request *r, struct message_commit *m)
     m->timeout_ms = timeout_of(r);
 }
 
-/* With which files are sealed, or NULL.  Then a hash of the content is for the client only. */
+/* The encryption keys, or NULL. With encryption, only the client gets the content hash. */
 static struct keys *
 keys_of(const struct request *r)
 {
@@ -156,7 +159,7 @@ change_commit(struct request *r, enum change_kind kind, uint64_t inode)
         request_failed(r, outcome, &report);
 }
 
-/* Once, for all places and the journal. */
+/* Encrypt once, for the journal and all places. */
 static void
 ask_to_seal(struct request *r, enum change_kind kind)
 {
@@ -178,7 +181,7 @@ on_sealed(void *arg, struct envelope *envelope)
     struct request *r = request_find(arg, envelope_message(envelope)->sealed.request);
 
     if (!r)
-        return; /* its client is gone */
+        return; /* the client is gone */
     body_move(&r->body, envelope_body(envelope));
     r->is_sealed = true;
     change_commit(r, r->sealed_for, 0);
@@ -208,7 +211,7 @@ answer_committed(struct request *r, const struct message_committed *m, struct bo
         hex_write(hash, r->hash, sizeof r->hash);
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->is_committed && m->outcome != DONE && m->seq == 0)
-        word_failure(r, &report, false); /* the primary's own words */
+        word_failure(r, &report, false); /* reword the primary's message for the client */
     request_end(r,
         &(struct message){
             .tag = ANSWER,

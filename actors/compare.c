@@ -1,8 +1,8 @@
 /*
- * compare - what is found while a backup is compared with a tree of the primary.
+ * compare - handle the findings when a backup is compared with a tree of the primary.
  *
- * The reader tells what the primary has, the backup's store finds what it has not.
- * Where neither may look, nothing is copied or removed; that part is owed apart.
+ * The reader reports the primary's files. The backup's store finds the files that the primary does
+ * not have. In an unreadable part, no file is copied or removed; that part is enqueued separately.
  */
 
 #include "actors/journal_internal.h"

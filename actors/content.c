@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 
-enum { SMALL_BYTES = 16 << 10 }; /* copied, rather than give away the buffer */
+enum { SMALL_BYTES = 16 << 10 }; /* up to this size, copy and keep the buffer */
 
 void
 content_body(struct reading *reading, struct body *body)

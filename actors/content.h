@@ -2,7 +2,7 @@
 #define ACTORS_CONTENT_H
 
 /*
- * content - what was read from a place, as the body of a message.
+ * content - turn bytes read from a place into the body of a message.
  */
 
 #include "backends/backend.h"
@@ -10,7 +10,7 @@
 
 enum { CHUNK_BYTES = 1 << 20 }; /* largest body frame of file content */
 
-/* What was read into a buffer of CHUNK_BYTES, which goes with it unless so little is in it. */
+/* The reading's buffer has CHUNK_BYTES. The body takes the buffer, or copies small content. */
 void content_body(struct reading *, struct body *);
 
 #endif

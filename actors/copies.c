@@ -1,19 +1,17 @@
 /*
- * copies - backups that serve reads.
+ * copies - backups that serve reads. Such a backup is called a "copy" here.
  *
- *     ROUTE ──▶ ROUTED: those that may answer ──▶ CONSULT the first by priority
- *                                  ▲                  │
- *                                  └─ has no such file, or another version,
- *                                     fails, or is not there in time
+ *     ROUTE ──▶ ROUTED: the copies that may answer ──▶ CONSULT the first by priority
+ *                                  ▲                       │
+ *                                  └─ the file is missing or has another version,
+ *                                     or the copy fails or is too slow
  *
- * Of each copy whose turn comes one thing is counted: it answered, had nothing,
- * failed, may not answer, or rests.  So they add up to the reads that no copy
- * before it answered.
+ * Each copy in turn increments exactly one counter: hit, miss, failure, stale (may not answer) or
+ * rested. So the sum of a copy's counters is the number of reads that no earlier copy answered.
  *
- * A copy that failed is left alone for a while, longer each time; one that was
- * late, until it has answered.  The primary is the last, and the only one that
- * is believed that there is no such file; but where a backup has what nobody
- * else has, its silence is not that.
+ * A failed copy is skipped for a time that grows with each failure. A slow copy is skipped until it
+ * answers. The primary is asked last, and only the primary can say that a file does not exist. But
+ * if a backup with files of its own does not answer, the result is an error, not "not found".
  */
 
 #include "actors/router_internal.h"
@@ -29,7 +27,7 @@
 enum {
     REST_MIN_MS = 250,
     REST_MAX_MS = 30000,
-    NAMED_MS = 30000, /* for a backup that a client names: longer than the retries of any store */
+    NAMED_MS = 30000, /* for a backup that the client names; longer than any store's retries */
 };
 
 static int
@@ -41,7 +39,7 @@ by_priority(const struct conf *conf, const struct copy *a, const struct copy *b)
     return one < other ? -1 : one > other;
 }
 
-/* Of equal ones the first in the configuration comes first. */
+/* Equal priorities keep the order of the configuration. */
 static void
 add_copy(struct router *self, unsigned backup)
 {
@@ -67,7 +65,7 @@ copies_open(struct router *self)
             add_copy(self, b);
 }
 
-/* ---- one after the other ------------------------------------------------------------ */
+/* ---- asking the copies in turn ------------------------------------------------------ */
 
 static void
 note_failure(struct request *r, struct copy *copy)
@@ -81,7 +79,7 @@ note_failure(struct request *r, struct copy *copy)
         r->doubted = copy;
 }
 
-/* The answer to a copy that is no longer waited for finds no request. */
+/* Give the request a new number, so that a late answer from a copy finds no request. */
 static void
 renumber(struct request *r)
 {
@@ -116,7 +114,7 @@ consult(struct request *r, struct copy *copy)
         NULL);
 }
 
-/* Its turn has come: may it be asked?  If not, that is counted. */
+/* May this copy be asked now? If not, count the reason. */
 static bool
 is_ready(struct request *r, struct copy *copy)
 {
@@ -192,7 +190,7 @@ on_routed(void *arg, struct envelope *envelope)
     ask_next(r);
 }
 
-/* ---- one that the client names -------------------------------------------------------- */
+/* ---- a backup that the client names --------------------------------------------------- */
 
 static void
 ask_named(struct request *r, struct view backup, const struct message *question)
@@ -284,7 +282,7 @@ answer_named(struct request *r, const struct message_consulted *m, struct found 
     }
 }
 
-/* ---- what they say ------------------------------------------------------------------ */
+/* ---- answers ------------------------------------------------------------------------ */
 
 void
 copies_forget(struct request *r)
@@ -314,7 +312,7 @@ is_missing(enum cause cause)
         cause == CAUSE_IS_A_DIRECTORY;
 }
 
-/* Of one that is no more, perhaps, or was asked before it was another's place in the list. */
+/* After a reload, the copy may be gone, or its index may belong to another backup. */
 static void
 note_answer(struct copy *copy)
 {
@@ -362,7 +360,7 @@ on_consulted(void *arg, struct envelope *envelope)
 
     note_answer(copy);
     if (!r)
-        return; /* another one was asked meanwhile */
+        return; /* another copy was asked meanwhile */
     if (r->tag == READ_COPY) {
         answer_named(r, m, &found, envelope_body(envelope));
         return;
@@ -375,7 +373,7 @@ on_consulted(void *arg, struct envelope *envelope)
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
         tell_journal(self,
             &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path) } }, NULL);
-    if (m->cause == CAUSE_CONFLICT) { /* so are pieces that the client has: nobody can go on */
+    if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
         snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
         note_failure(r, copy);
         request_failed(r, RETRY, &report);
@@ -388,7 +386,7 @@ on_consulted(void *arg, struct envelope *envelope)
     ask_next(r);
 }
 
-/* The place hangs, as with a dead file server. */
+/* The place hangs, for example on a dead file server. */
 static void
 give_up_named(struct router *self)
 {
@@ -424,7 +422,7 @@ copies_woken(struct router *self)
 void
 copies_renew(struct router *self)
 {
-    const uint64_t first = self->next_number; /* of those that were asked again */
+    const uint64_t first = self->next_number; /* requests asked again are numbered from here */
     struct request *r, *next;
     struct report report;
 
@@ -452,7 +450,7 @@ void
 copies_pack(const struct router *self, struct body *body)
 {
     struct message tally = { .tag = TALLY, .tally = self->tally };
-    char packed[64 + BACKUPS_MAX * 192]; /* names have 128 at most */
+    char packed[64 + BACKUPS_MAX * 192]; /* a name has at most 128 bytes */
     size_t used = message_pack(&tally, packed, sizeof packed);
 
     for (size_t i = 0; i < self->copy_count; i++) {

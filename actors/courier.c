@@ -10,10 +10,10 @@
 #include <uthash.h>
 
 enum {
-    PATIENCE_MS = 1000,       /* with one keeper, if there is another */
-    LAST_PATIENCE_MS = 10000, /* with the last */
+    PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
+    LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
     OPENING_MS = 3000,        /* after a start, places may not be open yet */
-    REST_MS = 20,             /* then they are asked again after this */
+    REST_MS = 20,             /* delay between attempts during that time */
 };
 
 struct errand {
@@ -24,13 +24,13 @@ struct errand {
     size_t keeper_count;
     uint64_t due_ms;
     bool is_resting;
-    struct report report; /* why the last one did not; of a damaged file, why the primary did not */
+    struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
     enum outcome outcome;
-    bool is_damaged; /* it is on the primary */
+    bool is_damaged; /* the primary has the file, but damaged */
 };
 
 struct couriers {
-    struct courier courier; /* first: the backend hands back a pointer to it */
+    struct courier courier; /* first member: the backend returns a pointer to it */
     struct host *host;
     struct errand *errands;
     uint64_t next_ticket;
@@ -85,7 +85,7 @@ couriers_pause(struct couriers *self)
 void
 couriers_renew(struct couriers *self)
 {
-    const uint64_t last = self->next_ticket; /* of those that were not asked again yet */
+    const uint64_t last = self->next_ticket; /* later tickets were already asked again */
     struct errand *errand, *next;
 
     self->opening_until_ms = clock_ms() + OPENING_MS;
@@ -147,7 +147,7 @@ end(struct couriers *self, struct errand *errand, enum outcome outcome)
     reading->ended(reading, outcome, &report);
 }
 
-/* An answer of somebody who was given up finds nobody: the ticket is another by then. */
+/* Each attempt gets a new ticket, so a late answer finds no errand. */
 static void
 ask_next(struct couriers *self, struct errand *errand)
 {
@@ -207,7 +207,7 @@ courier_located(struct couriers *self, const struct message_located *m)
     ask_next(self, errand);
 }
 
-/* Of what is damaged on the primary, that it is so says more. */
+/* For a damaged file, keep the primary's report, which is more useful. */
 static void
 excuse(struct errand *errand, enum cause cause, const char *what, struct view reason)
 {
@@ -216,8 +216,9 @@ excuse(struct errand *errand, enum cause cause, const char *what, struct view re
 }
 
 /*
- * Of what is damaged the size may be, too, and its time is that of the change.  A backup may have
- * an older copy and lack nothing: from before it was one, or from while it did not receive.
+ * The size of a damaged file may be wrong, so compare the mtime, which is the time of the change. A
+ * backup without pending paths can still have an older file: from before it became a backup, or
+ * from a time when it received no changes.
  */
 static bool
 is_same(const struct errand *errand, const struct message_lent *m)
@@ -241,7 +242,7 @@ courier_lent(struct couriers *self, const struct message_lent *m, struct view by
         memcpy(reading->into, bytes.at, bytes.length);
         reading->got = bytes.length;
         reading->sealed_size = 0;
-        reading->entry.size = m->size; /* what is damaged may show another one */
+        reading->entry.size = m->size; /* a damaged file may show a wrong size */
         reading->lender = 1 + (unsigned) m->backup;
         end(self, errand, DONE);
         return;

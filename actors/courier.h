@@ -2,35 +2,38 @@
 #define ACTORS_COURIER_H
 
 /*
- * courier - brings the reader content that backups keep instead of the primary.
+ * courier - the fallback reader: fetch content that backups keep instead of the primary.
  *
- *     a read ──LOCATE──▶ the journal ──LOCATED──▶ LEND to the first that keeps it
+ *     a read ──LOCATE──▶ the journal ──LOCATED──▶ LEND to the first keeper
  *                                                  │   ▲
- *                                          LENT ◀──┘   └── it fails, or is late: the next
+ *                                          LENT ◀──┘   └── failure or timeout: the next keeper
  *
- * The primary's handle calls it (backends/tiered.h), so whatever is read through
- * that is read the same way: for clients, for backups that catch up, by a search.
+ * A "keeper" is a backup with the content, and an "errand" is one read. The primary's handle calls
+ * the courier (backends/tiered.h). So every read through that handle works the same way: for
+ * clients, for backups that catch up, and for searches.
  */
 
 #include "actors/actor.h"
 #include "backends/backend.h"
 
-struct couriers; /* all that are under way for one actor */
+struct couriers; /* the reads in progress of one actor */
 
 struct couriers *couriers_new(struct host *);
-/* Those under way end nowhere: their readings are the caller's to free. */
+/* Reads in progress get no callback. The caller must free their readings. */
 void couriers_free(struct couriers **);
 
-/* To be given to the primary's handle; lives as long as the couriers. */
+/* The courier for the primary's handle. Valid as long as the couriers. */
 struct courier *courier_of(struct couriers *);
 
 void courier_located(struct couriers *, const struct message_located *);
 void courier_lent(struct couriers *, const struct message_lent *, struct view bytes);
-/* Those who keep it end, or have not begun: what they cannot lend is asked for again, until couriers_renew(). */
+/*
+ * The keepers' actors are stopping or not started yet. Retry failed reads until couriers_renew().
+ */
 void couriers_pause(struct couriers *);
-/* Whoever was asked may be no more: all are asked again. */
+/* The actors that were asked may be gone: restart every read. */
 void couriers_renew(struct couriers *);
-/* Those that are late; to be called when woken, which it asks for. */
+/* Handle timeouts. Call from woken(); the couriers set the timer. */
 void couriers_woken(struct couriers *);
 
 #endif

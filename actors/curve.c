@@ -8,7 +8,7 @@
 
 #include <fcntl.h>
 
-/* What czmq gives for the secret of a certificate that has none. */
+/* czmq returns this text for a certificate without a secret key. */
 static const char no_secret[] = "0000000000000000000000000000000000000000";
 
 static enum outcome
@@ -54,18 +54,18 @@ curve_load(const char *directory, struct report *report)
 }
 
 enum {
-    DOMAIN_BYTES_MAX = 255, /* of libzmq */
+    DOMAIN_BYTES_MAX = 255, /* libzmq's limit */
     KIND_BYTES = 1,
-    TOLD_MS = 60000, /* a line of the log at most, for all who are unknown */
+    TOLD_MS = 60000, /* least time between log lines about unknown keys */
 };
 
 /* ---- the porter --------------------------------------------------------------------------- */
 
 /*
- * libzmq asks at one address of the process who may come in, whichever socket somebody is at.
- * So there is one porter for all of them.  A socket's domain is how it refuses, and the directory of its
- * keys: 400 is told to whoever is at the door, as clients want to know why; for 300 the connection ends
- * without a word.
+ * libzmq sends the authentication requests of all sockets to one address in the process. So one
+ * thread, the "porter", serves all sockets. A socket's ZAP domain holds the way to refuse and the
+ * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
+ * the connection silently.
  */
 enum { TELLS = 't', SILENT = 's' };
 
@@ -94,7 +94,7 @@ roster_free(void **keys)
     *keys = NULL;
 }
 
-/* What was there at the start was told by the guard. */
+/* curve_guard() has already logged the duplicate keys that existed at the start. */
 static const struct roster *
 keys_in(zhashx_t *rosters, const char *directory)
 {
@@ -111,11 +111,11 @@ keys_in(zhashx_t *rosters, const char *directory)
     return keys;
 }
 
-/* Whoever is not let in tries again, several times a second. */
+/* Limit the log rate: a refused peer retries several times per second. */
 static void
 tell_refused(const char *directory, const char *address)
 {
-    static uint64_t quiet_until_ms; /* there is one porter */
+    static uint64_t quiet_until_ms; /* only the porter's thread uses this variable */
 
     if (clock_ms() < quiet_until_ms)
         return;
@@ -186,7 +186,7 @@ porter_count(int sockets)
     pthread_mutex_unlock(&porter.mutex);
 }
 
-/* It only keeps the porter there, as long as its socket is. */
+/* A guard only keeps the porter running while the guard's socket exists. */
 static void
 guard_main(zsock_t *pipe, void *arg)
 {

@@ -2,28 +2,28 @@
 #define ACTORS_CURVE_H
 
 /*
- * curve - encrypted connections (ZeroMQ's CURVE), for those whose keys we know.
+ * curve - encrypted connections (ZeroMQ's CURVE) for peers with known keys.
  *
- * A directory holds certificates as `knarr keygen` and czmq write them:
+ * A directory holds certificates in the format of `knarr keygen` and czmq:
  *
- *     server, server_secret    ours
- *     laptop, ...              a client's: whoever has its secret may connect
+ *     server, server_secret    the server's key pair
+ *     laptop, ...              a client's public key: the holder of the secret key may connect
  *
- * It is looked at when somebody connects, so clients come and go without a restart.
- * A key that is there twice, as in a copy "laptop~", is logged and does no harm.
- * Without a guard, libzmq would let anybody in who has any key.
+ * The directory is checked at each new connection, so adding or removing a client needs no restart.
+ * A duplicate key, as in a copy "laptop~", is logged and harmless. Without a guard, libzmq would
+ * accept any key.
  */
 
 #include "base/outcome.h"
 
 #include <czmq.h>
 
-/* The server's own; NULL and why not. */
+/* Load the server's certificate. On failure, returns NULL and a report. */
 zcert_t *curve_load(const char *directory, struct report *);
 
 /*
- * Before the socket is bound; end the guard (zactor_destroy) after the socket.  Whoever it does not let in
- * is told so, or, if it is silent, nothing.
+ * Call before binding the socket. Destroy the guard (zactor_destroy) after the socket. A refused
+ * peer gets an error, unless `is_silent`.
  */
 enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
     struct report *);

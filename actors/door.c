@@ -17,36 +17,38 @@
 
 enum {
     ENDPOINT_BYTES = 64,
-    PATIENCE_MS = 30000, /* with one that is connected and not welcome yet */
-    LOOK_MS = 1000,      /* for those that used it up */
-    PARTING_MS = 200,    /* at most */
+    PATIENCE_MS = 30000, /* for a connection to be welcomed */
+    LOOK_MS = 1000,      /* interval of the check for that timeout */
+    PARTING_MS = 200,    /* longest wait in door_close() */
     PARTING_NAP_MS = 5,
 };
 
-/* Connected, and not welcome yet. */
+/* A connection that is not welcomed yet. */
 struct guest {
-    UT_hash_handle hh; /* by descriptor; the first has been here longest */
+    UT_hash_handle hh; /* by descriptor; oldest first */
     int descriptor;
     uint64_t since_ms;
 };
 
 /*
- * The monitor tells of a connection before its first message can be heard.  So
- * whoever holds the lock and has heard all that was told knows each guest that
- * spoke, and mistakes none for an earlier one with the same descriptor.
+ * The monitor reports a connection before its first message can be received. So a thread that holds
+ * the lock and has read all events knows every guest that sent a message. The thread never confuses
+ * a guest with an earlier connection that had the same descriptor.
  */
 struct door {
-    void *socket; /* not ours */
+    void *socket; /* not owned */
     pthread_t thread;
-    pthread_mutex_t lock; /* of all below */
-    zsock_t *ear;         /* where the monitor tells */
+    pthread_mutex_t lock; /* protects the fields below */
+    zsock_t *ear;         /* receives the monitor's events */
     struct guest *guests;
     size_t count, most;
-    bool is_full; /* and the log has said so */
+    bool is_full; /* the limit was exceeded and logged */
     bool is_over;
 };
 
-/* A number, the descriptor as it was then; a second frame names the endpoint. */
+/*
+ * A monitor event: its number and the descriptor at that time. A second frame names the endpoint.
+ */
 struct event {
     uint16_t number;
     int descriptor;
@@ -85,9 +87,8 @@ forget(struct door *self, int descriptor)
 }
 
 /*
- * The descriptor may be another's by now, if the peer has hung up meanwhile: then
- * either a file's, which cannot be shut down, or that of a connection that was
- * accepted after this one, and is one too many instead of it.
+ * If the peer has disconnected meanwhile, the descriptor may be in use again. For a file,
+ * shutdown() has no effect. A newer connection is shut down in place of the old connection.
  */
 static void
 on_accepted(struct door *self, int descriptor)
@@ -231,8 +232,8 @@ door_guard(const char *endpoint)
 }
 
 /*
- * A client that learns at once of the last answer and of the end of its connection may find the
- * answer gone: libzmq drops it with the connection (ZMQ_IMMEDIATE).  So there is a while between.
+ * If the last answer and the disconnect reach a client together, libzmq may drop the answer
+ * (ZMQ_IMMEDIATE). So wait briefly before closing.
  */
 static void
 let_read(struct door *self)

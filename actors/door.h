@@ -2,13 +2,12 @@
 #define ACTORS_DOOR_H
 
 /*
- * door - how many may be connected to a socket at once, and for how long unknown.
+ * door - limit the number of connections to a socket, and the time until a peer is accepted.
  *
- * libzmq counts no connections, keeps one that never says a word for ever, and
- * on an ipc endpoint aborts the program when accept(2) finds no descriptor
- * free.  So a thread of its own follows what the socket's monitor tells and
- * shuts down each connection that is one too many, or was not made welcome in
- * time.  The peer's library tries again, and gets in when others have gone.
+ * libzmq does not count connections and keeps a silent connection forever. On an ipc endpoint,
+ * libzmq aborts the program when accept(2) finds no free descriptor. So a separate thread reads the
+ * socket's monitor, and shuts down each connection that exceeds the limit or is not welcomed in
+ * time. The peer's library retries, and succeeds when other peers have left.
  */
 
 #include <stdbool.h>
@@ -16,21 +15,21 @@
 
 struct door;
 
-/* For a ZeroMQ socket of the caller's thread, before it is bound. */
+/* Call before binding. The ZeroMQ socket must belong to the caller's thread. */
 struct door *door_open(void *socket, size_t connections_max);
 
-/* Who is at the other end of this descriptor of the socket's may stay. */
+/* Accept the connection with this descriptor: the peer may stay. */
 void door_welcome(struct door *, int descriptor);
-/* From now on; those that are there stay. */
+/* Change the limit. Existing connections stay. */
 void door_allow(struct door *, size_t connections_max);
 
 /*
- * Leave a bound ipc endpoint to its owner alone, unless the umask is 007: a service with that umask means its group.
- * Other endpoints stay as they are.  False with errno if the mode cannot be set.
+ * Restrict a bound ipc endpoint to its owner, unless the umask is 007: a service with that umask
+ * wants group access. Other endpoints are unchanged. False with errno if the mode cannot be set.
  */
 bool door_guard(const char *endpoint);
 
-/* Before the socket is closed; those who are connected have a moment to read the last answers. */
+/* Call before closing the socket. Peers get a moment to read the last answers. */
 void door_close(struct door **);
 
 #endif

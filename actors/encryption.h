@@ -2,14 +2,14 @@
 #define ACTORS_ENCRYPTION_H
 
 /*
- * encryption - the actor that seals what clients write, before it is promised.
+ * encryption - the actor that encrypts the content from clients before the journal logs it.
  *
- *     hears   SEAL      from the router
- *     says    SEALED
+ *     receives   SEAL      from the router
+ *     sends      SEALED
  *
- * Once for all: the journal, the primary and every encrypted backup get these bytes.
- * It has a thread of its own, so that the router serves others meanwhile.  A file that is
- * too large for one message is sealed as it is staged, by the primary's store
+ * Content is encrypted once: the journal, the primary and every encrypted backup get the same
+ * bytes. The actor has its own thread, so the router can serve other clients meanwhile. The
+ * primary's store encrypts a file that is too large for one message while staging the file
  * (backends/sealed.h).
  */
 

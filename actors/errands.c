@@ -1,5 +1,5 @@
 /*
- * What the journal has asked of others for redirected files, until there is an answer.
+ * errands - the journal's unanswered requests to other actors about redirected files.
  */
 #include "actors/offload_internal.h"
 

@@ -1,6 +1,5 @@
 /*
- * explain - what the policies say of a path, as they would be asked about it by
- * a write of so many bytes now.
+ * explain - how the policies would treat a write of a given size to a path now.
  */
 
 #include "actors/router_internal.h"
@@ -10,7 +9,7 @@
 #include "base/uri.h"
 #include "conf/policy.h"
 
-enum { READERS_BYTES = (1 + BACKUPS_MAX) * 132 }; /* names have 128 at most */
+enum { READERS_BYTES = (1 + BACKUPS_MAX) * 132 }; /* a name has at most 128 bytes */
 
 struct answer {
     char *at;
@@ -25,7 +24,7 @@ add(struct answer *answer, const struct message *message)
     answer->count++;
 }
 
-/* As actors/commits.c counts: cut to those that get it. */
+/* As in actors/commits.c: limited to the backups that get the file. */
 static uint64_t
 required_of(const struct router *self, uint64_t targets)
 {
@@ -58,8 +57,8 @@ add_fates(struct answer *answer, const struct router *self, const struct subject
 }
 
 /*
- * Those that would be asked now, one after the other: "cache, far, primary"; or,
- * instead of the primary, those that keep a file which it has no more.
+ * Name the places that a read would ask now, in order: "cache, far, primary". For a redirected
+ * file, the keepers replace the primary.
  */
 static void
 name_readers(const struct router *self, uint64_t copies, bool is_away,

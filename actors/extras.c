@@ -1,10 +1,11 @@
 /*
- * extras - files that a backup has and the primary does not, though no recorded change removed them.
+ * extras - files that a backup has and the primary does not, though no recorded change removed
+ * them.
  *
- *     recorded as written    missing on the primary: somebody removed it behind the server's back
- *     not recorded           held: nobody knows whose it is
+ *     recorded as written    missing: the removal from the primary bypassed the server
+ *     not recorded           held: the origin of the file is unknown
  *
- * Neither is served or removed.  An operator may have the held ones removed: PRUNE.
+ * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  */
 
 #include "actors/journal_internal.h"
@@ -28,7 +29,7 @@ note_version(void *context, const struct catalog_version *version)
     *(bool *) context = true;
 }
 
-/* A directory in the root is an account's only if something in it was recorded. */
+/* A directory in the root belongs to an account only if a path inside was recorded. */
 static bool
 is_recorded(struct journal *self, const char *path, bool is_directory)
 {
@@ -41,7 +42,7 @@ is_recorded(struct journal *self, const char *path, bool is_directory)
     return found;
 }
 
-/* A change of the path is under way: nobody knows yet what is left there. */
+/* True if a change of the path is in progress, so the final state is unknown. */
 static bool
 is_changing(const struct journal *self, const char *path)
 {
@@ -95,7 +96,7 @@ add_held(void *context, const struct catalog_held *held)
     telling->length += length;
 }
 
-/* ---- what a removal leaves there ------------------------------------------------------- */
+/* ---- files that a removal must keep ---------------------------------------------------- */
 
 bool
 extras_tell(struct journal *self, unsigned backup, const char *path, struct body *body)
@@ -110,7 +111,7 @@ extras_tell(struct journal *self, unsigned backup, const char *path, struct body
     return count < TOLD_MAX;
 }
 
-/* ---- what operators see, and do -------------------------------------------------------- */
+/* ---- queries and commands of operators ------------------------------------------------- */
 
 struct packing {
     struct journal *journal;

@@ -1,14 +1,14 @@
 /*
- * glob - a pattern is translated into a regular expression for PCRE2.
+ * glob - translate a pattern into a regular expression for PCRE2.
  *
- * Names are bytes, so the expression is one of bytes, and what is a character
- * is spelt out: a byte of ASCII, a lead byte with the bytes that continue it,
- * or a stray byte.  A set is a look at what is ahead, then one character:
+ * Names are bytes, so the expression matches bytes and defines a character explicitly: an ASCII
+ * byte, a lead byte with its continuation bytes, or a stray byte. A set is a lookahead followed by
+ * one character:
  *
  *     [aé-]   (?=[a\-]|é) CHARACTER        [!a]   (?![a]) CHARACTER
  *
- * Whether anything below a directory can match is a partial match: "src/" leads
- * to "src/a.c" if the expression has not failed when the text has ended.
+ * A partial match decides whether a path below a directory can match. "src/" may lead to "src/a.c"
+ * if the expression has not failed at the end of the text.
  */
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -28,7 +28,7 @@ enum {
     MATCH_LIMIT = 200000,
     HEAP_LIMIT = 4096, /* KiB */
     BRACES_MAX = 32,
-    PIECE_BYTES = 160, /* what one character of a pattern becomes, at most */
+    PIECE_BYTES = 160, /* longest translation of one pattern character */
 };
 
 struct glob {
@@ -90,12 +90,12 @@ is_next(const struct translation *t, const char *text)
 /* ---- sets ----------------------------------------------------------------------- */
 
 struct set {
-    char ascii[128];      /* 1: in it */
+    char ascii[128];      /* 1: a member */
     struct view wide[64]; /* characters beyond ASCII */
     size_t wide_count;
 };
 
-/* The character at t->at, escaped or not, stepped over; empty if there is none. */
+/* Consume the character at t->at, escaped or not. Empty at the end of the pattern. */
 static struct view
 take_character(struct translation *t)
 {
@@ -150,7 +150,7 @@ add_set(struct translation *t, const struct set *set, bool is_negated)
     for (unsigned char c = 0; c < 128; c++)
         if (set->ascii[c])
             add_literal(t, c);
-    /* A class has at least one member; '/' is in no name. */
+    /* A class needs at least one member, and '/' never occurs in a name. */
     add_text(t, "/]");
     for (size_t i = 0; i < set->wide_count; i++) {
         add_text(t, "|");
@@ -181,7 +181,7 @@ translate_set(struct translation *t, struct report *report)
     return outcome;
 }
 
-/* ---- the rest ----------------------------------------------------------------------- */
+/* ---- other syntax ------------------------------------------------------------------- */
 
 static bool
 begins_part(const struct translation *t)

@@ -4,16 +4,16 @@
 /*
  * glob - patterns over relative paths, such as "docs/chapter-?/{text,notes}.*".
  *
- *     *        any bytes within a name, also none
+ *     *        zero or more bytes within a name
  *     ?        one character within a name
- *     [a-z_]   one of these characters; [!a-z] one that is none of them
- *     {a,b}    a or b, each a pattern
- *     **       as a whole part: any number of directories, also none; at the
- *              end: all that is below.  Within a part: any bytes, also '/'
+ *     [a-z_]   a character in the set; [!a-z] a character not in the set
+ *     {a,b}    the pattern a or the pattern b
+ *     **       as a whole component: zero or more directories; at the end: the
+ *              whole subtree. Within a component: any bytes, including '/'
  *     \x       x itself
  *
- * A name that begins with a dot is like any other.  A character is one of
- * UTF-8, or one byte of what is not UTF-8.  Matching is PCRE2's, with limits.
+ * A leading dot in a name is not special. A character is a UTF-8 sequence, or a single byte of
+ * invalid UTF-8. PCRE2 does the matching, with limits.
  */
 
 #include "base/outcome.h"
@@ -23,14 +23,14 @@ enum { GLOB_BYTES_MAX = 4096 };
 
 struct glob;
 
-/* INVALID_ARGUMENT says what is wrong with the pattern, and where. */
+/* INVALID_ARGUMENT: the report names the error in the pattern and its position. */
 enum outcome glob_open(struct glob **, struct view pattern, struct report *);
 void glob_close(struct glob **);
 
 bool glob_matches(struct glob *, struct view path); /* relative: "src/a.c" */
-/* False if nothing below this directory can match; true may be wrong. */
+/* False if no path below this directory can match. True can be a false positive. */
 bool glob_reaches(struct glob *, struct view directory);
-/* Some path was too much for the limits, so that an answer above may be wrong. */
+/* True if a path exceeded the limits, so an earlier result may be wrong. */
 bool glob_gave_up(const struct glob *);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * grants - what becomes of a change once its paths are its own.
+ * grants - check and commit a change after its claim (the path lock) is granted.
  *
- * Small results ride in the journal: a file of up to journal_body_bytes is
- * committed with its bytes, also when it comes from an append, a truncate or a
- * rename.  Larger ones are staged: those that need nothing of the old file
- * before the claim, so that a slow client holds up nobody; the others behind it.
+ * A resulting file of up to journal_body_bytes goes into the journal with its content, even after
+ * an append, a truncate or a rename. A larger file is staged. If the change needs no old content,
+ * staging comes before the claim, so a slow client blocks no other client. Otherwise, staging comes
+ * after the claim.
  */
 
 #include "actors/router_internal.h"
@@ -47,7 +47,7 @@ commit_patched(struct request *r)
     change_commit_small(r, PUT);
 }
 
-/* The small file that bytes at an offset, or a new size, make of the old one. */
+/* Build a small file from the old file and either new bytes at an offset or a new size. */
 static void
 patch_small(struct request *r, uint64_t head, uint64_t size)
 {
@@ -64,7 +64,7 @@ answer_too_large(struct request *r, uint64_t size)
     request_answer(r, REFUSED, &report);
 }
 
-/* New bytes at `head` of the old file, which keeps what is behind them if `tail`. */
+/* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
 static void
 patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 {
@@ -87,7 +87,7 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
         return;
     }
     upload_begin(r, base, head, r->size, tail);
-    if (length > 0) { /* else the stage expects no piece */
+    if (length > 0) { /* otherwise the stage expects no piece */
         body_move(&whole, &r->body);
         upload_piece(r, &whole, true);
     }
@@ -111,7 +111,7 @@ write_fits(struct request *r, struct entry *old, struct report *report)
     return outcome;
 }
 
-/* Its stage has the mode that the file had before; a MODE that was answered since would be undone. */
+/* The stage has the file's earlier mode, and would undo a MODE that was answered since. */
 static bool
 has_lost_mode(const struct request *r, const struct entry *old)
 {
@@ -226,7 +226,7 @@ granted_make(struct request *r)
         change_commit(r, MKDIR, 0);
 }
 
-/* Its sentences are the client's already. */
+/* The report is already worded for the client. */
 static enum outcome
 target_fits(struct request *r, const struct entry *from, struct report *report)
 {
@@ -261,7 +261,7 @@ move_small(struct request *r)
     change_commit_small(r, RENAME);
 }
 
-/* A file's content goes with the record, so that recovery need not look for it. */
+/* The record carries the file's content, so recovery does not need to find the file. */
 static void
 move_file(struct request *r, const struct entry *from)
 {

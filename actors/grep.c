@@ -9,7 +9,7 @@
 #include <string.h>
 
 enum {
-    MATCH_LIMIT = 200000, /* some milliseconds for one line */
+    MATCH_LIMIT = 200000, /* a few milliseconds per line */
     DEPTH_LIMIT = 10000,
     HEAP_LIMIT = 4096, /* KiB */
     JIT_STACK_LEAST = 32 << 10,
@@ -147,7 +147,7 @@ advance(struct scan *self, size_t bytes)
     self->position.offset += bytes;
 }
 
-/* Not in the middle of a character, if it is UTF-8. */
+/* Truncate a long line, but not inside a UTF-8 character. */
 static struct view
 cut(struct view line)
 {
@@ -176,7 +176,7 @@ search(struct scan *self, struct view line)
     return result == PCRE2_ERROR_NOMATCH ? SCAN_PAUSE : SCAN_GAVE_UP;
 }
 
-/* One line, or as much of it as there is. */
+/* Process one line, or the part that is available. */
 static enum scan_step
 next_line(struct scan *self)
 {

@@ -1,11 +1,11 @@
 /*
- * group - what is appended in one turn is made durable together, and then applied.
+ * group - group commit: make the records of one turn durable together, then apply the changes.
  *
- * When the disk has no space for another segment, nothing of the group is there:
- * its changes are refused, and later ones may find some.  But an ABORT or OWED that
- * was in it belongs to something that has happened.  So it is appended again, and
- * who waits for it waits on: the client whose write the primary refused, and what
- * backups are sent.
+ * If the disk has no space for another segment, the log has no record of the group. The group's
+ * changes are refused, and later changes may succeed. But an ABORT or OWED record (a "note")
+ * describes an event that has already happened. So the note is appended again, and dependent work
+ * keeps waiting: the answer to the client whose write the primary refused, and the sending to
+ * backups.
  */
 
 #include "actors/journal_internal.h"
@@ -19,8 +19,8 @@
 #include <utlist.h>
 
 enum {
-    NOTED_DELAY_MS = 200, /* losing a note repeats a harmless apply, so it may wait */
-    FULL_DELAY_MS = 1000, /* before somebody may have made room */
+    NOTED_DELAY_MS = 200, /* may wait: a lost NOTED only repeats a harmless apply */
+    FULL_DELAY_MS = 1000, /* before the next attempt on a full disk */
     QUICK_BYTES_MAX = 64 << 10,
 };
 
@@ -122,16 +122,16 @@ group_failed(struct journal *self, const struct report *report)
     }
 }
 
-/* ---- once for many ---------------------------------------------------------------- */
+/* ---- group commit ----------------------------------------------------------------- */
 
-/* Another thread would take longer to wake than this takes. */
+/* Such a write is faster than waking another thread. */
 static bool
 is_quick(const struct op *op)
 {
     return op->kind == PUT && !op->stage && op->size <= QUICK_BYTES_MAX;
 }
 
-/* What is alone is done here, if the primary's store has nothing to do; else there. */
+/* Apply a lone quick change in this thread if the primary's store is idle. Otherwise send APPLY. */
 static void
 apply_promised(struct journal *self, const struct op *op)
 {

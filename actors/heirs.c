@@ -1,16 +1,16 @@
 /*
- * heirs - who waits for backups when the journal is replaced.
+ * heirs - hand over the clients that wait for backups when the journal is replaced.
  *
- *     the old one   WAITING, HELD... ──▶ the supervisor keeps them ──▶ the new one's arguments
+ *     old journal   WAITING, HELD... ──▶ the supervisor keeps them ──▶ new journal's arguments
  *
- * A wait hangs on marks (wait.h), and the marks are in the catalog when the old
- * journal ends.  So it says of each wait on which paths it hangs, and the new one
- * hangs it on the marks that these have there.  One that is not there any more was
- * applied, and is not waited for.
+ * A wait is attached to marks, the pending paths of backups (wait.h). The marks are in the catalog
+ * when the old journal ends. So the old journal reports the paths of each wait, and the new journal
+ * attaches the wait to the marks of these paths. A path without a mark was applied, and needs no
+ * waiting.
  *
- * A backup that is no longer configured is waited for no longer, nor one that new
- * policies keep the file from.  If there is none left that could acknowledge, what was
- * asked for is missed, as for a change that no backup gets.
+ * A wait drops a backup that is no longer configured, or that the new policies exclude for the
+ * file. If no remaining backup can acknowledge, the wait fails, as for a change that no backup
+ * gets.
  */
 
 #include "actors/journal_internal.h"
@@ -21,7 +21,7 @@
 
 #include <utlist.h>
 
-/* ---- the old one ---------------------------------------------------------------------- */
+/* ---- the old journal ------------------------------------------------------------------ */
 
 struct leaving {
     struct journal *journal;
@@ -88,7 +88,7 @@ heirs_tell(struct journal *self)
         ledger_each_hold(self->ledger, b, on_hold, &(struct leaving){ self, b });
 }
 
-/* ---- the new one ---------------------------------------------------------------------- */
+/* ---- the new journal ------------------------------------------------------------------ */
 
 struct heir {
     UT_hash_handle hh; /* by request */
@@ -97,9 +97,9 @@ struct heir {
 };
 
 /*
- * New policies may keep its file from a backup that was waited for, and from one that has
- * it already.  It is removed there, and that acknowledges nothing.  The paths it hangs on
- * do not tell: one may be of a whole tree that is owed.
+ * New policies may exclude the file from an awaited backup, even if the backup already has the
+ * file. The file is then removed from the backup, and a removal is no acknowledgement. The paths of
+ * the marks cannot show this case, because a mark may stand for a whole pending tree.
  */
 static void
 let_go(const struct journal *self, struct wait *wait)

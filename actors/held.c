@@ -7,7 +7,7 @@
 struct held {
     struct held *next;
     struct body body;
-    size_t left; /* of its bytes */
+    size_t left; /* bytes not consumed yet */
 };
 
 static size_t

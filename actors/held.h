@@ -2,16 +2,16 @@
 #define ACTORS_HELD_H
 
 /*
- * held - bytes that a backend was given, kept until it has consumed them.
+ * held - keep the bytes given to a backend until the backend has consumed them.
  */
 
 #include "transport/body.h"
 
-struct held; /* the first given first; NULL: none */
+struct held; /* a list, oldest first; NULL: empty */
 
-/* What is to be given now; good until it is consumed. */
+/* Take the body. Returns the bytes for the backend, valid until they are consumed. */
 struct view held_add(struct held **, struct body *take);
-/* As backend.h's consumed() says; returns how many bytes have gone, as bodies go whole. */
+/* Call from consumed() of backend.h. Returns the bytes freed; only whole bodies are freed. */
 size_t held_consume(struct held **, size_t bytes);
 void held_drop(struct held **);
 

@@ -13,22 +13,22 @@
 #include <stdio.h>
 
 enum {
-    SEGMENT_BYTES = 4 << 20, /* so much is logged between two flushes; on disk up to four */
-    FIRST_EPOCH = 1,         /* a log is never opened twice to be written to */
+    SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
+    FIRST_EPOCH = 1,         /* a log is opened for writing only once */
     HEADER_ROOM = 2 * PATH_BYTES_MAX,
-    IDLE_MS = 200,   /* flushed when nothing came for so long */
-    LATE_MS = 5000,  /* or whatever comes */
-    AGAIN_MS = 60000 /* after a failure */
+    IDLE_MS = 200,   /* flush after this time without a new record */
+    LATE_MS = 5000,  /* flush at the latest after this time */
+    AGAIN_MS = 60000 /* the log stays off this long after a failure */
 };
 
 struct intake {
-    char *name;    /* of the backup, for sentences */
-    int root;      /* the backend's */
-    int directory; /* -1: not made yet */
+    char *name;    /* of the backup, for messages */
+    int root;      /* owned by the backend */
+    int directory; /* -1: not created yet */
     struct wal *wal;
     uint64_t seq;
     uint64_t first_segment;
-    uint64_t records; /* since it was empty */
+    uint64_t records; /* since the log was last empty */
     uint64_t first_ms, last_ms;
     uint64_t off_until_ms;
     bool hurries;
@@ -50,7 +50,7 @@ intake_new(const struct backend_kind *kind, struct backend *backend,
     return intake;
 }
 
-/* ---- its files ------------------------------------------------------------------------ */
+/* ---- files ---------------------------------------------------------------------------- */
 
 int
 intake_directory(int root)
@@ -81,7 +81,7 @@ close_files(struct intake *intake)
 {
     wal_close(&intake->wal);
     if (intake->directory >= 0)
-        disk->close(intake->directory); /* and unlocked */
+        disk->close(intake->directory); /* also releases the lock */
     intake->directory = -1;
     intake->records = 0;
     intake->hurries = false;
@@ -114,7 +114,7 @@ intake_free(struct intake **freed)
     *freed = NULL;
 }
 
-/* It would have been redone when the place was opened: somebody else works here. */
+/* Opening the place redid all old records, so this record comes from another process. */
 static enum outcome
 refuse(void *context, const struct wal_record *record, struct report *report)
 {
@@ -139,7 +139,7 @@ open_log(struct intake *intake, struct report *report)
     return wal_open(&intake->wal, &args, refuse, NULL, &found, report);
 }
 
-/* Without the log, every group is flushed; that is slower, and no failure. */
+/* Without the log, every group is flushed. That is slower, but not a failure. */
 static enum outcome
 give_up(struct intake *intake, const struct report *report)
 {
@@ -163,7 +163,7 @@ make_log(struct intake *intake, struct report *report)
     return DONE;
 }
 
-/* ---- its records ---------------------------------------------------------------------- */
+/* ---- records -------------------------------------------------------------------------- */
 
 enum outcome
 intake_add(struct intake *intake, const struct message_apply *apply, struct view content,
@@ -178,7 +178,7 @@ intake_add(struct intake *intake, const struct message_apply *apply, struct view
         return outcome;
     outcome = wal_append(intake->wal, INTAKE_CHANGE, ++intake->seq, (struct view){ header, length },
         content, report);
-    assert(length > 0 && outcome == DONE); /* all that is small fits */
+    assert(length > 0 && outcome == DONE); /* a small change always fits */
     return DONE;
 }
 
@@ -188,14 +188,14 @@ intake_commit(struct intake *intake, struct report *report)
     const uint64_t now = clock_ms();
 
     if (intake->records++ == 0)
-        intake->first_ms = now; /* whatever becomes of it: it may be there after a crash */
+        intake->first_ms = now; /* even a failed commit may survive a crash */
     intake->last_ms = now;
     if (wal_commit(intake->wal, report) == DONE)
         return DONE;
     return give_up(intake, report);
 }
 
-/* The segments before this one say nothing any more; if they stay, they take room. */
+/* Release the earlier segments, which are obsolete. A failure only wastes space. */
 static void
 release(struct intake *intake)
 {
@@ -226,7 +226,7 @@ intake_flushed(struct intake *intake, struct report *report)
     return DONE;
 }
 
-/* ---- its state ------------------------------------------------------------------------ */
+/* ---- state ---------------------------------------------------------------------------- */
 
 bool
 intake_is_empty(const struct intake *intake)

@@ -1,9 +1,8 @@
 /*
- * What a crash left in the log of a place, done again.
+ * Redo the changes that a crash left in the log of a place.
  *
- * All records are read before the first is redone, so a log that cannot be
- * read changes nothing.  Of each path only the last one counts, in the order of
- * these: the place never shows again what it showed before.
+ * All records are read before the first redo, so an unreadable log changes nothing. Only the last
+ * record of each path is redone, in log order. So the place never returns to an older state.
  */
 
 #include "actors/intake_internal.h"
@@ -17,9 +16,9 @@
 #include <errno.h>
 #include <uthash.h>
 
-enum { NO_EPOCH = 2, SMALL_BYTES = 8192 }; /* nothing is written */
+enum { NO_EPOCH = 2, SMALL_BYTES = 8192 }; /* placeholders: a redo writes no records */
 
-/* The last record of a path; uthash keeps them in the order in which they were added. */
+/* The last record of a path. uthash keeps the insertion order. */
 struct record {
     UT_hash_handle hh;
     struct message_apply apply; /* its views point into `data` */
@@ -120,15 +119,15 @@ read_log(struct redoing *self, int directory, struct report *report)
     return outcome;
 }
 
-/* ---- doing ---------------------------------------------------------------------------- */
+/* ---- redo ----------------------------------------------------------------------------- */
 
-/* What it removed stands in the way of nothing: later records have filled or removed it. */
+/* Harmless refusals. A REMOVE is obsolete if later records filled or removed the directory. */
 static bool
 is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
 {
     if (outcome == REFUSED && kind == REMOVE)
         return cause == CAUSE_DIRECTORY_NOT_EMPTY || cause == CAUSE_NOT_A_DIRECTORY;
-    return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* nor was it then */
+    return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* refused before, too */
 }
 
 static enum outcome
@@ -153,7 +152,7 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
 }
 
 struct flushing {
-    struct flush flush; /* first */
+    struct flush flush; /* must be the first member */
     enum outcome outcome;
     struct report *report;
 };
@@ -189,7 +188,7 @@ redo_all(struct redoing *self, const char *name, struct report *report)
     return flushing.outcome;
 }
 
-/* Say whose log, and that acknowledged changes are in it. */
+/* Add the backup's name to the report, and say that the log has acknowledged changes. */
 static enum outcome
 failed(const struct backend_args *args, struct report *report)
 {

@@ -1,8 +1,8 @@
 /*
- * The journal - changes are promised in batches, and applied once they are durable.
+ * The journal - log changes in batches, and apply them when they are durable.
  *
- * Handlers append; settling makes all that was appended durable at once, hands
- * it to the primary, and then sends each backup what it is owed and can take.
+ * Handlers append records. journal_settled() makes the new records durable together and sends the
+ * changes to the primary. Then each backup gets as many pending changes as it can take.
  */
 
 #include "actors/journal_internal.h"
@@ -17,7 +17,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between two lines about one backup */
+enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between lines about a backup */
 
 void
 journal_break(struct journal *self, const struct report *report)
@@ -32,7 +32,7 @@ journal_break(struct journal *self, const struct report *report)
 
 /* ---- the primary and the backups ------------------------------------------------- */
 
-/* As COMMIT, PROMISE and APPLY have it. */
+/* The field `kind` of COMMIT, PROMISE and APPLY. */
 uint64_t
 journal_kind(const struct op *op)
 {
@@ -84,7 +84,7 @@ journal_done_seq(const struct journal *self)
     return self->ops ? self->ops->seq - 1 : self->next_seq - 1;
 }
 
-/* The primary makes durable what it was told before. */
+/* Ask the primary to make all changes sent earlier durable. */
 void
 journal_flush(struct journal *self, enum ticket ticket)
 {
@@ -93,8 +93,8 @@ journal_flush(struct journal *self, enum ticket ticket)
 }
 
 /*
- * A backup that has a bad time fails thousands of times; one line a second says so.  Where a
- * cause stays, its probes fail for days: the lines become fewer.
+ * A backup in trouble fails thousands of times, so log at most one line per second. With a lasting
+ * cause, probes fail for days, so the interval grows.
  */
 void
 journal_log_failure(struct journal *self, unsigned backup, const struct message_applied *m)
@@ -163,7 +163,7 @@ on_flushed(void *arg, struct envelope *envelope)
     const struct message_flushed *m = &envelope_message(envelope)->flushed;
     struct journal *self = arg;
 
-    /* Nor will it be again, for a place that is open: the next checkpoint finds out. */
+    /* After a failed flush, an open place never flushes again. The next checkpoint detects this. */
     if (m->store == 0 && m->outcome != DONE && self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
     if (m->ticket & OWN_ATTEMPT) {
@@ -171,19 +171,19 @@ on_flushed(void *arg, struct envelope *envelope)
         return;
     }
     if (m->ticket >> 8 != self->epoch)
-        return; /* a former journal's: it says nothing of what we told the primary */
+        return; /* for a previous journal: says nothing about our changes */
     if ((m->ticket & 0xff) == TICKET_RENAME)
         rename_flushed(self, m);
     else
         checkpoint_flushed(self, m);
 }
 
-/* ---- what backups are sent ------------------------------------------------------- */
+/* ---- sending to backups ---------------------------------------------------------- */
 
 static void
 tell_apply(struct journal *self, unsigned backup, const struct order *order)
 {
-    /* All bodies are that we have in memory. */
+    /* With encryption, every body in memory is encrypted. */
     const uint64_t sealed = order->body && is_sealing(&self->primary.sealed) ? BODY_IS_SEALED : 0;
     char name[STORE_NAME_BYTES];
     struct message message = {
@@ -265,7 +265,7 @@ earlier(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
-/* Nothing that is owed for sure only when the journal has it. */
+/* Do not send before the OWED records are durable: a crash could forget these pending paths. */
 static bool
 may_send(const struct journal *self)
 {
@@ -351,7 +351,7 @@ journal_close(void *arg)
     older_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
-        wal_commit(self->wal, &report); /* notes; losing them costs a repetition */
+        wal_commit(self->wal, &report); /* notes; a lost note only repeats work */
     wal_close(&self->wal);
     if (self->directory_fd >= 0)
         disk->close(self->directory_fd);

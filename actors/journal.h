@@ -2,22 +2,22 @@
 #define ACTORS_JOURNAL_H
 
 /*
- * journal - the actor that keeps every promise.
+ * journal - the actor that makes changes durable and gets them applied everywhere.
  *
- *     hears   COMMIT AWAIT REVIVE SURVEY    from the router
- *             ROUTE RECALL                  likewise
- *             APPLIED FLUSHED               from the stores
- *             WALKED LOCATE                 from the reader
- *             SCRIBED                       from the scribe
- *             RETURNED                      from the hub
- *             SETTLE                        from the supervisor
- *     says    COMMITTED SURVEYED ROUTED     to the router
- *             OFFLOAD RECALLED              likewise
- *             APPLY FLUSH                   to the stores
- *             WALK LOCATED                  to the reader
- *             SHEET PUBLISH                 to the scribe
- *             SERVING FATAL FINISHED        to the supervisor
- *             WAITING HELD                  likewise, for a journal after this one
+ *     receives  COMMIT AWAIT REVIVE SURVEY    from the router
+ *               ROUTE RECALL                  from the router
+ *               APPLIED FLUSHED               from the stores
+ *               WALKED LOCATE                 from the reader
+ *               SCRIBED                       from the scribe
+ *               RETURNED                      from the hub
+ *               SETTLE                        from the supervisor
+ *     sends     COMMITTED SURVEYED ROUTED     to the router
+ *               OFFLOAD RECALLED              to the router
+ *               APPLY FLUSH                   to the stores
+ *               WALK LOCATED                  to the reader
+ *               SHEET PUBLISH                 to the scribe
+ *               SERVING FATAL FINISHED        to the supervisor
+ *               WAITING HELD                  to the supervisor, for the next journal
  *
  *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
  *                                                   │ APPLIED
@@ -25,16 +25,16 @@
  *                                                   ▼
  *                                     ledger ──▶ APPLY to the backups
  *
- * A change is promised when its record is durable, and only then applied.  If
- * the primary refuses it, an ABORT record is made durable before the client
- * hears so: recovery never brings it back.  Records are needed until a
- * checkpoint: the primary flushed, and what backups lack saved in the catalog.
+ * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
+ * an ABORT record is made durable before the client gets the error. So recovery never repeats the
+ * change. Records are needed until a checkpoint has flushed the primary and saved the backups'
+ * queues (the ledger) in the catalog.
  *
- * Applying a record again is harmless, because it carries its content (in it,
- * or staged until the checkpoint) and says what shall be, not what to do.  The
- * exception is a RENAME of a directory, whose content is wherever it was: all
- * before it is made durable first, recovery begins with the last one, and does
- * it only if the directory it names is still where it was.
+ * Applying a record again is harmless. A record describes a state, not an action, and its content
+ * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,
+ * which carries no content. All earlier changes are made durable before such a rename. Recovery
+ * begins with the last directory rename, and repeats the rename only if the directory still has its
+ * old name.
  */
 
 #include "actors/actor.h"
@@ -46,25 +46,25 @@ struct journal_args {
     const struct conf *conf;
     const char *directory; /* {workspace}/.knarr */
     const struct backend_kind *primary_kind;
-    struct backend_args primary; /* to look, during recovery */
-    struct loan *loan;           /* of its store's handle; or NULL */
+    struct backend_args primary; /* for lookups during recovery */
+    struct loan *loan;           /* the handle of the primary's store; or NULL */
     struct journal_backup {
         const char *name;
         const struct backend_kind *kind;
-        const char *place_id; /* of the marker at its place, or "" */
+        const char *place_id; /* from the place's marker, or "" */
         bool receives;
         bool serves_reads;
-        bool has_history;         /* it gets files that are older than itself */
-        bool is_fresh;            /* known to be empty: it keeps nothing over a restart */
-        bool refills;             /* and is to be filled again from the primary */
-        struct backend_args args; /* to look, when the catalog does not know what it keeps */
+        bool has_history;         /* gets files that are older than the backup */
+        bool is_fresh;            /* known to be empty: a restart loses its files */
+        bool refills;             /* and is then filled again from the primary */
+        struct backend_args args; /* for lookups of kept files that the catalog does not know */
     } backups[BACKUPS_MAX];
     unsigned backup_count;
-    uint64_t since;  /* change numbers go on above this one */
-    bool has_scribe; /* OpenViking is told what backups lack */
+    uint64_t since;  /* new change numbers start above this number */
+    bool has_scribe; /* export the pending paths for OpenViking */
     /*
-     * The router and the primary's store have gone on without a journal; and what
-     * the one before said of those who wait: its WAITINGs and HELDs, as they came.
+     * is_successor: this journal replaces another journal, while the router and the primary's store
+     * continue. `told` has the previous journal's WAITING and HELD messages, in order.
      */
     bool is_successor;
     struct envelope *const *told;
@@ -72,8 +72,8 @@ struct journal_args {
 };
 
 /*
- * The primary is a copy of a backup now, made while no server runs.  The next start compares all
- * backups with it, and does without content that was staged on the lost primary.
+ * Record that the primary was restored from a backup while no server ran. The next start compares
+ * all backups with the primary, and does not expect the staged content of the lost primary.
  */
 struct catalog;
 enum outcome journal_expect_restored(struct catalog *, struct report *);

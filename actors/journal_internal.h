@@ -2,29 +2,29 @@
 #define ACTORS_JOURNAL_INTERNAL_H
 
 /*
- * The journal's own state, shared by
+ * The journal's state, shared by
  *
  *     journal.c         the actor: group commit, sending
- *     group.c           what is made durable together
- *     promises.c        from a COMMIT to its record, and what the primary answers
- *     checkpoint.c      when records may go
- *     recovery_open.c   what a start opens
- *     recovery.c        what a start finds and does
+ *     group.c           records that are made durable together
+ *     promises.c        from a COMMIT to its record, and the primary's answer
+ *     checkpoint.c      releasing old records
+ *     recovery_open.c   opening the journal's state at a start
+ *     recovery.c        recovery: the cases and their actions
  *     versions.c        the newest change of each path
- *     survey.c          what operators and waiters are told
+ *     survey.c          answers to operators and waiting clients
  *     routes.c          which backups may answer a read
- *     sheets.c          which directories OpenViking is told of
- *     away.c            redirected files: what is known of them
- *     offload.c         and how they leave the primary, and come back
- *     litter.c          and what backups keep of them for nobody
- *     maps.c            and what OpenViking is told of them
- *     compare.c         what is found where a backup is compared with the primary
+ *     sheets.c          which directories get a sync log for OpenViking
+ *     away.c            redirected files: their rows in the catalog
+ *     offload.c         redirected files: moving content from the primary, and back
+ *     litter.c          redirected files: garbage content on backups
+ *     maps.c            redirected files: the maps for OpenViking
+ *     compare.c         findings when a backup is compared with the primary
  *     extras.c          files that only a backup has
- *     arrange.c         files that go to where policies have them by now
- *     older.c           files that a backup leaves out, as they are older
- *     outages.c         what the log says of a backup that is down
+ *     arrange.c         migration of files to match the current policies
+ *     older.c           files that a backup omits, because they are older than the backup
+ *     outages.c         log lines about a backup that is down
  *     silence.c         a backup whose place hangs
- *     heirs.c           who waits, when another journal follows
+ *     heirs.c           handing waiting clients over to the next journal
  */
 
 #include "actors/catalog.h"
@@ -37,14 +37,14 @@
 
 enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_OWED = 4 };
 
-enum { RECORD_HEADER_ROOM = 16384 }; /* bytes of a packed PROMISE: three paths and some */
+enum { RECORD_HEADER_ROOM = 16384 }; /* bytes of a packed PROMISE: three paths and a bit more */
 
 enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
 
-/* Attempts that are not seqs: changes of the journal's own on the primary. */
+/* Marks an attempt number that is not a seq: the journal's own changes on the primary. */
 #define OWN_ATTEMPT (UINT64_C(1) << 63)
 
-/* A question of older.c to the reader. */
+/* Marks a request from older.c to the reader. */
 #define OLDER_TICKET (UINT64_C(3) << 62)
 
 /* A change between its COMMIT and the primary's answer. */
@@ -55,24 +55,24 @@ struct op {
     enum change_kind kind;
     char *path, *to, *stage;
     uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
-    uint64_t kept; /* STUB, and RENAME of one */
+    uint64_t kept; /* content id: for STUB, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash, is_sealed; /* the body is */
-    bool is_anew;             /* RECALL: as it says */
-    struct body body;         /* of a STUB: its keepers */
-    struct report report;     /* aborted: why */
+    bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
+    bool is_anew;             /* RECALL: the field `anew` */
+    struct body body;         /* of a STUB: the keepers */
+    struct report report;     /* the reason for an abort */
     enum outcome outcome;
 };
 
-/* A stage that a checkpoint makes needless. */
+/* A stage file to remove after a checkpoint. */
 struct stage_left {
     struct stage_left *next;
     uint64_t seq;
     char path[];
 };
 
-/* A record that must be there, and is not durable yet. */
+/* A record that must reach the log and is not durable yet. */
 struct note {
     struct note *next;
     enum record_type type;
@@ -80,69 +80,69 @@ struct note {
     char bytes[];
 };
 
-/* What was not logged of a backup's failures, so as not to flood. */
+/* Limits the rate of log lines about a backup's failures. */
 struct failure_log {
     uint64_t untold, quiet_ms, quiet_until_ms;
 };
 
-/* A backup is down, or has not yet what was changed meanwhile; actors/outages.c. */
+/* A backup is down, or still catching up afterwards; actors/outages.c. */
 struct outage {
-    uint64_t since_ms; /* 0: there is none */
-    uint64_t up_ms;    /* since when it is up again, or 0 */
-    uint64_t look_ms;  /* when to look how far it is */
-    uint64_t applied;  /* as it counted when that began */
+    uint64_t since_ms; /* 0: no outage */
+    uint64_t up_ms;    /* when the backup came up again, or 0 */
+    uint64_t look_ms;  /* time of the next progress check */
+    uint64_t applied;  /* the backup's count of applied changes when the outage began */
 };
 
-/* A backup's store was asked and has said nothing since; actors/silence.c. */
+/* A backup's store has not answered a probe yet; actors/silence.c. */
 struct silence {
-    uint64_t since_ms; /* 0: it has answered */
-    uint64_t ask_ms;   /* when to ask it again */
+    uint64_t since_ms; /* 0: the store has answered */
+    uint64_t ask_ms;   /* time of the next probe */
 };
 
-struct errand; /* something asked of a backup, or of the router, for a redirected file */
+struct errand; /* a request to a backup or the router about a redirected file */
 
-/* Redirected files that are on their way. */
+/* Transfers of redirected files. */
 struct moves {
-    bool are_used;    /* policies redirect some, or did */
-    uint64_t swept;   /* backups that were told what is still wanted */
-    uint64_t unswept; /* those that are to be told again after the next checkpoint */
-    uint64_t made_up; /* the last name of content that no change has given it */
-    uint64_t doubted; /* an open file up to this change may have a keeper that nobody knows */
+    bool are_used;    /* policies redirect files, now or in the past */
+    uint64_t swept;   /* backups that got the list of content that is still needed */
+    uint64_t unswept; /* backups that need the list again after the next checkpoint */
+    uint64_t made_up; /* the last generated content id */
+    uint64_t doubted; /* an open file up to this change may have an unknown keeper */
     struct errand *errands;
-    size_t recalls;                         /* of them, files that are coming back */
-    uint64_t resting_until_ms[BACKUPS_MAX]; /* a backup that has failed an errand */
-    uint64_t unfit_until_ms[BACKUPS_MAX];   /* one that can keep nothing; all else it may do */
-    uint64_t due_ms;              /* when to look at them again; UINT64_MAX: nothing is open */
-    uint64_t rest_ms;             /* the last wait for that */
-    uint64_t after, litter_after; /* where to go on */
-    uint64_t tidy_after;          /* the same; UINT64_MAX: there is nothing to tidy up */
+    size_t recalls;                         /* errands that bring a file back */
+    uint64_t resting_until_ms[BACKUPS_MAX]; /* backoff after a failed errand */
+    uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other errands may go */
+    uint64_t due_ms;              /* time of the next check; UINT64_MAX: no file is open */
+    uint64_t rest_ms;             /* the last delay between checks */
+    uint64_t after, litter_after; /* where to continue */
+    uint64_t tidy_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
     struct map *maps;             /* directories whose map is out of date */
-    struct op *later; /* to be noted when the checkpoint under way is made; see away.c */
+    struct op *later;             /* deferred until the current checkpoint ends; see away.c */
 };
 
-/* Files that go to where policies have them by now; see arrange.c. */
+/* The migration of files to match the current policies; see arrange.c. */
 struct arranging {
-    bool is_on, is_asked; /* for a page of the primary's tree */
-    bool is_through;      /* the last page has come */
-    bool is_right;        /* this time nothing was wrong so far */
-    bool is_over;         /* and no more is to come: it has ended when a checkpoint says so */
+    bool is_on, is_asked; /* is_asked: a page of the primary's tree is requested */
+    bool is_through;      /* the last page has arrived */
+    bool is_right;        /* this pass has found no wrong file so far */
+    bool is_over;         /* the last pass is done; the next checkpoint ends the migration */
     char *after;          /* where the next page begins, or NULL */
-    size_t checks;        /* of backups, under way */
+    size_t checks;        /* checks of backups in progress */
     uint64_t moved;
-    uint64_t request; /* the router's, to be answered when the wish is durable; or 0 */
+    uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
     uint64_t due_ms, rest_ms;
-    unsigned failures; /* in a row, to get the next page */
-    uint64_t since;    /* the last change before this time through */
-    uint64_t closed;   /* directories that could not be listed, this time through */
-    char *closed_last; /* of those, or NULL */
+    unsigned failures; /* consecutive failures to get the next page */
+    uint64_t since;    /* the last change before this pass */
+    uint64_t closed;   /* directories that this pass could not list */
+    char *closed_last; /* the last such directory, or NULL */
 };
 
-/* Files that were there before a backup that leaves them out. */
+/* Files that a backup omits, because they are older than the backup. */
 struct older {
-    bool is_counting, is_asked; /* for a page of the primary's tree */
+    bool is_counting, is_asked; /* is_asked: a page of the primary's tree is requested */
     char *after;                /* where the next page begins, or NULL */
     uint64_t due_ms;
-    uint64_t files, than_seq; /* those are older than this change; 0: none is left out */
+    uint64_t files, than_seq; /* the files are older than this change; 0: none is omitted */
 };
 
 struct journal {
@@ -150,7 +150,7 @@ struct journal {
     const struct conf *conf;
     const struct backend_kind *primary_kind;
     struct backend_args primary;
-    struct loan *loan; /* of its store's handle, or NULL */
+    struct loan *loan; /* the handle of the primary's store, or NULL */
     struct journal_backup backups[BACKUPS_MAX];
     uint32_t ids[BACKUPS_MAX]; /* stable, by index */
     unsigned backup_count;
@@ -160,45 +160,45 @@ struct journal {
     struct outage outages[BACKUPS_MAX];
     struct silence silences[BACKUPS_MAX];
     struct older older[BACKUPS_MAX];
-    uint64_t excluded[BACKUPS_MAX]; /* changes that policy kept from it */
+    uint64_t excluded[BACKUPS_MAX]; /* changes that a policy excluded, per backup */
     struct wal *wal;
     struct catalog *catalog;
     struct ledger *ledger;
     uint64_t next_seq;
     uint64_t next_own;
-    uint64_t epoch; /* of this run, or after this reload */
+    uint64_t epoch; /* new for each start and each reload */
 
-    struct op *ops;      /* promised, not yet answered by the primary */
+    struct op *ops;      /* logged, not yet answered by the primary */
     struct op *group;    /* appended, not yet durable */
-    struct op *aborted;  /* their ABORT is appended, not yet durable */
-    struct op *deferred; /* behind the rename of a directory */
-    struct op *renaming; /* waits for all before it to be durable */
-    bool rename_asks;    /* for that flush, once the group is applied */
+    struct op *aborted;  /* the ABORT is appended, not yet durable */
+    struct op *deferred; /* waiting for a directory rename */
+    struct op *renaming; /* waits until all earlier changes are durable */
+    bool rename_asks;    /* request that flush after the group is applied */
     struct wait *waits;
     struct stage_left *stages;
     bool is_broken;
 
-    uint64_t noted_ms;      /* since when applied changes wait to be made durable; 0: none do */
-    bool has_owed;          /* what journal_owe appended is not durable yet */
-    struct note *notes;     /* each ABORT and OWED that is not */
-    uint64_t full_until_ms; /* there was no space for another segment; 0: there was */
+    uint64_t noted_ms;      /* time of the oldest NOTED that is not durable; 0: none */
+    bool has_owed;          /* a record of journal_owe is not durable yet */
+    struct note *notes;     /* the ABORT and OWED records that are not durable yet */
+    uint64_t full_until_ms; /* retry time after no space for a new segment; 0: not full */
 
-    uint64_t checkpoint_seq; /* the last one's */
-    bool is_checkpointing;   /* one is under way */
-    bool has_maps;           /* and they are written */
-    uint64_t pending_seq;    /* and goes up to here */
+    uint64_t checkpoint_seq; /* of the last checkpoint */
+    bool is_checkpointing;   /* a checkpoint is in progress */
+    bool has_maps;           /* its maps are written */
+    uint64_t pending_seq;    /* its last change */
     uint64_t pending_segment;
-    bool is_finishing; /* the supervisor waits for the last one */
-    uint64_t pause;    /* that it is for, or 0 */
-    uint64_t settle;   /* the pause that somebody prepares by a checkpoint, or 0 */
-    bool is_successor; /* of another journal, while the rest of the server goes on */
-    uint64_t dirty_ms; /* when the first change after the last checkpoint was promised */
+    bool is_finishing; /* the supervisor waits for the last checkpoint */
+    uint64_t pause;    /* the pause that needs that checkpoint, or 0 */
+    uint64_t settle;   /* the pause that a checkpoint prepares (SETTLE), or 0 */
+    bool is_successor; /* replaces another journal while the server continues */
+    uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
 
-    uint64_t spared; /* backups that nobody compares or reads in this run; see recovery.c */
+    uint64_t spared; /* backups that are not compared or read in this run; see recovery.c */
     struct moves moves;
     struct arranging arranging;
-    struct redo *redo;     /* recovery is under way, or NULL */
-    struct sheets *sheets; /* or NULL: nothing is written for OpenViking */
+    struct redo *redo;     /* the recovery in progress, or NULL */
+    struct sheets *sheets; /* NULL: no export for OpenViking */
 };
 
 /* journal.c */
@@ -206,7 +206,7 @@ void journal_break(struct journal *, const struct report *);
 uint64_t journal_kind(const struct op *);
 void journal_apply(struct journal *, const struct op *, uint64_t attempt);
 void journal_flush(struct journal *, enum ticket);
-/* The last change that the primary has, with all before it: those under way come behind. */
+/* The primary has every change up to this seq. Changes in progress have higher numbers. */
 uint64_t journal_done_seq(const struct journal *);
 void journal_own_change(struct journal *, enum change_kind, const char *path);
 void journal_log_failure(struct journal *, unsigned backup, const struct message_applied *);
@@ -215,7 +215,7 @@ void journal_log_failure(struct journal *, unsigned backup, const struct message
 void group_commit(struct journal *);
 uint64_t group_due_ms(const struct journal *);
 void group_forget_notes(struct journal *);
-/* The journal goes on: there was only no space for its next segment. */
+/* True if the failure was only no space for the next segment. The journal can continue. */
 bool journal_is_full(const struct journal *, const struct report *);
 void journal_append_note(struct journal *, enum record_type, const struct message *);
 void journal_append_noted(struct journal *, unsigned backup, uint64_t seq);
@@ -228,23 +228,26 @@ void primary_applied(struct journal *, const struct message_applied *);
 void ask_rename(struct journal *);
 void rename_flushed(struct journal *, const struct message_flushed *);
 /*
- * A backup has something else at the path than the primary, by no change that a start would find in
- * the journal.  `kind` as for ledger_compare: PUT, or REMOVE_TREE for all that is below, too.
+ * Enqueue a path where a backup differs from the primary, although recovery would find no such
+ * change in the journal. `kind` as for ledger_compare: PUT, or REMOVE_TREE to include the subtree.
  */
 void journal_owe(struct journal *, unsigned backup, enum change_kind, const char *path,
     uint64_t size);
-/* The record of that alone: the ledger knows. */
+/* Like journal_owe, but only append the record: the ledger already has the path. */
 void journal_note_owed(struct journal *, unsigned backup, enum change_kind, const char *path,
     uint64_t size);
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
-/* Their stable ids, 4 bytes each, little-endian; returns how many bytes. */
+/* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
 size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
-/* Of the backups named by their stable ids, those that there are. */
+/* Convert stable ids to a set of backups. Ids that are not configured are ignored. */
 uint64_t journal_targets(const struct journal *, struct view ids);
 
 /* versions.c */
 void version_note(struct journal *, const struct op *);
-/* For who fetches the file, and tells others what it has; nothing if it is small, or not known. */
+/*
+ * Put the file's hash into the body, for a store that fetches the file and passes the hash on. The
+ * body stays empty if the file is small or the hash is unknown.
+ */
 void version_tell_hash(struct journal *, const char *path, uint64_t size, struct body *);
 
 /* checkpoint.c */
@@ -257,8 +260,9 @@ void checkpoint_flushed(struct journal *, const struct message_flushed *);
 /* recovery_open.c */
 enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);
 /*
- * Whose place that is, by index; backup_count: nobody's.  A store that hung when it was replaced may speak late,
- * and its number is another backup's by now: so the name counts, if it still means the same place.
+ * The index of the backup with this name and place; backup_count: none. A store that hung during a
+ * reload may send late, when its index belongs to another backup. So the name decides, if the name
+ * still means the same place.
  */
 unsigned backup_at(const struct journal *, struct view name, struct view place);
 void on_placed(void *, struct envelope *);
@@ -276,9 +280,9 @@ size_t routes_fresh(struct journal *, const char *path, char order[BACKUPS_MAX])
 /* sheets.c */
 void sheets_open(struct journal *);
 void sheets_close(struct journal *);
-/* The global state names this one. */
+/* OpenViking's global state has this number as the next change. */
 void sheets_foretold(struct journal *, uint64_t next_seq);
-/* There is a log that says that something is lacking. */
+/* The directory has a sync log that lists pending paths. */
 void sheets_found(struct journal *, const char *directory);
 void sheets_moved(struct journal *, const char *path, const char *to);
 void on_scribed(void *, struct envelope *);
@@ -290,19 +294,19 @@ bool sheets_finished(struct journal *);
 
 /* away.c */
 void away_open(struct journal *);
-/* A change that the primary has, in the books of redirected files. */
+/* Update the table of redirected files for a change that the primary has applied. */
 void away_note(struct journal *, const struct op *);
-/* What failed there may have been done all the same, and the stub hides it. */
+/* A failed change of the path may have been applied anyway, hidden by the stub. */
 void away_doubt(struct journal *, const char *path);
 void on_left(void *, struct envelope *); /* litter.c */
-/* A name for content that no change has given one: above all seqs, and new. */
+/* Generate an id for content without a change number: new, and above every seq. */
 uint64_t kept_made_up(struct journal *);
-uint64_t kept_now(void); /* above all of those that were made up until now */
-/* What had to wait for the end of a checkpoint. */
+uint64_t kept_now(void); /* above every id generated so far */
+/* Process the changes and recalls that waited for the end of a checkpoint. */
 void away_catch_up(struct journal *);
-/* A STUB may be promised: nothing has changed since it was asked for; its keepers go with it. */
+/* Check that the file has not changed since the STUB was requested, and add the keepers to `op`. */
 enum outcome away_check(struct journal *, struct op *, struct report *);
-/* Tell the primary which stubs there are. */
+/* Pass the list of stubs to the primary's backend. */
 enum outcome away_load(struct journal *, struct report *);
 void on_locate(void *, struct envelope *);
 void on_recall(void *, struct envelope *);
@@ -312,37 +316,36 @@ void on_recall(void *, struct envelope *);
 enum map_state {
     MAP_IS_CURRENT,
     MAP_IS_OLD,
-    MAP_IS_FROZEN, /* it may say what nobody else does */
+    MAP_IS_FROZEN, /* may have information that exists nowhere else */
 };
-void map_changes(struct journal *, const char *path); /* a stub at path came or went */
-/* Likewise, but nothing in the journal says so: it is written only when the catalog has it. */
+void map_changes(struct journal *, const char *path); /* a stub was added or removed at path */
+/* Like map_changes, but without a journal record: write the map only after the catalog commits. */
 void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
-void map_freeze(struct journal *, const char *directory); /* it stays as it is in this run */
-bool maps_are_frozen(const struct journal *);             /* some are */
+void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
+bool maps_are_frozen(const struct journal *);             /* at least one map */
 bool maps_write(
-    struct journal *); /* before the last flush of a checkpoint; false: there is none to write */
-void map_noted(struct journal *, const char *path, enum outcome); /* of the map itself */
+    struct journal *); /* before the last flush of a checkpoint; false: no map to write */
+void map_noted(struct journal *, const char *path, enum outcome); /* a map's write has ended */
 void maps_open(struct journal *);
-/* A checkpoint is about to: of what it has, these maps do not tell all. */
+/* Call before a checkpoint commits: record the maps that are not up to date. */
 void maps_commit(struct journal *);
 void maps_committed(struct journal *);
-enum map_state map_state(struct journal *,
-    const char *directory); /* as the last checkpoint has it */
+enum map_state map_state(struct journal *, const char *directory); /* at the last checkpoint */
 void map_write_later(struct journal *, const char *directory);
 void maps_free(struct journal *);
 
 /* offload.c */
 void moves_soon(struct journal *);
-uint64_t moves_work(struct journal *);                                /* when it is due again */
-bool moves_applied(struct journal *, const struct message_applied *); /* false: not theirs */
+uint64_t moves_work(struct journal *); /* returns the next due time */
+bool moves_applied(struct journal *, const struct message_applied *); /* false: not for an errand */
 void moves_flushed(struct journal *, const struct message_flushed *);
-/* A change of the primary that nobody was promised: a map. */
+/* Write a map on the primary. The change is not logged in the journal. */
 void moves_note(struct journal *, const char *path, const struct message_apply *,
     struct body *take_body);
 void moves_free(struct journal *);
 void moves_recall(struct journal *, const struct op *);
-/* What the backup with that id kept, this one does: it is the same place. */
+/* `backup` inherits the content kept by the backup `id`, because both are the same place. */
 void moves_inherit(struct journal *, uint32_t id, unsigned backup);
 
 /* litter.c */
@@ -351,23 +354,23 @@ void litter_committed(struct journal *);
 /* arrange.c */
 void arrange_open(struct journal *);
 void arrange_close(struct journal *);
-void arrange_commits(struct journal *); /* a checkpoint is about to */
+void arrange_commits(struct journal *); /* before a checkpoint commits */
 void arrange_committed(struct journal *);
 void on_rearrange(void *, struct envelope *);
 void arrange_walked(struct journal *, const struct message_walked *, struct view places);
-uint64_t arrange_work(struct journal *); /* when it is due again */
-uint64_t outages_work(struct journal *); /* the same */
+uint64_t arrange_work(struct journal *); /* returns the next due time */
+uint64_t outages_work(struct journal *); /* returns the next due time */
 
 /* older.c */
 void older_know(struct journal *, unsigned backup, bool is_counted);
-uint64_t older_work(struct journal *); /* the same */
+uint64_t older_work(struct journal *); /* returns the next due time */
 void older_walked(struct journal *, const struct message_walked *, struct view places);
 bool older_has(const struct journal *, unsigned backup, const struct catalog_version *);
 void older_close(struct journal *);
 
 /* silence.c */
-uint64_t silence_work(struct journal *);                /* the same */
-void silence_broken(struct journal *, unsigned backup); /* its store has said something */
+uint64_t silence_work(struct journal *);                /* returns the next due time */
+void silence_broken(struct journal *, unsigned backup); /* the store has sent a message */
 
 /* compare.c */
 void on_walked(void *, struct envelope *);
@@ -375,10 +378,10 @@ void on_passed(void *, struct envelope *);
 
 /* extras.c */
 void on_extra(void *, struct envelope *);
-/* The files that a backup holds below the path, each with its NUL; false: too many to tell. */
+/* Pack the backup's held files below the path, each with a NUL. False: too many files. */
 bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
 void extras_survey(struct journal *, const struct message_survey *);
-uint64_t extras_prune(struct journal *, struct view backup); /* how many files */
+uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
 
 /* heirs.c */
 void heirs_tell(struct journal *);
@@ -392,7 +395,7 @@ void on_revive(void *, struct envelope *);
 void on_returned(void *, struct envelope *);
 void on_reached(void *, struct envelope *);
 void tell_waited(struct journal *, struct wait *, bool is_late);
-/* A COPY for each backup of the wait, packed. */
+/* Pack a COPY message for each backup of the wait. */
 void pack_copies(struct journal *, const struct wait *, struct body *);
 
 #endif

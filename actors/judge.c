@@ -32,7 +32,7 @@ is_away(struct report *report)
 
 enum line { SAME_LINE, BACKUP_IS_AHEAD, FORKED };
 
-/* The last life before this run in which the primary was changed. */
+/* The last life (run of the server) before this run in which the primary changed. */
 static const struct life *
 last_changed(const struct marker *primary)
 {
@@ -68,7 +68,7 @@ compare(const struct marker *primary, const struct marker *backup)
 
 struct question {
     const struct known_places *known;
-    const struct known_place *backup; /* the one that is asked for */
+    const struct known_place *backup; /* the backup to judge */
     const char *where;
     const struct marker *found;
 };
@@ -131,7 +131,7 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
         print_time(found->used_s, time), name);
 }
 
-/* Of this workspace, or of an earlier release. */
+/* The marker is from this workspace, or from an earlier release. */
 static enum verdict
 judge_marked(const struct question *q, struct report *report)
 {
@@ -165,7 +165,7 @@ is_of_another_workspace(const struct question *q)
     return strcmp(found->id, q->known->primary.id) != 0 && !find_by_id(q->known, found->id);
 }
 
-/* A worker's memory has another id each time: then it is the same place, and empty. */
+/* A worker's memory gets a new id each time. A new id means the same place, but empty. */
 static enum verdict
 judge_fleeting(const struct question *q, struct report *report)
 {

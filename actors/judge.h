@@ -2,61 +2,63 @@
 #define ACTORS_JUDGE_H
 
 /*
- * judge - whose files are at this place?  Pure functions: what is known and what was found make a
- * verdict, and the sentence that the operator reads.
+ * judge - decide whose files are at a place.
+ *
+ * Pure functions compare the known state with the marker that was found (marker.h). The result is a
+ * verdict and a message for the operator.
  *
  *     knarr never writes to a place that is not its own.
  *
- * judge_backup() is asked by the backup's store when it opens the place, judge_primary() by a start
- * before the journal is opened.  docs/OPERATIONS.md has both tables.
+ * A backup's store calls judge_backup() when opening the place. A start calls judge_primary()
+ * before opening the journal. docs/OPERATIONS.md has both tables.
  */
 
 #include "actors/place.h"
 #include "conf/conf.h"
 
-/* What a store has to know of all places.  Each store has its own copy. */
+/* The facts about all places that a store needs. Each store has its own copy. */
 struct known_places {
-    struct marker primary; /* with the life of this run; no id: it keeps no marker */
-    unsigned count;        /* backups that are configured */
+    struct marker primary; /* includes the life of this run; no id: the primary has no marker */
+    unsigned count;        /* configured backups */
     struct known_place {
         char name[MARKER_NAME_BYTES];
-        char id[PLACE_ID_BYTES]; /* as the catalog has it; "": no place was seen yet */
+        char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
     } backups[BACKUPS_MAX];
 };
 
 enum verdict {
-    IS_OURS,  /* go on */
-    IS_NEW,   /* take it: the marker is to be written, and the journal to be told */
-    IS_AWAY,  /* neither read nor write there; the report says why */
-    IS_AHEAD, /* likewise, but the primary may get what is newer there */
+    IS_OURS,  /* use the place */
+    IS_NEW,   /* take the place: write the marker and inform the journal */
+    IS_AWAY,  /* do not read or write the place; the report has the reason */
+    IS_AHEAD, /* like IS_AWAY, but the primary may get the newer files */
 };
 
-/* `has_others`: files that neither knarr nor a mirror of the primary has. */
+/* `has_others`: the place has files that belong neither to knarr nor to a mirror of the primary. */
 enum verdict judge_backup(const struct known_places *, unsigned backup, const char *where,
     const struct place *, bool has_others, struct report *);
 
-/* What a start knows of the primary. */
+/* The facts about the primary that a start knows. */
 struct known_primary {
     bool is_known;           /* a server of this workspace ran before */
-    char id[PLACE_ID_BYTES]; /* "": an earlier release, which did not keep it */
+    char id[PLACE_ID_BYTES]; /* "": an earlier release, which did not save the id */
     uint64_t life;           /* of the last run */
-    uint64_t next_life;      /* of a start that may have been cut short; else the same */
-    const char *backup;      /* a name for sentences: it may have the files; or NULL */
+    uint64_t next_life;      /* of a start that may have been interrupted; else equal to life */
+    const char *backup;      /* for messages: a backup that may have the files; or NULL */
 };
 
 enum primary_verdict {
     GO_ON,
     BEGIN,     /* a new workspace: an empty place */
-    TAKE_OVER, /* a new workspace, and files that were there before */
-    REBUILD,   /* the files are ours, and nothing else is known of them */
-    SET_ASIDE, /* likewise: what is known is older than the files */
-    STOP,      /* nothing was changed; the report says why */
+    TAKE_OVER, /* a new workspace, with existing files */
+    REBUILD,   /* the files are ours, but the workspace has no record of them */
+    SET_ASIDE, /* like REBUILD, but the workspace has records older than the files */
+    STOP,      /* nothing was changed; the report has the reason */
 };
 
 enum primary_verdict judge_primary(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 
-/* REFUSED: the workspace is new and empty, and this backup has files. */
+/* Returns REFUSED: the workspace is new and empty, but this backup has files. */
 enum outcome judge_beginning(const char *where, const char *backup, const struct marker *,
     uint64_t files, struct report *);
 

@@ -99,7 +99,7 @@ ledger_add(struct ledger *ledger, uint32_t id, const char *name)
     b->loaded_path = memory_new(PATH_BYTES_MAX + 1);
     catalog_lag_sum(ledger->args.catalog, id, &b->spilled, &b->spilled_bytes);
     b->promised = b->spilled;
-    b->walk_number = ledger->args.first_attempt; /* no answer to a former ledger has it */
+    b->walk_number = ledger->args.first_attempt; /* differs from the walks of earlier ledgers */
     b->has_rows = true;
     b->sleep_due_ms = UINT64_MAX;
     ledger_see_all(b);
@@ -251,7 +251,7 @@ keep_body(struct ledger *ledger, struct backup *b, struct mark *mark, const stru
     b->body_bytes += body_holds(mark->body);
 }
 
-/* What one mark has to say in place of an older one that was not sent and a newer change. */
+/* The kind of a mark that replaces an older, unsent mark and a newer change. */
 static unsigned
 combine(unsigned old, unsigned kind)
 {
@@ -260,7 +260,7 @@ combine(unsigned old, unsigned kind)
     if (kind == LAG_TREE || (old == LAG_TREE && kind == LAG_PRUNE))
         return LAG_TREE;
     if (kind == REMOVE_TREE || kind == LAG_PRUNE)
-        return LAG_PRUNE; /* by state, because what was never made here may have made parents */
+        return LAG_PRUNE; /* by state: a change that was never sent may have created parents */
     if (old_is_tree)
         return kind == REMOVE ? LAG_PRUNE : LAG_TREE; /* made again, with what is below it */
     if (kind == REMOVE || kind == CHMOD || kind == LAG_PATH)
@@ -298,7 +298,7 @@ covers_below(unsigned kind)
     return kind == LAG_TREE || kind == LAG_PRUNE;
 }
 
-/* A newer change takes the mark over; what it stood for is superseded. */
+/* Reuse the mark for a newer change. The older change is superseded. */
 static void
 renew(struct ledger *ledger, struct backup *b, struct mark *mark, const struct promise *p,
     unsigned flagged)
@@ -313,30 +313,30 @@ renew(struct ledger *ledger, struct backup *b, struct mark *mark, const struct p
     mark->seq = p->seq;
     mark->is_dirty = true;
     if (sets_mode) {
-        mark->mode = p->mode; /* what is to be made is made with this mode */
+        mark->mode = p->mode; /* the pending file or directory gets this mode */
         return;
     }
     if (!keeps_place)
         ledger_unlist(b, mark);
     mark->kind = (uint8_t) combine(mark->kind, kind);
-    /* New content at a path says nothing of what a removal left below it. */
+    /* New content at a path does not cancel a pending removal below the path. */
     mark->removes =
         removes || (mark->removes && (covers_below(mark->kind) || !ledger_brings_content(kind)));
     mark->compares = mark->compares && (flagged & COMPARES);
     mark->rounds = mark->tries = 0;
     mark->state = QUEUED;
-    free(mark->after); /* a tree begins again */
+    free(mark->after); /* the walk of a tree starts again */
     mark->after = NULL;
     set_content(ledger, b, mark, p);
     if (!keeps_place)
         ledger_enqueue(b, mark, false);
 }
 
-/* ---- what goes ---------------------------------------------------------------------- */
+/* ---- removed trees ------------------------------------------------------------------ */
 
 /*
- * What is under way below a tree that goes is not owed again; a RENAME has its other end.
- * Its row goes now: by its end the one there may be another's.
+ * A mark in flight below a removed tree is not retried. A RENAME is an exception, because it has a
+ * second path. Delete the row now: when the attempt ends, the row may belong to another mark.
  */
 static void
 disown(struct ledger *ledger, struct backup *b, struct mark *mark, struct view tree)
@@ -414,7 +414,7 @@ ledger_drop_below(struct ledger *ledger, struct backup *b, const char *path, boo
         dropped++;
     }
     rows = drop_rows(ledger, b, path, at_too);
-    *newest_seq = rows > 0 ? UINT64_MAX : *newest_seq; /* nobody has looked at them */
+    *newest_seq = rows > 0 ? UINT64_MAX : *newest_seq; /* the seq of the rows is unknown */
     return dropped + rows;
 }
 
@@ -451,15 +451,15 @@ ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, un
         bool has_row = is_under_way && !covers_tree && mark->is_saved;
         bool removes = (flags & REMOVES) ||
             (is_under_way && mark->removes && (covers_tree || !ledger_brings_content(kind)));
-        /* Or a torn copy that a crash leaves, with the right size and time, would stay. */
+        /* Otherwise a copy torn by a crash, with the right size and time, would stay. */
         bool compares = (flags & COMPARES) && (!is_under_way || mark->compares);
 
         if (is_under_way)
-            ledger_unindex(b, mark); /* it ends, and whatever comes of it is superseded */
+            ledger_unindex(b, mark); /* the attempt continues, but the result is superseded */
         mark = ledger_mark_new(b, p->path, kind | flags, p->seq);
         mark->removes = removes;
         mark->compares = compares;
-        mark->is_saved = has_row; /* which the old one leaves if it is of this seq */
+        mark->is_saved = has_row; /* the old mark does not delete a row with the new seq */
         mark->is_barrier = is_under_way;
         mark->covers_tree = covers_tree;
         set_content(ledger, b, mark, p);

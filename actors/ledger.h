@@ -2,48 +2,47 @@
 #define ACTORS_LEDGER_H
 
 /*
- * ledger - what each backup still lacks, and what to send it next.
+ * ledger - the queue of each backup: which paths are pending, and what to send next.
  *
- * For each backup the ledger keeps at most one mark per path: "make this path
- * equal to version seq or a later one".  A newer change of a path replaces its
- * mark; so a backlog costs by distinct paths, not by writes.  Marks are sent
- * in the order of the journal, many at a time; what must not overlap is sent
- * as a barrier.
+ * A mark is an entry of the queue: "make this path equal to version seq or a later version". Each
+ * backup has at most one mark per path. A newer change of a path replaces the mark, so the cost of
+ * a backlog depends on the number of paths, not of writes. Marks are sent in the order of the
+ * journal, many at a time. A mark that must not overlap with other marks is sent as a barrier.
  *
  *     promise ──▶ queued ──next──▶ sent ──ended done──▶ gone
  *                   ▲                │
  *                   └── rested ── resting ◀── ended retry|refused
  *
- * A mark that was never sent says what happened: PUT these bytes, RENAME that
- * tree.  Once it failed, or was kept over a restart, nobody knows whether it
- * arrived, nor what came behind it; then it says what shall be, by state, which
- * may be done at any time and any number of times:
+ * A mark that was never sent describes an action: PUT these bytes, RENAME this tree. After a
+ * failure or a restart, the ledger does not know whether the action arrived, or which changes
+ * followed. The mark then describes the wanted state. Such a mark "by state" can be applied at any
+ * time and any number of times:
  *
- *     LAG_PATH    make the path as it is on the primary by then
- *     LAG_PRUNE   remove at and below the path what the primary has not
- *     LAG_TREE    both, for the path and all below it: prune, then walk
+ *     LAG_PATH    make the path equal to the primary's current version
+ *     LAG_PRUNE   at and below the path, remove the files that the primary does not have
+ *     LAG_TREE    both, for the whole tree at the path: prune, then walk
  *
- * Nothing that the primary has is ever removed on the way: a backup that
- * acknowledged a file keeps it.  Nor is anything removed that no recorded change removed: a
- * comparison (ledger_resync) only copies, and what the primary does not have is held.
+ * These steps never remove a file that the primary has, so a backup keeps every file that it has
+ * acknowledged. And only a recorded change removes files. A comparison (ledger_resync) only copies.
+ * Files that only the backup has stay, and are listed as "held".
  *
- * At most `window_items` marks of a backup are in memory; the rest of its
- * backlog is in the catalog and is loaded as the queue empties.
+ * At most `window_items` marks of a backup are in memory. The rest of the backlog is in the catalog
+ * and is loaded as the queue empties.
  *
- * Failures: a path that fails rests, longer each time.  One path of each cause
- * is tried again after each (growing, jittered) wait; when it succeeds, all that
- * failed for the same cause are due.  A backup where everything fails has its
- * breaker opened: nothing is sent but one probe, and no path is blamed for it.
+ * Failures: a failed path backs off ("rests"), longer after each failure. After each wait (growing,
+ * with jitter), one path per cause is tried again. If this path succeeds, all paths with the same
+ * cause are due. If every path fails, the breaker of the backup opens: the ledger sends only one
+ * probe at a time, and blames no path.
  *
- * Counters: a mark is promised when it is made or renewed, and ends as exactly
- * one of applied and superseded (by a newer one of its path, by a tree that
- * went, by what is owed in its place by state).  At any time
+ * Counters: a new or renewed mark counts as promised. The mark ends as either applied or
+ * superseded. A mark is superseded by a newer mark of the path, by the removal of a tree, or by a
+ * mark by state. At any time
  *
  *     promised = applied + superseded + pending
  *
- * where pending includes what is dead or quarantined.  A change is one mark,
- * but for a RENAME by state, which is two, and a tree, which gets one for each
- * path in it.  What policies keep from a backup is not in here.
+ * Pending includes dead (refused) and quarantined marks. A change is one mark, with two exceptions:
+ * a RENAME by state is two marks, and a tree gets one mark for each path. Changes that policies
+ * exclude from a backup are not counted.
  */
 
 #include "actors/catalog.h"
@@ -59,27 +58,27 @@ struct ledger_args {
     uint64_t window_items, window_bytes, in_flight;
     uint64_t retry_interval_ms, backoff_base_ms, retries_per_round, quarantine_after;
     uint64_t breaker_max_ms, quarantine_ms;
-    uint64_t first_attempt; /* attempts count up from here; higher than in any run before */
-    uint64_t seed;          /* of the jitter */
+    uint64_t first_attempt; /* the first attempt number; higher than in all earlier runs */
+    uint64_t seed;          /* for the jitter */
 };
 
-/* Something that waits for backups; see actors/wait.h. */
+/* A waiter: a request that waits for backups. See actors/wait.h. */
 struct wait;
 
-/* A change that the primary has. */
+/* A change that the primary has applied. */
 struct promise {
     uint64_t seq;
     enum change_kind kind;
     const char *path, *to;
-    const char *left_for; /* what was at the path is there by now; or NULL */
+    const char *left_for; /* the new name of the file that was at `path`; or NULL */
     bool is_directory;    /* RENAME: of a directory */
     uint32_t mode;
     uint64_t size, mtime_ns;
-    const struct body *body; /* the whole file, or NULL: it is fetched when it is sent */
-    bool is_excluded;        /* ledger_compare: a policy may keep the new content from the backup */
+    const struct body *body; /* the whole file; NULL: fetch the content when sending */
+    bool is_excluded;        /* ledger_compare: a policy may exclude the new content */
 };
 
-/* What to send: good until the next call. */
+/* A change to send. Valid until the next call. */
 struct order {
     uint64_t attempt, seq;
     unsigned kind; /* enum change_kind, LAG_PATH or LAG_PRUNE */
@@ -87,10 +86,10 @@ struct order {
     uint32_t mode;
     uint64_t size, mtime_ns;
     bool is_barrier;
-    bool removes;            /* a recorded change removed what the primary does not have there */
-    bool compares;           /* no change is pending: an equal copy is left as it is */
-    bool is_awaited;         /* by somebody who has no answer yet */
-    const struct body *body; /* of a PUT, or NULL: it is fetched, or empty */
+    bool removes;            /* a recorded removal: remove files that the primary does not have */
+    bool compares;           /* no change is pending: an equal copy stays unchanged */
+    bool is_awaited;         /* a client still waits for this change */
+    const struct body *body; /* of a PUT; NULL: the content is fetched, or empty */
 };
 
 struct ledger_state {
@@ -98,12 +97,12 @@ struct ledger_state {
     uint64_t pending, pending_bytes;
     uint64_t lag_ms;
     const char *oldest_path; /* or NULL */
-    const char *reason;      /* of the last failure while it matters, or "" */
+    const char *reason;      /* of the last failure, while still relevant; or "" */
     uint64_t quarantined, dead;
     uint64_t promised, applied, superseded; /* see "Counters" above */
     uint64_t failures;
     uint64_t probe_ms;
-    uint64_t older;         /* filling: files that were there before, once counted */
+    uint64_t older;         /* filling: number of older files, after the count */
     uint64_t held, missing; /* files that the primary does not have */
 };
 
@@ -111,40 +110,42 @@ struct ledger *ledger_new(const struct ledger_args *);
 void ledger_free(struct ledger **);
 
 /*
- * Add a backup, with what the catalog says it lacks.  Its index is the number
- * of those added before.
+ * Add a backup and load its pending paths from the catalog. Returns the index of the backup: the
+ * number of backups added before.
  */
 unsigned ledger_add(struct ledger *, uint32_t id, const char *name);
 
-/* This backup is a cache, which keeps nothing over a restart: old copies need not wait for new ones. */
+/*
+ * Declare the backup a cache, which is empty after a restart. After a rename, the removal of the
+ * old copy need not wait for the new copy.
+ */
 void ledger_is_cache(struct ledger *, unsigned backup);
 
-/* `wait` may be NULL; if not, it hears when the backup has this or a later version. */
+/* Enqueue a change. `wait` (or NULL) is released when the backup has this or a later version. */
 void ledger_promise(struct ledger *, unsigned backup, const struct promise *, struct wait *);
 
-/* What recovery reads again from the journal: the same, but nothing is known to have arrived. */
+/* Enqueue a change that recovery reads from the journal. The change may or may not have arrived. */
 void ledger_promise_again(struct ledger *, unsigned backup, const struct promise *);
 /*
- * What it names is made as it is on the primary by then: because the primary
- * refused it and nobody knows what that left, or because the backup's policies
- * have a word in it.  `wait` may be NULL.
+ * Enqueue the paths of a change by state. There are two uses: the primary has refused the change
+ * and left an unknown state, or the backup's policies affect the change. `wait` may be NULL.
  */
 void ledger_compare(struct ledger *, unsigned backup, const struct promise *, struct wait *);
-/* Recovery: the backup had applied seq, so no mark up to it remains at path. */
+/* Recovery: the backup has applied seq. Remove the mark of the path, unless the mark is newer. */
 void ledger_was_applied(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
-/* An operator has this removed, though no change did. */
+/* Remove the path at an operator's request, without a recorded change. */
 void ledger_prune(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
-/* Compare the whole tree with the primary's: copy what differs, and remove nothing. */
+/* Compare the whole tree with the primary. Copy the differences, but remove no file. */
 void ledger_resync(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
-/* The next change to send now; false: none. */
+/* Get the next change to send now. False: no change is ready. */
 bool ledger_next(struct ledger *, unsigned backup, struct order *);
 
 /*
- * Would an end for this cause be a failure of the backup?  It is none if what was
- * to be copied has gone on meanwhile: what is there by now is sent.
+ * Does a failure with this cause count as a fault of the backup? Not if the source has changed in
+ * the meantime: the current version is sent instead.
  */
 bool ledger_is_fault(const struct ledger *, unsigned backup, uint64_t attempt, enum cause);
 
@@ -155,56 +156,57 @@ bool ledger_is_fault(const struct ledger *, unsigned backup, uint64_t attempt, e
 void ledger_overtaken(struct ledger *, unsigned backup, uint64_t attempt);
 
 /*
- * How it ended.  Gives back the seq that the journal may note as applied; 0 if
- * there is none, as for a mark that a failed RENAME or a walk has left.
+ * Record the result of an attempt. Returns the seq that the journal may note as applied, or 0. The
+ * result is 0, for example, for a mark from a failed RENAME or from a walk.
  */
 uint64_t ledger_ended(struct ledger *, unsigned backup, uint64_t attempt, enum outcome, enum cause,
     struct view reason);
 
 /*
- * A comparison has found another file, or none: it is copied.  False: nothing of the kind is known.
- * The path is good until the next call; NULL: the catalog has it.
+ * A comparison has found a different file, or no file. Enqueue a copy. False: the attempt is not a
+ * known comparison. `*path` is valid until the next call, or NULL if the mark is in the catalog.
  */
 bool ledger_differs(struct ledger *, unsigned backup, uint64_t attempt, const char **path,
     uint64_t *size);
 
-/* A tree to be walked: its path and where to go on, or false.  One at a time per backup. */
+/* Get the tree to walk and where to continue, or false. One tree per backup at a time. */
 bool ledger_walk(struct ledger *, unsigned backup, const char **path, const char **after);
-uint64_t ledger_walk_limit(const struct ledger *, unsigned backup); /* places wanted at most */
-/* Which walk that is; answers to earlier ones are to be dropped. */
+uint64_t ledger_walk_limit(const struct ledger *, unsigned backup); /* maximum entries per page */
+/* The number of the current walk. The caller must drop answers for earlier walks. */
 uint64_t ledger_walk_number(const struct ledger *, unsigned backup);
-/* What the walk found: each place, then the end of the page. */
+/* Report the results of the walk: each entry, then the end of the page. */
 void ledger_walk_found(struct ledger *, unsigned backup, const char *path, uint64_t size);
 void ledger_walk_paged(struct ledger *, unsigned backup, bool has_more, struct view next);
 void ledger_walk_failed(struct ledger *, unsigned backup, enum outcome, enum cause,
     struct view reason);
 /*
- * Nobody may look there on the primary: a directory that the walk could not list, or what an
- * attempt to prune has passed over.  It is owed apart, a directory with all below it, and tried
- * ever more seldom, while the rest of the tree goes on.  False if it was known.
+ * The primary denies access to a path: the walk could not list a directory, or a prune attempt has
+ * skipped the path. The path gets a separate mark (a tree mark for a directory) and is retried at
+ * growing intervals. The rest of the tree continues. True only for a newly found directory.
  */
 bool ledger_walk_closed(struct ledger *, unsigned backup, const char *path, struct view reason);
 bool ledger_passed(struct ledger *, unsigned backup, uint64_t attempt, const char *path,
     bool is_directory, struct view reason);
 
 /*
- * The last change that was promised; and the primary has answered it or, if not
- * all, those up to another one.  Who waits for a tree hears nothing without this.
+ * Report the last logged change, and the seq up to which the primary has answered all changes.
+ * Without this call, the waiters of a tree are never released.
  */
 void ledger_primary_is_at(struct ledger *, uint64_t promised_seq, uint64_t answered_seq);
 
-/* When something will be due by itself, in clock_ms(); UINT64_MAX: never. */
+/* The time of the next timed work, in clock_ms(). UINT64_MAX: never. */
 uint64_t ledger_due_ms(const struct ledger *);
 
-/* Failed paths at and below `path` may be tried now; returns how many. */
+/* Retry the failed paths at and below `path` now. Returns their number. */
 uint64_t ledger_revive(struct ledger *, unsigned backup, const char *path);
 
-/* Attach a wait to all that a backup lacks of seq (or, if 0, at and below path). */
+/* Attach a waiter to all pending marks of change `seq`. If seq is 0: at and below `path`. */
 void ledger_await(struct ledger *, unsigned backup, uint64_t seq, const char *path, struct wait *);
 
 /*
- * For the ledger that follows this one: each path that a wait hangs on, or "" if it
- * waits for what is in the catalog; and there, the wait hangs on what is owed of it.
+ * Hand the waiters over to the next ledger. ledger_each_hold() reports each waiter with each of its
+ * paths, or with "" if the waiter waits for rows in the catalog. In the next ledger,
+ * ledger_hold_again() attaches the waiter to the pending mark of the path.
  */
 void ledger_each_hold(struct ledger *, unsigned backup,
     void (*each)(void *context, struct wait *, const char *path), void *context);
@@ -218,42 +220,45 @@ struct target {
     unsigned kind; /* enum change_kind, or LAG_... */
     uint64_t size;
     unsigned failures;
-    bool is_sent; /* and has no answer yet */
+    bool is_sent; /* sent, but not answered yet */
     bool is_quarantined, is_dead;
     const char *reason;
 };
 
-/* What the backup lacks of just this path; false: nothing that is known of. */
+/* Get the pending change of exactly this path. False: no pending change is known. */
 bool ledger_target(struct ledger *, unsigned backup, const char *path, struct target *);
 
-/* What may be lacking of a path: its oldest change. */
+/* The oldest change that may be pending for a path. */
 struct lack {
-    uint64_t since_ms; /* clock_ms() when that came; 0: nobody knows */
-    uint64_t seq;      /* 0: nobody knows */
+    uint64_t since_ms; /* clock_ms() at the time of the change; 0: unknown */
+    uint64_t seq;      /* 0: unknown */
 };
 
 /*
- * May the backup have the path otherwise than the primary has it?  False: if it
- * has a file there, it is the primary's, as that was answered last or later.
+ * Can the path on the backup differ from the primary? False: if the backup has a file at the path,
+ * the file is the primary's last acknowledged version, or a later version.
  */
 bool ledger_lacks(struct ledger *, unsigned backup, const char *path, struct lack *);
 /*
- * Another change of the path than this attempt, or one that takes a directory above it away, is still
- * pending there: what the attempt has seen says nothing.
+ * True if a change other than this attempt is pending for the path, or if the removal of a parent
+ * directory is pending. Then the findings of the attempt are not reliable.
  */
 bool ledger_will_change(struct ledger *, unsigned backup, uint64_t attempt, const char *path);
-/* Its place cannot be opened, and why; or, if that is empty, it can again. */
+/* Report why the backup's place cannot be opened. An empty reason: the place is available again. */
 void ledger_reached(struct ledger *, unsigned backup, struct view reason);
-/* Its breaker is open. */
+/* True if the breaker is open. */
 bool ledger_is_down(const struct ledger *, unsigned backup);
-/* Why it is down, for either reason; NULL: it is not. */
+/* Why the backup is down (open breaker or unreachable place). NULL: the backup is up. */
 const char *ledger_down_by(const struct ledger *, unsigned backup);
 
-/* What it lacks at and below path, with path > after: each path once, in their order, at most limit. */
+/*
+ * List the pending paths at and below `path` that sort after `after`: in order, without duplicates,
+ * at most `limit`.
+ */
 size_t ledger_targets(struct ledger *, unsigned backup, const char *path, const char *after,
     size_t limit, void (*each)(void *context, const struct target *), void *context);
 
-/* Write to the catalog what is not there yet; all of it, or at most so many marks. */
+/* Write unsaved marks to the catalog, at most `limit` marks. */
 enum outcome ledger_save(struct ledger *, size_t limit, struct report *);
 
 #endif

@@ -1,21 +1,21 @@
 /*
- * What was done by state, until all that can have been seen then is owed.
+ * Arrivals. An arrival is a path that was applied by state. The arrival exists until all changes
+ * that the attempt may have seen on the primary are enqueued. Arrivals decide two questions.
  *
- * When somebody who waited for a tree to be compared may hear that it is there:
+ * First, when is the waiter of a compared tree released?
  *
- * A tree that was pruned keeps each name that the primary has again: its newer
- * content is owed by a change of its own.  Until that has arrived the name
- * stands there with what it had before, which may be the very thing that was to
- * go.  So who waited for the tree waits on, for all that is owed in it then.
+ * A pruned tree keeps each name that exists again on the primary. A separate change brings the new
+ * content. Until then the name has the old content, which may be exactly the content to be removed.
+ * So the waiter of the tree also waits for all marks that are pending in the tree at that time.
  *
- * But what the primary has may not be owed yet: its answer is on its way.  So
- * the wait is kept until the primary has answered all that had been promised
- * when the tree had been compared; what is owed by then is all that can have
- * been seen.  What comes later is not waited for: a wait ends under any load.
+ * But a change on the primary may not be enqueued yet, because the primary's answer is still in
+ * transit. So the waiter stays until the primary has answered all changes that were logged before
+ * the comparison ended. Then every change that the comparison may have seen is enqueued. Later
+ * changes are ignored, so a wait ends under any load.
  *
- * And whether a RENAME may move what the backup has: not if it comes out of that
- * gap, because what was done by state may have followed it already, and have
- * removed what was not at its old name any more.
+ * Second, may a RENAME move the backup's files? Not if the RENAME falls into this gap. The attempt
+ * by state may already have seen the result of the RENAME, and removed the files under the old
+ * name.
  */
 
 #include "actors/ledger_internal.h"
@@ -24,11 +24,11 @@
 
 #include <string.h>
 
-/* Of a path done by state, with who waits for it if it was a tree. */
+/* A path that was applied by state. A tree also has its waiters here. */
 struct arrival {
     struct arrival *prev, *next;
     struct wait_link *links;
-    uint64_t promised_seq; /* the last one then; 0: not told yet */
+    uint64_t promised_seq; /* the last logged change at that time; 0: not known yet */
     char path[];
 };
 

@@ -1,15 +1,14 @@
 /*
- * The breaker: is it the backup that fails, or what it is sent?
+ * The circuit breaker: is a failure the fault of the backup or of the path?
  *
- * After a few failures in a row, of whatever paths, nothing is sent but one
- * probe after each wait.  No path is blamed for that; but who has failed comes
- * behind all that has not: a file that the backup cannot take, having no room or
- * no right to, must not be every probe.
+ * After a few failures in a row, of any paths, the breaker opens. The ledger then sends only one
+ * probe after each wait, and blames no path. But failed paths go after all other paths. Otherwise a
+ * file that the backup cannot take (no space, no permission) would be the probe every time.
  *
- * The probe is the smallest file: it costs least.  As long as one path alone has
- * failed, another one need not wait to be the probe.
+ * The probe is the smallest file, because it costs least. While only one path has failed, another
+ * path can be the probe without a wait.
  *
- * Some failures are no sign of that, because the backup answers; ledger_rest.c.
+ * Some failures do not count, because the backup does answer. See ledger_rest.c.
  */
 
 #include "actors/ledger_internal.h"
@@ -17,12 +16,12 @@
 #include "base/clock.h"
 
 enum {
-    BREAKER_FAILURES = 3, /* in a row, without one success between them */
+    BREAKER_FAILURES = 3, /* in a row, without a success in between */
     BACKOFF_DOUBLINGS = 20,
     JITTER_MS = 50,
 };
 
-/* xorshift64: jitter needs no better, and a seed makes a run repeatable. */
+/* xorshift64 is good enough for jitter, and a seed makes a run repeatable. */
 static uint64_t
 random_below(struct ledger *ledger, uint64_t bound)
 {
@@ -66,7 +65,7 @@ is_suspect(const struct backup *b, const struct mark *mark)
     return mark->suspect_in == b->successes + 1;
 }
 
-/* A walk that was given up has no mark any more, and counts as another one each time. */
+/* A cancelled walk has no mark, and counts as a new suspect each time. */
 static void
 suspect(struct backup *b, struct mark *mark)
 {
@@ -109,7 +108,7 @@ is_file(const struct mark *mark)
     return mark->kind == PUT || mark->kind == LAG_PATH;
 }
 
-/* A RENAME needs all in its order; else what is behind may go first, as if the others had rested. */
+/* A pending RENAME needs strict order. Otherwise a later file may go first, as after a backoff. */
 struct mark *
 ledger_probe(struct backup *b)
 {

@@ -1,23 +1,23 @@
 /*
- * What a backup may lack of a path: every mark that its application could
- * change the path by, and be it only because a directory above is concerned.
+ * Can a path be stale on a backup? Yes, if any pending mark could change the path, including a mark
+ * of a parent directory.
  *
- *     newest of a path        found by the path, and by each directory above it
- *     older ones of it        under way, with a newer one behind them: looked for
- *                             among what was sent, to know how old the lack is
- *     of a RENAME, and those  by the renames since the oldest of them: each
- *     that renames passed     path that one of them took, or gave, is in doubt
- *     in the catalog          rows, as the newest; asked only if there are any
+ *     newest mark of a path     looked up by the path and by each parent directory
+ *     older marks of a path     in flight, with a newer mark after them; searched among
+ *                               the sent marks, to find the age of the oldest change
+ *     RENAME marks and          checked with the renames since the oldest such mark;
+ *     detached marks            every source and target of these renames is in doubt
+ *     rows in the catalog       looked up like the newest mark, but only if rows exist
  *
- * Said too often, a read goes to the primary; said too seldom, it gives what is
- * no more.  So whatever is above counts, also where it would change nothing.
+ * A wrong "stale" only sends a read to the primary. A wrong "fresh" returns outdated content. So
+ * every mark of a parent counts, even if the mark would not change the path.
  */
 
 #include "actors/ledger_internal.h"
 
 #include <string.h>
 
-enum { RENAMES_MAX = 1024 }; /* looked through; with more of them everything is in doubt */
+enum { RENAMES_MAX = 1024 }; /* search limit; with more renames, every path is in doubt */
 
 static void
 add_lack(struct lack *lack, uint64_t since_ms, uint64_t seq)
@@ -51,7 +51,7 @@ ledger_is_of_path(const struct mark *mark)
     return mark->is_exact && !is_tree;
 }
 
-/* How old the lack is knows only who took nothing over. */
+/* The age is known only for a mark that has not taken over from other marks. */
 static void
 add_mark(struct lack *lack, const struct mark *mark)
 {
@@ -89,7 +89,7 @@ look_at_sent(const struct backup *b, const char *path, struct lack *lack)
     }
 }
 
-/* Of a row nobody has told since when, in this run: for ever. */
+/* This run does not know the age of a row, so the age counts as infinite. */
 static void
 look_in_catalog(const struct ledger *ledger, const struct backup *b, const char *path,
     struct lack *lack)
@@ -135,7 +135,7 @@ ledger_is_down(const struct ledger *ledger, unsigned backup)
     return ledger->backups[backup].is_open;
 }
 
-/* A mark or a row at the path itself stands for a change of it; one above only if it covers what is below. */
+/* A mark or row at the path always affects the path. A parent's does only if it removes a tree. */
 static bool
 covers(unsigned kind, bool removes, bool is_above)
 {

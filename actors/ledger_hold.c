@@ -1,9 +1,9 @@
 /*
- * Who waits for what; also told by the ledger that ends to the one that follows it.
+ * Waiters: how they are attached to marks, and handed over to the next ledger.
  *
- * A mark is told by the paths under which it is saved (ledger_save.c), where the
- * next ledger finds it again.  There are no arrivals (ledger_arrive.c) when a
- * ledger ends in peace: the primary has answered everything.
+ * The handover names a mark by the paths under which the mark is saved (ledger_save.c). The next
+ * ledger finds the mark under these paths. After a clean stop no arrivals (ledger_arrive.c) exist,
+ * because the primary has answered all changes.
  */
 
 #include "actors/ledger_internal.h"
@@ -65,7 +65,7 @@ ledger_each_hold(struct ledger *ledger, unsigned backup,
     tell(&telling, b->idle_links, "");
 }
 
-/* What it lacks of a path, or the tree that has it and is compared as a whole, or was removed; or NULL. */
+/* The mark of the path, or of a parent tree that is to be compared or removed; or NULL. */
 static struct mark *
 find_owed(struct ledger *ledger, struct backup *b, const char *path)
 {

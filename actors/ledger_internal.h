@@ -2,22 +2,25 @@
 #define ACTORS_LEDGER_INTERNAL_H
 
 /*
- * The ledger's own: its marks and queues, shared by
+ * The internals of the ledger: marks and queues. ledger.h defines "mark" and "by state".
  *
- *     ledger.c        what a promise does to the marks
- *     ledger_promise.c  what the journal promises a backup
- *     ledger_rename.c  what a RENAME does to them
- *     ledger_send.c   what is sent next, and how it ended
- *     ledger_breaker.c  whether the backup is to blame for a failure
- *     ledger_rest.c   paths that rest after a failure, until its cause is gone
- *     ledger_walk.c   the walk of a tree
- *     ledger_arrive.c  who waited for a tree, once it was compared
- *     ledger_save.c   the part of a backlog that is in the catalog
- *     ledger_sleep.c  what rests for long, when there is too much of it
- *     ledger_view.c   what operators and waiters see
- *     ledger_moved.c  marks by state; an old copy stays until the new one is there
- *     ledger_fresh.c  what may be lacking of a path
- *     ledger_hold.c   who waits for what, also for the ledger that follows
+ *     ledger.c          how a new change affects the marks
+ *     ledger_promise.c  changes from the journal
+ *     ledger_rename.c   how a RENAME affects the marks
+ *     ledger_send.c     the next mark to send, and the result of an attempt
+ *     ledger_breaker.c  whether a failure is the fault of the backup
+ *     ledger_rest.c     paths that back off after a failure, until the cause is gone
+ *     ledger_walk.c     the walk of a tree
+ *     ledger_arrive.c   the waiters of a tree, after the comparison
+ *     ledger_save.c     the part of a backlog that is in the catalog
+ *     ledger_sleep.c    failed paths that are parked in the catalog when memory is full
+ *     ledger_view.c     the state for operators and waiters
+ *     ledger_moved.c    marks by state; an old copy stays until the new copy has arrived
+ *     ledger_fresh.c    whether a path may be stale on a backup
+ *     ledger_hold.c     waiters, and their handover to the next ledger
+ *
+ * A row is a mark saved in the catalog. A spilled row has no mark in memory. A sleeper is a spilled
+ * row that is parked after a failure.
  */
 
 #include "actors/ledger.h"
@@ -29,64 +32,64 @@
 enum mark_state { QUEUED, RESTING, SENT, WALKING };
 
 /*
- * Added to the kind of a new mark.  REMOVES: a recorded change removed what was there, so
- * the backup may remove what the primary does not have.  COMPARES: no change is pending,
- * so an equal size and time is enough.
+ * Flags for the kind of a new mark. REMOVES: a recorded change removed the path, so the backup may
+ * remove files that the primary does not have. COMPARES: no change is pending, so equal size and
+ * time are enough.
  */
 enum { REMOVES = 256, COMPARES = 512, KIND_MASK = 255 };
 
 struct mark {
-    UT_hash_handle hh;        /* in backup.marks while it is the newest of its path */
+    UT_hash_handle hh;        /* in backup.marks while this is the newest mark of the path */
     struct mark *prev, *next; /* in backup.queue or .resting */
-    uint64_t seq;             /* the newest change it stands for */
-    uint64_t first_seq;       /* and the oldest */
-    uint64_t dropped_seq;     /* the newest change that it took over from below it */
+    uint64_t seq;             /* the newest change that the mark covers */
+    uint64_t first_seq;       /* the oldest change that the mark covers */
+    uint64_t dropped_seq;     /* the newest change taken over from marks below the path */
     uint64_t size, mtime_ns;
-    uint64_t since_ms;   /* clock_ms() when the backup began to lack it */
-    uint64_t due_ms;     /* RESTING: until then */
-    uint64_t attempt;    /* SENT: as this one */
-    uint64_t suspect_in; /* it failed since that success of the backup, counted from 1 */
+    uint64_t since_ms;   /* clock_ms() when the path became pending */
+    uint64_t due_ms;     /* RESTING: the end of the backoff */
+    uint64_t attempt;    /* SENT: the number of the attempt */
+    uint64_t suspect_in; /* backup.successes + 1 at the time of the last failure */
     struct body *body;
     char *to;       /* RENAME */
-    char *after;    /* LAG_TREE: where its comparison goes on, or NULL */
+    char *after;    /* LAG_TREE: where the comparison continues, or NULL */
     char *reason;   /* of the last failure */
-    char *moved_to; /* what was here is to be there first; or NULL */
-    bool is_held;   /* RESTING: for that */
+    char *moved_to; /* the new name, which must arrive first; or NULL */
+    bool is_held;   /* RESTING: waits for moved_to */
     struct wait_link *links;
-    uint32_t detached_at; /* the first of backup.renames behind it */
+    uint32_t detached_at; /* index of the first later rename in backup.renames */
     uint32_t mode;
-    uint16_t rounds; /* that failed */
-    uint16_t tries;  /* of this round */
+    uint16_t rounds; /* failed rounds */
+    uint16_t tries;  /* in the current round */
     uint8_t kind;    /* enum change_kind, or LAG_... */
     uint8_t state;   /* enum mark_state */
     uint8_t cause;   /* enum cause: of the last failure */
-    bool is_barrier; /* the mark it replaced is under way */
+    bool is_barrier; /* the replaced mark is in flight */
     bool removes;    /* see REMOVES */
     bool compares;   /* see COMPARES */
-    bool is_exact;   /* stands for the changes of its path up to seq, and for nothing else */
-    bool is_newest;  /* found by its path */
+    bool is_exact;   /* covers exactly the changes of the path up to seq */
+    bool is_newest;  /* is in backup.marks */
     /*
-     * Replaced one of a whole tree that is under way: a restart owes both.  RENAME:
-     * goes where one of a tree was owed, and that is owed again if this fails.
+     * The mark has replaced a tree mark that is in flight, so after a restart both are pending.
+     * RENAME: the target had a pending tree mark, which is pending again if the RENAME fails.
      */
     bool covers_tree;
     bool is_file;     /* RENAME: of a file */
-    bool is_detached; /* a RENAME behind it takes its path elsewhere */
-    bool is_disowned; /* if it fails, so be it: what it made is to go anyway */
+    bool is_detached; /* a later RENAME moves the path */
+    bool is_disowned; /* a failure does not matter: the result will be removed anyway */
     bool is_saved;    /* has a row in the catalog */
-    bool is_dirty;    /* which is not what it should be */
+    bool is_dirty;    /* the row is missing or out of date */
     bool is_quarantined, is_dead;
-    bool is_probe; /* of its cause: the others that failed for it wait for this one */
-    bool was_quarantined, was_dead; /* before that */
+    bool is_probe; /* other marks with the same cause of failure wait for this mark */
+    bool was_quarantined, was_dead; /* before the mark became a probe */
     char path[];
 };
 
 struct sent {
     UT_hash_handle hh; /* by attempt */
     uint64_t attempt;
-    struct mark *mark; /* NULL: the walk it was for was given up */
+    struct mark *mark; /* NULL: the walk of this attempt was cancelled */
     bool is_probe;
-    bool prunes_tree;  /* a LAG_PRUNE in front of a walk */
+    bool prunes_tree;  /* a LAG_PRUNE before a walk */
     bool is_overtaken; /* see ledger_overtaken() */
 };
 
@@ -94,7 +97,7 @@ struct moved {
     char *from, *to;
 };
 
-/* A comparison of the whole primary: first all files are counted, then each is compared. */
+/* A comparison with the whole primary: first count all files, then compare each file. */
 struct filling {
     bool is_on, is_counting;
     uint64_t total, total_bytes, seen, copied;
@@ -105,59 +108,58 @@ struct arrival;
 struct backup {
     uint32_t id;
     char *name;
-    struct mark *marks; /* the newest of each path */
+    struct mark *marks; /* the newest mark of each path */
     struct mark *queue, *resting;
     struct sent *sent;
-    uint64_t last_barrier; /* the attempt */
+    uint64_t last_barrier; /* attempt number */
     struct mark *walking;  /* the tree being walked, or NULL */
     uint64_t walk_number;
     char *walk_after;
     bool walk_asked, walk_done, walk_failed, walk_pruned;
     struct filling filling;
     bool is_cache;
-    bool root_found; /* the walk found something at its beginning */
+    bool root_found; /* the walk has found the root of the tree */
     uint64_t root_size;
-    struct moved *renames; /* since the oldest mark that is detached */
+    struct moved *renames; /* all renames since the oldest detached mark */
     size_t rename_count, rename_room;
-    uint64_t detached;            /* marks */
-    bool has_held;                /* some that rest are held back, or were */
-    struct wait_link *idle_links; /* pass on to an arrival when memory has all that is lacking */
-    struct arrival *arrivals;     /* trees that were compared, for those who waited for them */
+    uint64_t detached;            /* number of detached marks */
+    bool has_held;                /* some resting marks have is_held, or had it */
+    struct wait_link *idle_links; /* waiters for rows; move to an arrival when all are loaded */
+    struct arrival *arrivals;     /* compared trees, with their waiters */
 
     uint64_t count, bytes;           /* of marks in memory */
-    uint64_t queued;                 /* in queue */
-    uint64_t body_bytes;             /* held in memory by bodies */
-    bool has_rows;                   /* there may be some that are not in memory */
-    uint64_t spilled, spilled_bytes; /* those that are not in memory, to be told */
-    uint64_t rest_due_ms;            /* the earliest of resting, or earlier */
-    char *loaded_path;               /* and this one, of that seq */
-    uint64_t loaded_seq;             /* rows up to here were loaded */
+    uint64_t queued;                 /* length of `queue` */
+    uint64_t body_bytes;             /* memory used by bodies */
+    bool has_rows;                   /* the catalog may have rows that are not in memory */
+    uint64_t spilled, spilled_bytes; /* rows that are not in memory, for the status */
+    uint64_t rest_due_ms;            /* no resting mark is due before this time */
+    char *loaded_path;               /* path of the last loaded row */
+    uint64_t loaded_seq;             /* seq of the last loaded row */
 
-    bool has_sleepers;     /* rows that rest, with no mark in memory; actors/ledger_sleep.c */
-    bool is_waking;        /* all rows are looked at, from the first one on */
-    uint64_t sleep_due_ms; /* the earliest of them, or earlier */
-    uint64_t looked_ms;    /* when all had been seen */
-    uint64_t slept_seq;    /* the newest change of them, or newer */
-    uint64_t sleepers[2];  /* so many of the spilled, or fewer: quarantined, dead */
-    uint64_t seen_due_ms;  /* as above, of those seen this time */
+    bool has_sleepers;     /* some rows are parked; see actors/ledger_sleep.c */
+    bool is_waking;        /* a scan of all rows is in progress */
+    uint64_t sleep_due_ms; /* no sleeper is due before this time */
+    uint64_t looked_ms;    /* the end of the last scan */
+    uint64_t slept_seq;    /* no sleeper has a newer change */
+    uint64_t sleepers[2];  /* quarantined and dead sleepers; upper bounds */
+    uint64_t seen_due_ms;  /* as above, for the current scan */
     uint64_t seen_sleepers[2];
-    char *woken; /* an operator wants all in it to be tried now, or NULL */
+    char *woken; /* retry all sleepers in this tree now; or NULL */
 
-    bool is_open;      /* the breaker: nothing but probes */
+    bool is_open;      /* the breaker is open: send only probes */
     unsigned in_a_row; /* failures since the last success */
     unsigned openings; /* failed probes since the last success */
     uint64_t probe_due_ms;
-    uint64_t
-        no_space_bytes; /* files of this size found no space, larger ones rest untried; 0: none */
-    uint64_t cause_due_ms; /* when causes are probed; 0: nothing has failed yet */
-    unsigned cause_probes; /* since the last one that succeeded */
+    uint64_t no_space_bytes; /* this size did not fit, larger files back off untried; 0: no limit */
+    uint64_t cause_due_ms;   /* time of the next probes of causes; 0: no failure yet */
+    unsigned cause_probes;   /* rounds of probes since the last successful probe */
     uint64_t successes;
-    uint64_t suspects; /* paths that failed since the last one */
+    uint64_t suspects; /* paths that failed since the last success */
     char *reason;      /* of the last failure, until a success */
-    char *shut_by;     /* why its place cannot be opened, or NULL */
+    char *shut_by;     /* why the place cannot be opened, or NULL */
 
     uint64_t quarantined, dead;
-    uint64_t promised, applied, superseded; /* marks, in memory or not; actors/ledger.h */
+    uint64_t promised, applied, superseded; /* marks and rows; see actors/ledger.h */
     uint64_t failures;
 };
 
@@ -171,127 +173,136 @@ struct ledger {
 
 struct mark *ledger_find(struct backup *, const char *path);
 struct mark *ledger_mark_new(struct backup *, const char *path, unsigned kind, uint64_t seq);
-/* Into the list that its kind and state ask for; and out of it. */
+/* Add the mark to the list for its state, or remove the mark from the list. */
 void ledger_enqueue(struct backup *, struct mark *, bool in_front);
 void ledger_unlist(struct backup *, struct mark *);
-/* No longer in any list: take it out of the books and free it.  Who calls counts how it ended. */
+/*
+ * Free a mark that is in no list, and update the totals. The caller counts the mark as applied or
+ * superseded.
+ */
 void ledger_forget(struct ledger *, struct backup *, struct mark *);
 void ledger_drop_body(struct backup *, struct mark *);
 void ledger_unindex(struct backup *, struct mark *);
 
-/* Set or replace the mark of a path; NULL if it went to the catalog. */
+/* Set or replace the mark of a path. NULL: the mark was spilled to the catalog. */
 struct mark *ledger_mark(struct ledger *, struct backup *, const struct promise *, unsigned kind);
-/* The same by state, whatever seq the mark there has. */
+/* Like ledger_mark(), but by state, and also if the existing mark has a newer seq. */
 struct mark *ledger_mark_state(struct ledger *, struct backup *, const char *path, uint64_t seq,
     unsigned kind, uint64_t size);
-/* The same of a path that a RENAME has left. */
+/* Like ledger_mark_state(), for the old name of a RENAME. */
 struct mark *ledger_mark_left(struct ledger *, struct backup *, const char *path, uint64_t seq,
     unsigned kind, const char *to);
-/* Put the mark to rest, if what was at its path is not yet where it is to be. */
+/* Delay the mark if the renamed file has not yet arrived under the new name. */
 bool ledger_hold_back(struct ledger *, struct backup *, struct mark *);
-/* Queue again one of those for which that is over; false: there is none. */
+/* Queue one delayed mark again whose new name has arrived. False: no such mark exists. */
 bool ledger_let_go(struct ledger *, struct backup *);
-/* Where the renames behind a detached mark have taken a path of its; free() it. */
+/* The current name of a path of a detached mark, after all later renames. The caller frees it. */
 char *ledger_by_now(const struct backup *, const struct mark *, const char *path);
 /*
- * Marks below (or at, too) a path that a later change removes or replaces: what
- * they stood for is superseded; who waited for them waits for `heir`, and who will
- * ask for one of them, up to `newest_seq`.  Returns how many there were.
+ * Drop the marks below a path (with `at_too`, also at the path) that a later change removes or
+ * replaces. The marks count as superseded, and their waiters move to `heir`. `newest_seq` is raised
+ * to the newest dropped change, for future waiters. Returns the number of dropped marks.
  */
 uint64_t ledger_drop_below(struct ledger *, struct backup *, const char *path, bool at_too,
     struct wait_link **heir, uint64_t *newest_seq);
-/* The wait, if any, goes with the mark; if the catalog has that, with all that it had there. */
+/* Attach the waiter (may be NULL) to the mark. Without a mark, wait for all rows in the catalog. */
 void ledger_hold(struct ledger *, struct backup *, struct mark *, struct wait *);
 void ledger_hold_all(struct ledger *, struct backup *, struct mark *, const struct wait_link *);
-/* And with all that is owed at and below the path. */
+/* Attach the waiter to all pending marks at and below the path. */
 void ledger_hold_below(struct ledger *, struct backup *, const char *path, struct wait *);
 void ledger_rename(struct ledger *, struct backup *, const struct promise *, struct wait *);
 void ledger_rename_by_state(struct ledger *, struct backup *, const struct promise *,
     struct wait *);
-/* As it is to be said when nobody knows what arrived. */
+/* The equivalent kind by state, for the case that the state of the backup is unknown. */
 unsigned ledger_by_state(unsigned kind);
-bool ledger_takes(unsigned kind);          /* something away, by a client's change */
-bool ledger_brings_content(unsigned kind); /* a client's, by this change */
-/* REMOVES and COMPARES, as a mark has them. */
+bool ledger_takes(unsigned kind);          /* a client's change that removes a path */
+bool ledger_brings_content(unsigned kind); /* a client's change that creates content */
+/* The REMOVES and COMPARES flags of a mark. */
 unsigned ledger_flags(const struct mark *);
 
-/* Every live mark, once. */
+/* Visit every mark in memory once. */
 void ledger_each_mark(struct backup *, void (*each)(void *context, struct mark *), void *context);
-/* The mark of a path, also if it is in the catalog only; or NULL. */
+/* The mark of a path, loaded from the catalog if necessary; or NULL. */
 struct mark *ledger_recall(struct ledger *, struct backup *, const char *path);
 
-/* So long after that many failures; with some jitter. */
+/* The backoff after this number of failures, with jitter. */
 uint64_t ledger_backoff_ms(struct ledger *, unsigned doublings, uint64_t most);
 void ledger_set_reason(char **place, struct view reason);
 void ledger_note_success(struct backup *);
 /* True if the backup, not the path, is to blame. */
 bool ledger_note_failure(struct ledger *, struct backup *, const struct sent *, enum outcome,
     enum cause, struct view reason);
-/* The breaker is open: when the first of the queue may be the probe, in clock_ms(). */
+/* With an open breaker: the time of the next probe, in clock_ms(). */
 uint64_t ledger_probe_ms(const struct backup *);
-/* And which one it is then; NULL: nothing is queued. */
+/* The mark for the next probe. NULL: the queue is empty. */
 struct mark *ledger_probe(struct backup *);
 
-/* The path, not the backup, is to blame: others may do better. */
+/* True if the path, not the backup, is to blame. Other paths may succeed. */
 bool ledger_blames_path(const struct mark *, enum outcome, enum cause);
-/* After a failure, in no list: the mark rests, and as long as the failure asks for. */
+/* Start the backoff of a failed mark that is in no list. The duration depends on the failure. */
 void ledger_rest_until(struct backup *, struct mark *, uint64_t due_ms);
 void ledger_rest(struct ledger *, struct backup *, struct mark *, enum outcome, enum cause);
-/* What the first of the queue needs is known not to be there: they rest, too. */
+/* Files at the head of the queue back off without an attempt if they are known not to fit. */
 void ledger_pass_over(struct ledger *, struct backup *);
-/* One path of each cause is due, if it is time; and when that is, in clock_ms(), or UINT64_MAX. */
+/*
+ * Queue one path per cause as a probe, if probes are due. ledger_cause_ms() returns the due time in
+ * clock_ms(), or UINT64_MAX.
+ */
 void ledger_probe_causes(struct ledger *, struct backup *);
 uint64_t ledger_cause_ms(const struct backup *);
-/* Nothing is queued or sent but such probes; how many, of quarantined paths and of dead ones. */
+/* True if all queued and sent marks are such probes. `counts`: quarantined and dead probes. */
 bool ledger_only_probes(const struct backup *, uint64_t counts[2]);
-/* The backup has done what the mark says: if others rest for the same cause, they are due. */
+/* The backup has applied the mark. Marks that back off for the same cause become due. */
 void ledger_end_cause(struct ledger *, struct backup *, const struct mark *);
 
-/* No more marks go to memory.  If marks can be put to sleep for that, they are: none that rests stays good. */
+/*
+ * True if memory takes no more marks. First tries to make room by parking marks, so pointers to
+ * resting marks become invalid.
+ */
 bool ledger_is_full(struct ledger *, struct backup *);
 void ledger_spill(struct ledger *, struct backup *, const struct promise *, unsigned kind);
-/* So many fewer are in the catalog only; says how many of them had been counted there. */
+/* Reduce the count of spilled rows. Returns how many of the rows had been counted as spilled. */
 uint64_t ledger_unspill(struct backup *, uint64_t rows, uint64_t bytes);
-/* There is something to be loaded, and room for it. */
+/* True if there are rows to load, and memory has room. */
 bool ledger_may_load(const struct ledger *, const struct backup *);
 void ledger_load(struct ledger *, struct backup *);
 enum outcome ledger_save_mark(struct ledger *, struct backup *, struct mark *, struct report *);
 void ledger_unsave(struct ledger *, struct backup *, struct mark *);
 
-/* Put to sleep what rests for long; false: there is none. */
+/* Park the marks that have a long backoff. False: no mark was parked. */
 bool ledger_make_room(struct ledger *, struct backup *);
-/* The mark of a path, also if it sleeps; or NULL. */
+/* The mark of a path, loaded from the catalog if parked; or NULL. */
 struct mark *ledger_known(struct ledger *, struct backup *, const char *path);
 void ledger_see_all(struct backup *);
-/* When the time of one comes, in clock_ms(); UINT64_MAX: never. */
+/* When the next sleeper is due, in clock_ms(). UINT64_MAX: never. */
 uint64_t ledger_wake_ms(const struct ledger *, const struct backup *);
-/* All at and below the path, whatever their time; says of how many that is known. */
+/* Wake all sleepers at and below the path now. Returns their number, as far as known. */
 uint64_t ledger_wake_all(struct ledger *, struct backup *, const char *path);
-/* The row that is seen stays in the catalog until then. */
+/* During a scan: true if the row stays parked until due_ms. */
 bool ledger_sleeps_on(struct backup *, const struct catalog_lag *, uint64_t due_ms);
 void ledger_seen_all(struct backup *);
-/* There are no more than spilled ones. */
+/* Limit the number of sleepers to the number of spilled rows. */
 void ledger_count_sleepers(struct backup *);
 bool ledger_has_sleepers_in(struct ledger *, struct backup *, const char *path);
-/* One may stand for this change; or, if that is 0, for one at or below the path. */
+/* True if a sleeper may cover change `seq`. If seq is 0: a change at or below the path. */
 bool ledger_sleeps(struct ledger *, struct backup *, uint64_t seq, const char *path);
 
-/* A comparison lets other trees pass: it goes on where it was.  False: not now. */
+/* Suspend a comparison so that other trees can pass; it continues later. False: not now. */
 bool ledger_suspend_walk(struct backup *);
-/* The tree goes back among those to be walked, from its beginning. */
+/* Queue the tree again. The next walk starts from the beginning. */
 void ledger_cancel_walk(struct backup *);
-/* Forget it if it is walked and pruned; put it to rest if either failed. */
+/* Free the tree mark if the walk and the prune are complete. Back off if either has failed. */
 void ledger_finish_walk(struct ledger *, struct backup *);
 void ledger_rest_tree(struct backup *);
-/* Was done by state; who waited for a tree waits for all that was seen there. */
+/* The path was applied by state. The waiters of a tree now wait for all changes visible in it. */
 void ledger_arrived(struct backup *, const char *path, struct wait_link **);
-/* Something that was promised since may have been seen at, above or below the path. */
+/* True if an attempt by state at, above or below the path may have seen a newer change. */
 bool ledger_has_arrivals(const struct backup *, const char *path);
-/* What it does is decided when it is done, not when it was promised. */
+/* True if the effect of the mark depends on the primary at the time of the attempt. */
 bool ledger_reads_primary(const struct mark *);
 /*
- * Stands for the changes of its path alone, from first_seq on.  Others took over from
- * marks that nobody has any more, or were made by a start.
+ * True if the mark covers only the changes of its own path, from first_seq on. Other marks have
+ * replaced dropped marks, or come from a start.
  */
 bool ledger_is_of_path(const struct mark *);
 void ledger_await_arrivals(struct ledger *, struct backup *, struct wait *);

@@ -1,9 +1,9 @@
 /*
- * A file that was renamed while a backup could not follow: it was away, or cannot have the new
- * name.  There the old copy may be the only one.  So what a RENAME has left behind is not
- * removed before all is there that is owed at its new path:
+ * A file was renamed, but a backup could not follow: the backup was down, or cannot store the new
+ * name. The old copy may then be the only copy on the backup. So the old name is removed only after
+ * all pending changes of the new name have arrived:
  *
- *     report ──RENAME──▶ report 10:30      owed: `report 10:30`, and then `report`
+ *     report ──RENAME──▶ report 10:30      pending: `report 10:30`, and then `report`
  */
 
 #include "actors/ledger_internal.h"
@@ -20,11 +20,11 @@ mark_state(struct ledger *ledger, struct backup *b, struct promise *p, unsigned 
 {
     struct mark *mark = ledger_known(ledger, b, p->path);
 
-    /* Whatever the mark there stands for, what is said by state covers it, too. */
+    /* A mark by state also covers every change of the existing mark. */
     if (mark && mark->seq >= p->seq) {
         p->seq = mark->seq;
         mark->seq--;
-        mark->is_exact = false; /* that number may be of another path */
+        mark->is_exact = false; /* the lower seq may belong to another path */
     }
     mark = ledger_mark(ledger, b, p, kind);
     if (mark)
@@ -50,7 +50,7 @@ ledger_mark_left(struct ledger *ledger, struct backup *b, const char *path, uint
 struct owed_there {
     struct backup *backup;
     bool has_any;
-    char *ready; /* the path of a row that need not rest, or NULL */
+    char *ready; /* the path of a row without a backoff, or NULL */
 };
 
 static void
@@ -64,8 +64,8 @@ note_row(void *context, const struct catalog_lag *row)
 }
 
 /*
- * A row may be older than its mark, which is the newest then.  A row without a mark gets one, also if
- * memory is full: all other marks there may wait for rows.
+ * A row may be older than its mark; then the mark is the newest version. A row without a mark is
+ * loaded even if memory is full, because all marks in memory may be waiting for rows.
  */
 static bool
 has_rows_in(struct ledger *ledger, struct backup *b, const char *path)
@@ -80,7 +80,7 @@ has_rows_in(struct ledger *ledger, struct backup *b, const char *path)
     return owed.has_any;
 }
 
-/* In clock_ms(); 0: it need not wait. */
+/* The end of the delay, in clock_ms(). 0: the mark need not wait. */
 static uint64_t
 held_until_ms(struct ledger *ledger, struct backup *b, const struct mark *left)
 {
@@ -123,7 +123,7 @@ ledger_hold_back(struct ledger *ledger, struct backup *b, struct mark *mark)
     mark->due_ms = until_ms;
     mark->is_held = true;
     b->has_held = true;
-    there = ledger_find(b, mark->moved_to); /* given up as long as that one is */
+    there = ledger_find(b, mark->moved_to); /* dead or quarantined like the new name */
     mark->is_dead = there && there->is_dead;
     mark->is_quarantined = there && there->is_quarantined;
     b->dead += mark->is_dead;

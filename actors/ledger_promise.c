@@ -1,5 +1,5 @@
 /*
- * What the journal promises a backup: changes, those that a start finds again, and comparisons.
+ * The journal enqueues work for a backup: new changes, changes found by recovery, and comparisons.
  */
 
 #include "actors/ledger_internal.h"
@@ -24,7 +24,7 @@ ledger_promise(struct ledger *ledger, unsigned backup, const struct promise *p, 
 {
     struct backup *b = &ledger->backups[backup];
 
-    if (!ledger_takes(p->kind)) /* the backup gets new content there */
+    if (!ledger_takes(p->kind)) /* the backup gets new content at this path */
         catalog_held_delete(ledger->args.catalog, b->id, p->path);
     if (p->kind == RENAME)
         ledger_rename(ledger, b, p, wait);
@@ -48,7 +48,7 @@ void
 ledger_compare(struct ledger *ledger, unsigned backup, const struct promise *p, struct wait *wait)
 {
     struct backup *b = &ledger->backups[backup];
-    /* A tree that was to go is still there, with all that is owed below it.  Nobody removes the root. */
+    /* After a refused removal, the tree and its pending paths remain. The root is never removed. */
     const bool removes = (ledger_takes(p->kind) || p->is_excluded) && strcmp(p->path, "/") != 0;
     unsigned kind = (p->kind == REMOVE_TREE ? LAG_TREE : LAG_PATH) | (removes ? REMOVES : 0);
 
@@ -67,13 +67,13 @@ ledger_was_applied(struct ledger *ledger, unsigned backup, const char *path, uin
     if (!mark || mark->seq > seq || !mark->is_exact ||
         (mark->state != QUEUED && mark->state != RESTING) ||
         (mark->first_seq < seq && ledger_by_state(mark->kind) != LAG_PATH))
-        return; /* of a tree that changed more than once, an earlier change may have failed */
+        return; /* if a tree changed more than once, an earlier change may have failed */
     ledger_unlist(b, mark);
     ledger_forget(ledger, b, mark);
     b->applied++;
 }
 
-/* Directories that this leaves empty go, too: so nothing may come there meanwhile. */
+/* Directories that become empty are removed, too, so the mark must be a barrier. */
 void
 ledger_prune(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
 {
@@ -92,6 +92,6 @@ ledger_resync(struct ledger *ledger, unsigned backup, const char *path, uint64_t
 
     if (!mark || mark->state != QUEUED)
         return;
-    ledger_unlist(b, mark); /* what it finds has to be known before anything is removed */
+    ledger_unlist(b, mark); /* the findings must be known before any removal */
     ledger_enqueue(b, mark, true);
 }

@@ -1,11 +1,11 @@
 /*
- * What a RENAME does to the marks of a backup.
+ * How a RENAME affects the marks of a backup.
  *
- * What the backup has is moved, where it is known what it has; else both names
- * are owed by state.  Marks on the old name go in front of the RENAME if they
- * can be sent as they are, and behind it, under the new name, if not.  A mark
- * that a RENAME passes is detached: should it fail, its path is where the
- * renames behind it have taken it.
+ * If the backup's state of the old name is known, the backup renames its own files. Otherwise both
+ * names are enqueued by state. A mark of the old name goes before the RENAME if the mark can be
+ * sent unchanged. If not, the mark goes after the RENAME, under the new name. A mark before a
+ * RENAME of its path is "detached". If such a mark fails, the later renames determine the current
+ * path.
  */
 
 #include "actors/ledger_internal.h"
@@ -14,10 +14,10 @@
 
 #include <string.h>
 
-/* Behind so many a backup gets what there is by then: its backlog grows with paths, not with renames. */
+/* Further renames are enqueued by state, so a backlog grows with paths, not with renames. */
 enum { RENAMES_MAX = 1000 };
 
-/* Every rename is kept while a mark lives whose path it, or one behind it, may have moved. */
+/* A rename stays in the list while a mark exists that this or a later rename may have moved. */
 static void
 note_rename(struct backup *b, const char *from, const char *to)
 {
@@ -62,14 +62,14 @@ ledger_rename_by_state(struct ledger *ledger, struct backup *b, const struct pro
 {
     unsigned kind = (p->is_directory ? LAG_TREE : LAG_PATH) | REMOVES;
 
-    /* One by one: the second mark may take the first one's place, and its waits. */
+    /* In two steps: the second mark may replace the first mark and take over its waiters. */
     ledger_hold(ledger, b, ledger_mark_left(ledger, b, p->path, p->seq, kind, p->to), wait);
     ledger_hold(ledger, b, ledger_mark_state(ledger, b, p->to, p->seq, kind, p->size), wait);
 }
 
 /*
- * The content that was to go to the old name goes to the new one at once.  Who waited for
- * it waits there; and who waited for a tree that was at the old name before, here, too.
+ * Send the unsent content of the old name directly to the new name. The waiters move to the new
+ * name. Waiters of an earlier tree at the old name wait for both names.
  */
 static void
 rename_unsent(struct ledger *ledger, struct backup *b, struct mark *mark, const struct promise *p,
@@ -90,7 +90,7 @@ rename_unsent(struct ledger *ledger, struct backup *b, struct mark *mark, const 
 
     if (!stay)
         wait_pass_on(&mark->links, &held);
-    heir = ledger_mark(ledger, b, &put, has_content ? PUT : LAG_PATH); /* `mark` may sleep by now */
+    heir = ledger_mark(ledger, b, &put, has_content ? PUT : LAG_PATH); /* may park `mark` */
     links = heir ? &heir->links : &b->idle_links;
     if (heir)
         heir->is_exact = false;
@@ -101,7 +101,7 @@ rename_unsent(struct ledger *ledger, struct backup *b, struct mark *mark, const 
     ledger_mark_left(ledger, b, p->path, p->seq, LAG_PATH | REMOVES, p->to);
 }
 
-/* What is owed under a new name, once the RENAME is in the queue. */
+/* A path to enqueue under the new name, after the RENAME is in the queue. */
 struct owed {
     struct owed *next;
     unsigned kind;
@@ -136,10 +136,9 @@ is_ready(const struct mark *mark)
 }
 
 /*
- * A mark below a directory that is renamed.  What is sent with all it needs
- * goes in front of the RENAME, under the old name.  What would be read from the
- * primary is no longer there under that name; so what the backup has there
- * goes first, and it is owed under the new one.
+ * Handle a mark below a renamed directory. A mark that has all its data goes before the RENAME,
+ * under the old name. Other marks read from the primary, where the old name no longer exists. So
+ * the backup first removes the old copy, and the path is enqueued under the new name.
  */
 static void
 rename_below(struct ledger *ledger, struct backup *b, struct mark *mark, const struct promise *p,
@@ -155,7 +154,7 @@ rename_below(struct ledger *ledger, struct backup *b, struct mark *mark, const s
     owe_moved(list, mark, p, is_tree);
     ledger_unlist(b, mark);
     ledger_drop_body(b, mark);
-    if (is_itself) { /* the directory as such: what it is like is owed, not what is in it */
+    if (is_itself) { /* the directory itself: only its attributes are pending, not its files */
         ledger_forget(ledger, b, mark);
         b->superseded++;
         return;
@@ -211,7 +210,7 @@ covers_tree(const struct mark *mark)
     return mark->kind == LAG_TREE || mark->kind == LAG_PRUNE;
 }
 
-/* A tree that the path is in is still to be compared, or removed: what is there may be anything. */
+/* True if a parent tree is still to be compared or removed: the state of the path is unknown. */
 static bool
 is_in_owed_tree(struct backup *b, const char *path)
 {
@@ -235,9 +234,9 @@ is_at_or_below(const char *path, const char *tree)
 }
 
 /*
- * Is it known what the backup has, or will have by then, at the old name, and worth following?  Not
- * while something is said by state there: it may be done after the primary has
- * made something else of that name, and a RENAME would move that.
+ * True if the backup's state of the old name is known at the time of the RENAME, and worth
+ * renaming. Not while a mark by state is pending for the old name. That mark may run after the
+ * primary has reused the name, and the RENAME would then move the wrong file.
  */
 static bool
 is_certain(const struct ledger *ledger, struct backup *b, const struct promise *p,
@@ -261,12 +260,12 @@ is_certain(const struct ledger *ledger, struct backup *b, const struct promise *
     HASH_ITER(hh, b->marks, left, next_left)
     {
         if (left->moved_to && is_at_or_below(left->path, p->path))
-            certain = false; /* an old copy stays where it is until the new one is there */
+            certain = false; /* an old copy stays in place until the new copy has arrived */
     }
     return certain;
 }
 
-/* True if the mark is for what is at or below the path by now. */
+/* True if, after all later renames, a path of the mark is at or below `path`. */
 static bool
 is_within(const struct backup *b, const struct mark *mark, const char *path)
 {
@@ -306,8 +305,8 @@ ledger_hold_below(struct ledger *ledger, struct backup *b, const char *path, str
 }
 
 /*
- * What is owed where it goes is superseded.  True if the backup may still have a
- * directory there, from before: whatever is owed by state then has to be of a tree.
+ * Supersede the pending marks at the target of a RENAME. True if the backup may still have an old
+ * directory at the target. Then a later mark by state must be a tree mark.
  */
 static bool
 drop_target(struct ledger *ledger, struct backup *b, const char *to, struct wait_link **links)
@@ -338,7 +337,7 @@ ledger_rename(struct ledger *ledger, struct backup *b, const struct promise *p, 
         return;
     }
     covers_tree = drop_target(ledger, b, p->to, &links);
-    if (wait) /* a tree is not there before all that was owed in it under its old name */
+    if (wait) /* a tree is complete only after all pending marks under the old name */
         ledger_hold_below(ledger, b, p->path, wait);
     rename_marks(ledger, b, p, &list);
     mark = ledger_mark_new(b, p->path, RENAME, p->seq);
@@ -350,6 +349,6 @@ ledger_rename(struct ledger *ledger, struct backup *b, const struct promise *p, 
         wait_hold(wait, ledger_index(ledger, b), &mark->links);
     ledger_enqueue(b, mark, false);
     note_rename(b, p->path, p->to);
-    detach(b, mark); /* from those behind it */
+    detach(b, mark); /* later renames may move the paths of this mark */
     owe_all(ledger, b, list, p->seq);
 }

@@ -1,16 +1,16 @@
 /*
- * Paths that rest after a failure, until the cause of the failure is gone.
+ * Paths that back off ("rest") after a failure, until the cause of the failure is gone.
  *
- * A path rests for long if it fails while other paths succeed.  An operator may mend
- * rights, or make room on a disk, without a word to knarr.  So after growing waits, at
- * most `breaker_max_ms`, the ledger sends one path of each cause again: the probe.
+ * A path backs off for a long time if it fails while other paths succeed. An operator may fix
+ * permissions or free disk space without notifying knarr. So after growing waits, at most
+ * `breaker_max_ms`, the ledger sends one path per cause again: the probe.
  *
  *     failed ──rests──▶ probe of the cause ──done──▶ all paths with this cause are due
- *                              └────────── failed ──▶ rests, behind the other paths
+ *                              └────────── failed ──▶ rests, after the other paths
  *
- * If no space is left, the probe is the smallest file.  When a file finds no space,
- * larger files rest without an attempt.  So small files never wait for large files, and
- * a full disk costs few attempts.  A removal makes room: then large files are sent again.
+ * If no space is left, the probe is the smallest file. When a file does not fit, larger files back
+ * off without an attempt. So small files never wait for large files, and a full disk costs few
+ * attempts. A removal frees space: then large files are sent again.
  */
 
 #include "actors/ledger_internal.h"
@@ -24,8 +24,8 @@ is_removal(const struct mark *mark)
 }
 
 /*
- * A bucket may forbid deletion, and still take new files.  And a path that is known to
- * fail says nothing new about the backup.
+ * A bucket may forbid deletion but still accept new files. And a path that is known to fail gives
+ * no new information about the backup.
  */
 bool
 ledger_blames_path(const struct mark *mark, enum outcome outcome, enum cause cause)
@@ -35,7 +35,7 @@ ledger_blames_path(const struct mark *mark, enum outcome outcome, enum cause cau
         (mark && cause == CAUSE_PERMISSION_DENIED && is_removal(mark));
 }
 
-/* A file that a RENAME moves is sent in any case: the RENAME waits for its end. */
+/* A file that a RENAME moves is always sent, because the RENAME waits for the result. */
 static bool
 has_no_space(const struct backup *b, const struct mark *mark)
 {
@@ -59,8 +59,8 @@ wake(struct backup *b, struct mark *mark)
 }
 
 /*
- * A tree is no probe: all that is in it would be compared each time.  Nor is an old copy that waits
- * for the new one.
+ * A tree is never a probe, because each probe would compare the whole tree. An old copy that waits
+ * for the new copy is no probe either.
  */
 void
 ledger_probe_causes(struct ledger *ledger, struct backup *b)
@@ -89,7 +89,7 @@ ledger_probe_causes(struct ledger *ledger, struct backup *b)
         clock_ms() + ledger_backoff_ms(ledger, ++b->cause_probes, ledger->args.breaker_max_ms);
 }
 
-/* There is no mark if the walk of a tree was given up. */
+/* `mark` is NULL if the walk of a tree was cancelled. */
 static bool
 count_probe(const struct mark *mark, uint64_t counts[2])
 {
@@ -130,7 +130,7 @@ wake_all_of(struct ledger *ledger, struct backup *b, enum cause cause)
         if (mark->cause == cause)
             wake(b, mark);
     }
-    ledger_wake_all(ledger, b, ""); /* rows do not say their cause */
+    ledger_wake_all(ledger, b, ""); /* rows do not record the cause */
 }
 
 void
@@ -152,7 +152,7 @@ note_cause(struct ledger *ledger, struct backup *b, struct mark *mark, enum caus
         b->no_space_bytes = size;
     if (ledger_cause_ms(b) < UINT64_MAX)
         return;
-    if (!mark->is_probe) /* else it was all that rested, and the waits go on growing */
+    if (!mark->is_probe) /* a probe was the only resting mark, so its waits keep growing */
         b->cause_probes = 0;
     b->cause_due_ms =
         clock_ms() + ledger_backoff_ms(ledger, b->cause_probes, ledger->args.breaker_max_ms);
@@ -183,7 +183,7 @@ ledger_rest(struct ledger *ledger, struct backup *b, struct mark *mark, enum out
     ledger_rest_until(b, mark, clock_ms() + wait);
 }
 
-/* The first files of the queue rest without an attempt, if the backup has no space for this size. */
+/* Files at the head of the queue back off without an attempt if they are known not to fit. */
 void
 ledger_pass_over(struct ledger *ledger, struct backup *b)
 {

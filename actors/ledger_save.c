@@ -1,6 +1,6 @@
 /*
- * The catalog's part of the ledger: rows for marks that a checkpoint must
- * keep, and for those that memory has no room for.
+ * The part of the ledger in the catalog. A row is a saved mark: a checkpoint saves marks, and marks
+ * that do not fit in memory are "spilled" to rows.
  */
 
 #include "actors/ledger_internal.h"
@@ -29,14 +29,14 @@ ledger_by_state(unsigned kind)
     }
 }
 
-/* Marks keep monotonic times, rows wall-clock ones. */
+/* Marks use monotonic time, rows use wall-clock time. */
 static uint64_t
 wall_of(uint64_t ms)
 {
     return clock_wall_ns() / 1000000 + ms - clock_ms();
 }
 
-/* At most so far ahead: a row may be from before somebody turned the clock back ten years. */
+/* The result is limited: the clock may have been set back by years since the row was saved. */
 static uint64_t
 monotonic_of(uint64_t wall_ms, uint64_t ahead_max_ms)
 {
@@ -50,7 +50,7 @@ monotonic_of(uint64_t wall_ms, uint64_t ahead_max_ms)
 uint64_t
 ledger_unspill(struct backup *b, uint64_t rows, uint64_t bytes)
 {
-    /* Rows of marks that are under way are counted as theirs, so never go below zero. */
+    /* Rows of marks in flight are counted as marks, so stop at zero. */
     const uint64_t counted = rows < b->spilled ? rows : b->spilled;
 
     b->spilled -= counted;
@@ -87,16 +87,16 @@ ledger_spill(struct ledger *ledger, struct backup *b, const struct promise *p, u
         row.compares = row.compares && old.compares;
         if (kind == CHMOD || old.seq > p->seq)
             row.size = old.size;
-        if (old.seq > p->seq) /* an older change failed: what is owed is the newer one */
+        if (old.seq > p->seq) /* an older change has failed: the newer change stays pending */
             row.seq = old.seq;
     }
     if (catalog_lag_put(ledger->args.catalog, &row, &report) != DONE)
-        return; /* the catalog is broken now, and the next checkpoint says so */
+        return; /* the catalog is broken now; the next checkpoint reports the error */
     b->has_rows = true;
     b->promised++;
     b->spilled++;
     b->spilled_bytes += row.size;
-    if (row.seq <= b->loaded_seq) { /* what a walk found is older than what was loaded */
+    if (row.seq <= b->loaded_seq) { /* a row from a walk is older than the loaded rows */
         b->loaded_seq = row.seq;
         b->loaded_path[0] = '\0';
     }
@@ -135,7 +135,7 @@ add_mark(struct loading *loading, const struct catalog_lag *row)
     struct mark *mark;
 
     if (ledger_find(b, row->path))
-        return; /* memory knows better */
+        return; /* the mark in memory has priority */
     loading->loaded++;
     loading->bytes += row->size;
     mark = ledger_mark_new(b, row->path, ledger_by_state(row->kind), row->seq);
@@ -162,7 +162,7 @@ add_mark(struct loading *loading, const struct catalog_lag *row)
     ledger_enqueue(b, mark, false);
 }
 
-/* Longer than any path does: the clock was turned back, and it would rest as long as that. */
+/* True if the backoff exceeds the maximum: the clock was set back after the row was saved. */
 static bool
 rests_too_long(const struct ledger *ledger, const struct catalog_lag *row)
 {
@@ -230,16 +230,16 @@ ledger_load(struct ledger *ledger, struct backup *b)
     room = room_of(ledger, b);
     catalog_lag_by_seq(ledger->args.catalog, b->id, b->loaded_seq, b->loaded_path,
         room < LOAD_ROWS ? room : LOAD_ROWS, load_row, &loading);
-    b->promised -= ledger_unspill(b, loading.loaded, loading.bytes); /* the same, in memory now */
+    b->promised -= ledger_unspill(b, loading.loaded, loading.bytes); /* already counted as rows */
     if (loading.seen > 0) {
-        if (!b->queue && room_of(ledger, b) == 0) /* all of them rest: those behind may not */
+        if (!b->queue && room_of(ledger, b) == 0) /* all marks rest; later rows may be ready */
             ledger_make_room(ledger, b);
         return;
     }
     b->has_rows = false;
     ledger_seen_all(b);
     if (!b->has_sleepers) {
-        b->superseded += b->spilled; /* memory knew better of these */
+        b->superseded += b->spilled; /* marks in memory have replaced these rows */
         b->spilled = b->spilled_bytes = 0;
     }
 }
@@ -271,7 +271,7 @@ save_row(struct ledger *ledger, struct backup *b, const struct mark *mark, const
         report);
 }
 
-/* What is newer at the path says nothing of what is below it: that is owed as well. */
+/* A newer mark of the path does not cover the paths below, so the tree stays pending. */
 static void
 cover_tree(struct mark *newest, const struct mark *tree)
 {
@@ -292,9 +292,9 @@ cover_tree_in_row(struct ledger *ledger, struct catalog_lag *row, const struct m
 }
 
 /*
- * What is newer at the path, a mark or a row that is saved already, keeps the
- * row.  The mark found there may as well be older, under way, and about to end:
- * its end takes its own row, so what is owed behind it needs one that stays.
+ * Save the mark, unless a newer mark or row of the path owns the row. The mark in the index may
+ * also be older and in flight. That mark deletes its own row at the end, so the later mark needs a
+ * row that stays.
  */
 static enum outcome
 save_unless_newer(struct ledger *ledger, struct backup *b, const struct mark *mark,
@@ -313,7 +313,7 @@ save_unless_newer(struct ledger *ledger, struct backup *b, const struct mark *ma
     return save_row(ledger, b, mark, path, kind, report);
 }
 
-/* What it moves, what may have been moved on since, and where it was to go. */
+/* Save three paths: the source, the source after later renames, and the target. */
 static enum outcome
 save_rename(struct ledger *ledger, struct backup *b, const struct mark *mark, struct report *report)
 {
@@ -330,7 +330,7 @@ save_rename(struct ledger *ledger, struct backup *b, const struct mark *mark, st
     return outcome;
 }
 
-/* Its rows are saved, and may be about to be replaced by what came since. */
+/* The rows of the RENAME are saved, but newer marks may be about to replace these rows. */
 static void
 keep_rename(struct backup *b, const struct mark *mark)
 {

@@ -1,6 +1,6 @@
 /*
- * What is sent next, and how it ended: the send window, the walk of a tree,
- * and failures.
+ * The next mark to send, and the result of an attempt: the send window, the walk of a tree, and
+ * failures.
  */
 
 #include "actors/ledger_internal.h"
@@ -13,8 +13,8 @@
 /* ---- sending ---------------------------------------------------------------- */
 
 /*
- * Is something above this path on its way to become, or stop being, a directory?  What
- * was sent before the last barrier has ended when anything behind that begins.
+ * True if a change in flight may turn a parent into a directory, or remove a parent directory.
+ * Attempts before the last barrier do not count, because they end before later attempts begin.
  */
 static bool
 has_busy_ancestor(struct backup *b, const char *path)
@@ -48,7 +48,7 @@ note_sent(struct ledger *ledger, struct backup *b, struct mark *mark, bool prune
 static void
 order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct order *order)
 {
-    /* Nobody has removed what is held below a directory that goes: so all else goes one by one. */
+    /* No change has removed the held files below the directory, so remove the rest file by file. */
     if ((mark->kind == REMOVE || mark->kind == REMOVE_TREE) &&
         catalog_holds_below(ledger->args.catalog, b->id, mark->path))
         mark->kind = LAG_PRUNE;
@@ -80,14 +80,14 @@ begin_walk(struct backup *b, struct mark *tree)
 {
     tree->state = WALKING;
     b->walking = tree;
-    b->walk_pruned = tree->after != NULL; /* it goes on after another tree */
+    b->walk_pruned = tree->after != NULL; /* a suspended walk continues */
     b->walk_after = tree->after ? tree->after : memory_copy("", 0);
     tree->after = NULL;
     b->walk_number++;
     b->walk_asked = b->walk_done = b->walk_failed = b->root_found = false;
 }
 
-/* A tree begins: first goes, or is found, what the primary has not; then it is walked. */
+/* Start a tree. First remove or list the files that the primary does not have, then walk. */
 static void
 begin_tree(struct ledger *ledger, struct backup *b, struct mark *tree, struct order *order)
 {
@@ -107,7 +107,7 @@ begin_tree(struct ledger *ledger, struct backup *b, struct mark *tree, struct or
     note_sent(ledger, b, tree, true);
 }
 
-/* Does a RENAME move what this brings?  Old logs only make room for each other. */
+/* Does the RENAME move the result of `ahead`? In a log rotation, a rename only frees a name. */
 static bool
 builds_on(const struct mark *rename, const struct mark *ahead)
 {
@@ -116,8 +116,8 @@ builds_on(const struct mark *rename, const struct mark *ahead)
 }
 
 /*
- * A RENAME moves what is there: so what goes there first must have arrived, or
- * an old version would come to stand under a name that it never had.
+ * A RENAME moves the file that the backup has. So earlier changes of the source must arrive first.
+ * Otherwise an old version would appear under a name that it never had.
  */
 static bool
 must_wait(const struct backup *b, const struct mark *rename)
@@ -134,14 +134,14 @@ must_wait(const struct backup *b, const struct mark *rename)
     return false;
 }
 
-/* One tree at a time, and in its order. */
+/* Trees are walked one at a time, in queue order. */
 static bool
 is_blocked(const struct backup *b, const struct mark *mark)
 {
     return (mark->kind == LAG_TREE && b->walking) || must_wait(b, mark);
 }
 
-/* While the breaker is open those come last that have failed, and one by one. */
+/* While the breaker is open, failed marks go last, one at a time. */
 static void
 wake_rested(struct backup *b)
 {
@@ -165,14 +165,14 @@ wake_rested(struct backup *b)
     b->rest_due_ms = due;
 }
 
-/* Nothing is sent before one of those under way has ended, whatever the time. */
+/* True if an attempt in flight must end before the next attempt can start. */
 static bool
 is_full(const struct ledger *ledger, const struct backup *b)
 {
     return HASH_COUNT(b->sent) >= (b->is_open ? 1 : ledger->args.in_flight);
 }
 
-/* The first that may be sent now, out of the queue; or NULL. */
+/* Take the first mark that may be sent now from the queue; or NULL. */
 static struct mark *
 take_next(struct ledger *ledger, struct backup *b)
 {
@@ -219,14 +219,14 @@ ledger_next(struct ledger *ledger, unsigned backup, struct order *order)
     return true;
 }
 
-/* ---- ending ----------------------------------------------------------------- */
+/* ---- results ---------------------------------------------------------------- */
 
 static void
 succeed(struct ledger *ledger, struct backup *b, struct mark *mark)
 {
     b->applied++;
     ledger_end_cause(ledger, b, mark);
-    if (mark->kind != LAG_PRUNE) /* what it has brought is the newest there is */
+    if (mark->kind != LAG_PRUNE) /* the attempt has brought the newest content */
         wait_release(&mark->links, ledger_index(ledger, b));
     if (ledger_reads_primary(mark)) {
         char *path = ledger_by_now(b, mark, mark->path);
@@ -246,7 +246,7 @@ find_sent(const struct backup *b, uint64_t attempt)
     return sent;
 }
 
-/* Or has what was to be copied gone on meanwhile? */
+/* False if the source has changed in the meantime. */
 static bool
 is_fault(const struct sent *sent, enum cause cause)
 {
@@ -265,8 +265,8 @@ ledger_is_fault(const struct ledger *ledger, unsigned backup, uint64_t attempt, 
 }
 
 /*
- * What was removed or moved may not be removed or moved by a repetition: what
- * stands there by now came later.  Compare with the primary instead.  What is owed for that, or NULL.
+ * Replace a failed mark with marks by state. A removal or rename must not be repeated, because the
+ * path may have newer content now. Returns the new mark of the path, or NULL.
  */
 static struct mark *
 fail_to_state(struct ledger *ledger, struct backup *b, struct mark *mark)
@@ -276,7 +276,7 @@ fail_to_state(struct ledger *ledger, struct backup *b, struct mark *mark)
         mark->kind == PUT || mark->kind == MKDIR || mark->kind == CHMOD;
     const unsigned flags = ledger_flags(mark);
     unsigned kind = (is_path ? LAG_PATH : LAG_TREE) | flags;
-    unsigned kind_there = mark->covers_tree ? LAG_TREE | flags : kind; /* where a RENAME goes */
+    unsigned kind_there = mark->covers_tree ? LAG_TREE | flags : kind; /* target of a RENAME */
     char *path = ledger_by_now(b, mark, mark->path);
     char *from = memory_copy(mark->path, strlen(mark->path));
     char *to = mark->to ? ledger_by_now(b, mark, mark->to) : NULL;
@@ -311,7 +311,7 @@ has_followers(const struct backup *b, const struct mark *ahead)
     return mark;
 }
 
-/* What one of them would have moved has not arrived: they are owed by state. */
+/* The source of a queued RENAME has not arrived. Replace all queued RENAMEs with marks by state. */
 static void
 give_up_renames(struct ledger *ledger, struct backup *b)
 {
@@ -324,7 +324,7 @@ give_up_renames(struct ledger *ledger, struct backup *b)
         }
         ledger_unlist(b, mark);
         fail_to_state(ledger, b, mark);
-        mark = b->queue; /* what is owed now may have taken others out */
+        mark = b->queue; /* the new marks may have removed other marks from the queue */
     }
 }
 
@@ -346,7 +346,7 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
         const bool was_by_state = mark->kind == LAG_PATH;
         struct mark *owed = fail_to_state(ledger, b, mark);
 
-        /* Or two of one path would take turns for ever, and none of them rest. */
+        /* Otherwise two marks of one path would alternate forever without a backoff. */
         if (was_by_state && owed && !blames_backup) {
             ledger_set_reason(&owed->reason, reason);
             ledger_unlist(b, owed);
@@ -357,7 +357,7 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
     } else {
         ledger_drop_body(b, mark);
         mark->kind = (uint8_t) ledger_by_state(mark->kind);
-        mark->is_barrier = mark->is_barrier || outcome == REFUSED; /* by what went beside it? */
+        mark->is_barrier = mark->is_barrier || outcome == REFUSED; /* maybe a parallel change */
         if (blames_backup)
             ledger_rest_until(b, mark, b->probe_due_ms);
         else
@@ -405,7 +405,7 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     uint64_t applied_seq = 0;
 
     if (!sent)
-        return 0; /* an answer nobody waits for */
+        return 0; /* the attempt is unknown */
     HASH_DEL(b->sent, sent);
     if (sent->prunes_tree) {
         tree_pruned(ledger, b, sent, outcome, cause, reason);
@@ -443,14 +443,14 @@ ledger_differs(struct ledger *ledger, unsigned backup, uint64_t attempt, const c
         mark->state = QUEUED;
         ledger_enqueue(b, mark, false);
     } else {
-        mark = fail_to_state(ledger, b, mark); /* the newer one may not bring the content */
+        mark = fail_to_state(ledger, b, mark); /* the newer mark may not bring the content */
     }
     *path = mark ? mark->path : NULL;
     *size = mark ? mark->size : 0;
     return true;
 }
 
-/* When there is something to do although nobody has said anything. */
+/* The time of the next work that no message triggers. */
 static uint64_t
 due_of(const struct ledger *ledger, const struct backup *b)
 {

@@ -1,14 +1,14 @@
 /*
- * Paths that a backup has given up for long, when there are so many that memory
- * has room for nothing else: they sleep in the catalog, and others go on.
+ * Parking. Paths with a long backoff may fill the memory. Such paths are then parked in the catalog
+ * as "sleepers", and other paths can continue.
  *
- *     dead, quarantined ──no room──▶ asleep ──its time, or an operator──▶ loaded
+ *     dead, quarantined ──no room──▶ asleep ──due, or an operator──▶ loaded
  *
- * Rows that rest are passed over while there are sleepers.  To wake those whose
- * time has come, all rows are gone through again (ledger_save.c), from the first one on;
- * then they are counted, too: newer changes and removals have taken some over meanwhile.
+ * While sleepers exist, loading skips the rows that back off. To wake the due sleepers, the ledger
+ * scans all rows again from the start (ledger_save.c). The scan also counts the sleepers again,
+ * because newer changes and removals may have replaced some.
  *
- * Trees do not sleep: a change in one has to know of it.
+ * Trees are never parked, because a change inside a tree must find the tree's mark.
  */
 
 #include "actors/ledger_internal.h"
@@ -20,7 +20,7 @@
 
 enum {
     SLEEPERS_AT_ONCE = 1024,
-    LOOKS = 8, /* at all rows, at most, while one rests: each has a time of its own */
+    LOOKS = 8, /* maximum scans per quarantine_ms; each sleeper has its own due time */
 };
 
 static bool
@@ -71,13 +71,13 @@ ledger_make_room(struct ledger *ledger, struct backup *b)
             break;
         if (!may_sleep(mark, now))
             continue;
-        mark->is_dirty = true; /* nobody else knows of it by then */
+        mark->is_dirty = true; /* the row will be the only record of the mark */
         if (ledger_save_mark(ledger, b, mark, &report) != DONE)
-            break; /* the next checkpoint says so */
+            break; /* the next checkpoint reports the error */
         put_to_sleep(ledger, b, mark);
         count++;
     }
-    if (!has_probe) /* of the files that found no space: so the next file is sent */
+    if (!has_probe) /* no file can probe for space, so send the next file */
         b->no_space_bytes = 0;
     return count > 0;
 }
@@ -109,7 +109,7 @@ ledger_wake_ms(const struct ledger *ledger, const struct backup *b)
 
     if (!b->has_sleepers || b->is_waking)
         return UINT64_MAX;
-    if (b->spilled == 0) /* they are gone, or others were taken for them */
+    if (b->spilled == 0) /* the sleepers are gone, or were miscounted */
         return 0;
     return b->sleep_due_ms > next_look_ms ? b->sleep_due_ms : next_look_ms;
 }
@@ -122,7 +122,7 @@ ledger_wake_all(struct ledger *ledger, struct backup *b, const char *path)
     if (!b->has_sleepers)
         return 0;
     if (!is_all)
-        ledger_recall(ledger, b, path); /* and is told as one that rests in memory */
+        ledger_recall(ledger, b, path); /* the caller counts this path as a resting mark */
     free(b->woken);
     b->woken = memory_copy(path, strlen(path));
     ledger_see_all(b);
@@ -147,7 +147,7 @@ ledger_sleeps_on(struct backup *b, const struct catalog_lag *row, uint64_t due_m
     return true;
 }
 
-/* Rows of marks under way were loaded, and counted as if they had been spilled. */
+/* Rows of marks in flight were loaded and wrongly subtracted from the spilled rows. */
 static void
 count_again(struct backup *b)
 {
@@ -185,7 +185,7 @@ ledger_count_sleepers(struct backup *b)
         sleepers[false] = b->spilled - sleepers[true];
 }
 
-/* ---- who waits for them --------------------------------------------------------------- */
+/* ---- waiters of sleepers -------------------------------------------------------------- */
 
 struct looking {
     struct backup *backup;

@@ -1,5 +1,5 @@
 /*
- * What operators and waiters see of the ledger.
+ * The state of the ledger, for operators and waiters.
  */
 
 #include "actors/ledger_internal.h"
@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { BEHIND_MS = 5000 }; /* a backup that lags longer than this is behind, not syncing */
+enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "syncing" */
 
 static bool
 is_at_or_below(const char *path, const char *tree)
@@ -17,7 +17,6 @@ is_at_or_below(const char *path, const char *tree)
     return *tree == '\0' || strcmp(path, tree) == 0 || path_is_under(view_of(path), view_of(tree));
 }
 
-/* Every live mark of a backup, once. */
 void
 ledger_each_mark(struct backup *b, void (*each)(void *context, struct mark *), void *context)
 {
@@ -123,12 +122,12 @@ ledger_reached(struct ledger *ledger, unsigned backup, struct view reason)
     struct backup *b = &ledger->backups[backup];
 
     if (b->shut_by && reason.length == 0)
-        b->probe_due_ms = clock_ms(); /* what failed there may succeed now */
+        b->probe_due_ms = clock_ms(); /* failed changes may succeed now */
     free(b->shut_by);
     b->shut_by = reason.length > 0 ? view_dup(reason) : NULL;
 }
 
-/* A comparison of the whole primary is to come, or what it has found is not copied yet. */
+/* True if a comparison with the whole primary is pending, or its differences are not copied yet. */
 static bool
 is_filling(struct backup *b, uint64_t pending)
 {
@@ -138,7 +137,7 @@ is_filling(struct backup *b, uint64_t pending)
     return b->filling.is_on || (root && root->kind == LAG_TREE && !root->removes);
 }
 
-/* Files that the comparison has counted, and not looked at yet. */
+/* Files that the comparison has counted but not yet compared. */
 static uint64_t
 unseen(const struct backup *b)
 {
@@ -169,7 +168,7 @@ ledger_state(struct ledger *ledger, unsigned backup, struct ledger_state *state)
     struct backup *b = &ledger->backups[backup];
     uint64_t now = clock_ms();
     struct mark *oldest = NULL;
-    /* Rows may be there that were counted as something else: not in sync before one has looked. */
+    /* Uncounted rows may exist. The backup is not in sync until a scan has checked the rows. */
     uint64_t unknown = ((b->has_rows || b->has_sleepers) && b->spilled == 0) + unseen(b);
     uint64_t probes[2];
     const bool only_probes = ledger_only_probes(b, probes);
@@ -219,7 +218,7 @@ pick(void *context, struct mark *mark)
     p->at[p->count++] = mark;
 }
 
-/* And those of a path with the newest first. */
+/* Sort by path. Among marks of the same path, the newest comes first. */
 static int
 by_path(const void *a, const void *b)
 {

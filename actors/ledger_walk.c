@@ -1,5 +1,5 @@
 /*
- * The walk of a tree: what the primary has there gets marks of its own.
+ * The walk of a tree: each path that the primary has in the tree gets its own mark.
  */
 
 #include "actors/ledger_internal.h"
@@ -13,10 +13,10 @@
 
 enum {
     WALK_RETRY_MS = 1000,
-    /* A comparison makes room for new changes: few old files wait in front of them. */
+    /* A comparison queues only a few old files at a time, so new changes do not wait long. */
     COMPARED_AT_ONCE = 128,
     WAITING_MAX = 64,
-    DOUBLINGS = 5, /* while the primary cannot read all of it */
+    DOUBLINGS = 5, /* of the retry wait, while the primary cannot read the whole tree */
 };
 
 static void
@@ -58,7 +58,7 @@ ledger_suspend_walk(struct backup *b)
     return true;
 }
 
-/* All of the tree has marks of its own now, but for its beginning. */
+/* Every path of the tree has its own mark now, except the root of the tree. */
 void
 ledger_finish_walk(struct ledger *ledger, struct backup *b)
 {
@@ -75,7 +75,7 @@ ledger_finish_walk(struct ledger *ledger, struct backup *b)
     }
     path = memory_copy(tree->path, strlen(tree->path));
     if (!tree->removes)
-        b->filling.seen = b->filling.total; /* some have gone since they were counted */
+        b->filling.seen = b->filling.total; /* some files were removed after the count */
     end_walk(b);
     ledger_arrived(b, path, &tree->links);
     ledger_forget(ledger, b, tree);
@@ -123,8 +123,9 @@ ledger_walk(struct ledger *ledger, unsigned backup, const char **path, const cha
 }
 
 /*
- * The mark of a path brings the newest file, but a CHMOD does not.  If a recorded change is owed for the
- * tree, a comparison is not enough; nor is a mark under way, which may have read the file before the change.
+ * The mark of a path brings the newest file, unless the mark is a CHMOD. If the tree has a pending
+ * recorded change, a comparison is not enough. A mark in flight is not enough either, because the
+ * attempt may have read the file before the change.
  */
 static bool
 suffices(const struct mark *mark, const struct mark *tree)
@@ -186,7 +187,7 @@ rest(struct backup *b, struct mark *tree)
     ledger_enqueue(b, tree, false);
 }
 
-/* The tree is tried again later, from its beginning. */
+/* Retry the tree later, from the beginning. */
 void
 ledger_rest_tree(struct backup *b)
 {
@@ -211,7 +212,7 @@ ledger_walk_failed(struct ledger *ledger, unsigned backup, enum outcome outcome,
 
     if (!b->walking)
         return;
-    if (says_nothing_is_there(outcome, cause)) { /* what was to go has gone */
+    if (says_nothing_is_there(outcome, cause)) { /* the removed tree is gone */
         ledger_walk_paged(ledger, backup, false, view_of(""));
         return;
     }
@@ -222,11 +223,11 @@ ledger_walk_failed(struct ledger *ledger, unsigned backup, enum outcome outcome,
     ledger_finish_walk(ledger, b);
 }
 
-/* ---- where nobody may look ------------------------------------------------------------ */
+/* ---- paths without access ------------------------------------------------------------- */
 
 /*
- * The mark of a directory at or above the path that is to be compared, with all below it.  A tree
- * that a recorded change is owed for needs another one of this kind.
+ * Find a pending tree mark at or above the path. With `removes`, the tree has a pending recorded
+ * change, and only a mark with the same flag is enough.
  */
 static struct mark *
 find_tree(const struct backup *b, const char *path, bool removes)
@@ -269,7 +270,7 @@ owe_directory(struct ledger *ledger, struct backup *b, const char *path, const s
     mark->tries++;
 }
 
-/* True if it is the beginning of the tree that is walked, which then is tried again. */
+/* True if the path is the root of the current walk. The whole walk is then retried. */
 static bool
 fail_walk_of(struct backup *b, const char *path, struct view reason)
 {
@@ -306,11 +307,11 @@ ledger_passed(struct ledger *ledger, unsigned backup, uint64_t attempt, const ch
     if (!tree)
         return false;
     if (sent->prunes_tree && (b->walk_failed || fail_walk_of(b, path, reason)))
-        return false;       /* all of it is done again */
-    tree->is_exact = false; /* or a start would take it for done */
+        return false;       /* the whole tree is retried */
+    tree->is_exact = false; /* otherwise recovery would treat the change as applied */
     now = ledger_by_now(b, tree, path);
     owed = find_tree(b, now, tree->removes);
-    if (owed) /* perhaps above what was waited for */
+    if (owed) /* may be a parent of the awaited path */
         ledger_hold_all(ledger, b, owed, tree->links);
     else if (is_directory)
         owe_directory(ledger, b, now, tree, reason);

@@ -1,14 +1,15 @@
 /*
- * litter - content that a backup keeps and nobody wants any more.
+ * litter - garbage collection: content that a backup keeps, but no file needs any more.
  *
- * The catalog lists it from the moment that its file was changed or removed, until
- * each keeper has let it go.  What a crash made the catalog forget is found by what
- * the backups have, after a start.  And once more when no file is open any more of
- * which a keeper may be unknown, by a crash or because its answer was lost.
+ * A keeper is a backup that keeps the content of a redirected file (offload.c). When the file is
+ * changed or removed, the catalog lists the content as litter until every keeper has deleted it. A
+ * crash can lose such entries, so after a start a "sweep" checks the content on each backup. A
+ * crash or a lost answer can also leave a file with an unknown keeper. The sweep runs again when no
+ * such file is open (unfinished) any more.
  *
- * A crash may also leave content on the primary that had just come back: then the
- * file is away again, and what lies below its stub goes after the start.  And an object
- * store may fail to remove content that leaves, or do late what had failed where a stub is.
+ * A crash may also leave recalled content on the primary. The file is then a stub again, and the
+ * content under the stub is removed ("tidied") after the start. And an object store may fail to
+ * remove offloaded content, or execute a failed write late at the path of a stub.
  */
 
 #include "actors/offload_internal.h"
@@ -59,12 +60,12 @@ on_left(void *arg, struct envelope *envelope)
     const struct message_left *m = &envelope_message(envelope)->left;
     char *path = view_dup(m->path);
 
-    if (m->kept != 0) /* else the file would go */
+    if (m->kept != 0) /* with 0, the file itself would be removed */
         litter_tidy(arg, path, m->kept);
     free(path);
 }
 
-/* What came back before a crash, and is away again. */
+/* Remove content that was recalled before a crash, if the file is a stub again. */
 static void
 tidy(void *context, const struct catalog_away *away)
 {
@@ -115,7 +116,7 @@ litter_work(struct journal *self)
     return tidy_some(self) || sweep.count == BATCH;
 }
 
-/* What a crash made the catalog forget is found by what the backups have. */
+/* A sweep finds the content on backups that the catalog forgot in a crash. */
 struct wanted {
     const struct journal *journal;
     unsigned backup;
@@ -123,7 +124,10 @@ struct wanted {
     size_t count, room;
 };
 
-/* One of them is not configured any more.  Or it is, under a new name, if its place was down when it got that. */
+/*
+ * True if a keeper is no longer configured. The keeper may also still exist under a new name, if
+ * its place was down during the renaming.
+ */
 static bool
 has_left(const struct journal *self, struct view keepers)
 {
@@ -135,7 +139,7 @@ add_wanted(void *context, const struct catalog_away *away)
 {
     struct wanted *wanted = context;
 
-    /* While a file is open, it may keep it and the answer be on its way. */
+    /* While a file is open, the backup may be a keeper whose answer is still in transit. */
     if (!away->is_open && !has_left(wanted->journal, away->keepers) &&
         !(journal_targets(wanted->journal, away->keepers) >> wanted->backup & 1))
         return;
@@ -152,7 +156,7 @@ sweep(struct journal *self, unsigned backup)
     struct wanted wanted = { .journal = self, .backup = backup };
     struct body body;
 
-    catalog_kept(self->catalog, add_wanted, &wanted); /* also litter, which goes when it may */
+    catalog_kept(self->catalog, add_wanted, &wanted); /* includes litter, which is removed later */
     body_init(&body);
     if (wanted.count > 0)
         body_wrap(&body, wanted.kept, wanted.count * sizeof *wanted.kept);
@@ -172,7 +176,7 @@ note_open(void *context, const struct catalog_away *away)
     *(uint64_t *) context = away->kept;
 }
 
-/* All files in doubt have closed, or changed. */
+/* True if all files in doubt are closed or changed. */
 static bool
 is_settled(struct journal *self)
 {
@@ -182,7 +186,7 @@ is_settled(struct journal *self)
     return first > self->moves.doubted;
 }
 
-/* Who is no keeper any more may be told so now: no crash makes it one again. */
+/* Former keepers may be swept now: after the checkpoint, a crash cannot make them keepers again. */
 void
 litter_committed(struct journal *self)
 {
@@ -193,8 +197,8 @@ litter_committed(struct journal *self)
 }
 
 /*
- * A backup that has just ceased to be a keeper must wait: a crash would make it one again, and
- * nobody else may have the content then.
+ * A backup that has just stopped being a keeper must wait. A crash would make the backup a keeper
+ * again, and possibly the only place with the content.
  */
 void
 litter_sweep(struct journal *self)

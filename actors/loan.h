@@ -2,15 +2,15 @@
 #define ACTORS_LOAN_H
 
 /*
- * loan - the primary's handle, which its store lends to the journal.
+ * loan - the primary's store lends its backend handle to the journal.
  *
- * To wake a thread and to be woken by it takes longer than to write a small file.
- * So while the store has nothing to do, the journal makes a change that is small and
- * alone itself, through the very same handle: what the store then flushes is both's.
+ * A round trip to another thread takes longer than writing a small file. So while the store is
+ * idle, the journal applies a single small change itself. The journal uses the store's handle, so
+ * the next flush of the store covers the changes of both.
  *
- *     the store waits for messages    the handle can be had
- *     the store works                 it cannot; nobody waits for it, and the change
- *                                     goes to the store like any other
+ *     the store waits for messages    the handle is available
+ *     the store works                 the handle is busy; the journal does not wait,
+ *                                     and sends the change to the store as usual
  */
 
 #include "backends/backend.h"
@@ -20,10 +20,10 @@
 struct loan {
     pthread_mutex_t mutex; /* held by the store while it works */
     const struct backend_kind *kind;
-    struct backend *backend; /* NULL: the store is not there */
+    struct backend *backend; /* NULL: the store is not running */
 };
 
-/* Make a change, with its content if it has any.  False: the handle cannot be had now. */
+/* Apply a change, with its content if any. False: the handle is not available now. */
 bool loan_do(struct loan *, const struct change *, const void *content, enum outcome *,
     struct report *);
 

@@ -1,11 +1,11 @@
 /*
- * lookups - what clients read and ask.
+ * lookups - reads and queries from clients.
  *
  *     request ──▶ may it begin? ──yes──▶ working ──▶ CONTENT or PAGE
- *                     └─no──▶ waiting ──an answer has gone──┘
+ *                     └─no──▶ waiting ──an answer is sent──┘
  *
- * A session has LOOKUPS_AT_WORK at once.  None begins for a client that does not
- * read its answers (answers.c).
+ * A session runs at most LOOKUPS_AT_WORK lookups at a time. No lookup starts for a client that does
+ * not read its answers (answers.c).
  */
 
 #include "actors/router_internal.h"
@@ -36,7 +36,7 @@ seek(struct request *r, const struct message_seek *seek)
     host_post(r->router->host, "reader", &message, NULL);
 }
 
-/* A scope without files is a directory for clients, as it is when they list it. */
+/* Clients see a scope without files as a directory, as in a listing. */
 static enum outcome
 look_for_client(struct request *r, struct entry *entry, struct report *report)
 {
@@ -77,7 +77,7 @@ answer_stat(struct request *r)
     request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
 }
 
-/* ---- by others ------------------------------------------------------------------------ */
+/* ---- lookups that other actors answer ------------------------------------------------- */
 
 static void
 begin_list(struct request *r, const struct message *message)
@@ -154,7 +154,7 @@ begin(struct request *r, const struct message *message)
     }
 }
 
-/* ---- in their turn -------------------------------------------------------------------- */
+/* ---- queueing ------------------------------------------------------------------------- */
 
 static bool
 may_begin(const struct session *session)
@@ -162,7 +162,7 @@ may_begin(const struct session *session)
     return !session_is_late(session) && session->working_count < LOOKUPS_AT_WORK;
 }
 
-/* The envelope is gone when it may begin, so it waits as it is written on the wire. */
+/* The envelope is freed before the lookup starts, so keep the message in wire format. */
 static void
 wait_for_turn(struct request *r, const struct message *message)
 {
@@ -174,14 +174,14 @@ wait_for_turn(struct request *r, const struct message *message)
     DL_APPEND2(r->session->waiting, r, lookup_prev, lookup_next);
 }
 
-/* False: refused and answered.  An empty URI stands for everything. */
+/* False: the request was refused and answered. An empty URI means all paths. */
 static bool
 optional_path(struct request *r, struct view uri)
 {
     return uri.length == 0 || request_paths(r, uri, view_of(""));
 }
 
-/* Of a backup: it is named as the backup knows it.  False: refused and answered. */
+/* Take a path as the backup names it, not a URI. False: the request was refused and answered. */
 static bool
 copy_path(struct request *r, struct view path)
 {
@@ -228,7 +228,7 @@ void
 lookups_go_on(struct session *session)
 {
     if (session->is_going_on)
-        return; /* one that begins may end at once: the loop below has the next */
+        return; /* a lookup may end at once; the running loop below starts the next */
     session->is_going_on = true;
     while (session->waiting && may_begin(session)) {
         struct request *r = session->waiting;
@@ -260,7 +260,7 @@ lookup_ended(struct request *r)
     lookups_go_on(session);
 }
 
-/* One at work goes on and counts, or a client could have any number at work. */
+/* A running lookup continues and still counts. Otherwise a client could exceed the limit. */
 void
 lookup_cancel(struct request *r)
 {
@@ -277,7 +277,7 @@ lookups_forget(struct session *session)
 {
     struct request *r, *next;
 
-    session->is_going_on = true; /* nothing begins any more */
+    session->is_going_on = true; /* start no more lookups */
     DL_FOREACH_SAFE2(session->waiting, r, next, lookup_next)
     {
         request_free(r);
@@ -292,7 +292,7 @@ lookups_forget(struct session *session)
     }
 }
 
-/* What costs next to nothing waits for nobody. */
+/* A cheap STAT does not wait in the queue. */
 void
 on_stat(void *arg, struct envelope *envelope)
 {
@@ -365,7 +365,7 @@ on_status(void *arg, struct envelope *envelope)
     lookup(arg, envelope, m->id, m->uri);
 }
 
-/* ---- their answers -------------------------------------------------------------------- */
+/* ---- answers -------------------------------------------------------------------------- */
 
 void
 on_sought(void *arg, struct envelope *envelope)
@@ -405,7 +405,7 @@ on_surveyed(void *arg, struct envelope *envelope)
             envelope_body(envelope));
 }
 
-/* ---- by the journal ----------------------------------------------------------------- */
+/* ---- requests for the journal ------------------------------------------------------- */
 
 static bool
 is_backup(struct request *r, struct view name)

@@ -18,7 +18,7 @@ struct replaced {
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct replaced *all; /* for as long as the program runs */
+static struct replaced *all; /* lives until the program ends */
 static atomic_uint replacements;
 
 static unsigned
@@ -74,7 +74,7 @@ mailbox_open(const char *name)
     return socket;
 }
 
-/* libzmq closes in its own time. */
+/* Unbind first, because libzmq closes sockets asynchronously. */
 void
 mailbox_close(zsock_t **socket)
 {
@@ -84,7 +84,7 @@ mailbox_close(zsock_t **socket)
     zsock_destroy(socket);
 }
 
-/* ---- ways there --------------------------------------------------------------------- */
+/* ---- outlets ------------------------------------------------------------------------ */
 
 static void
 lead_to(struct outlet *outlet, unsigned successor)

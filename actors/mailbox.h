@@ -2,16 +2,14 @@
 #define ACTORS_MAILBOX_H
 
 /*
- * mailbox - where messages to an actor go, and the ways to it.
+ * mailbox - the socket on which an actor receives messages. An outlet sends to a mailbox.
  *
- * A mailbox is a PULL socket at inproc://knarr/NAME without a high-water mark:
- * what may be under way is bounded by credit, in bytes, not by ZeroMQ, in
- * messages.
+ * A mailbox is a PULL socket at inproc://knarr/NAME without a high-water mark. Credit limits the
+ * bytes in flight; ZeroMQ does not limit the number of messages.
  *
- * An actor may be replaced while those who speak to it go on.  Its successor has
- * a mailbox of its own, inproc://knarr/NAME@1, and so on: what was meant for the
- * old one does not reach it, and it may start although the old one has not ended.
- * Who posts to the name finds the successor by itself.
+ * An actor can be replaced while its senders keep running. The successor has a new mailbox:
+ * inproc://knarr/NAME@1, and so on. So messages for the old actor do not reach the successor, and
+ * the successor can start before the old actor has ended. Senders find the successor automatically.
  */
 
 #include "transport/message.h"
@@ -24,20 +22,20 @@ enum { MAILBOX_NAME_BYTES = 64 };
 zsock_t *mailbox_open(const char *name);
 /* The name is free when this returns. */
 void mailbox_close(zsock_t **);
-/* The next one of this name is a successor. */
+/* The next mailbox with this name belongs to a successor. */
 void mailbox_replace(const char *name);
 
-/* A way to another's mailbox, opened at the first message to it. */
+/* A connection to the mailbox of another actor, opened for the first message. */
 struct outlet {
     char name[MAILBOX_NAME_BYTES];
-    unsigned successor;    /* of them, the one it leads to */
-    unsigned replacements; /* of any name, when that was looked up */
+    unsigned successor;    /* the number of the connected successor */
+    unsigned replacements; /* replacements of all names, at the last lookup */
     zsock_t *socket;
-    bool is_gone; /* whoever uses it notes that here */
+    bool is_gone; /* set by the sender: the actor has ended */
 };
 
 void outlet_open(struct outlet *, const char *name);
-/* To the successor, if there is one by now. */
+/* The socket. Connects to the successor if the actor was replaced. */
 zsock_t *outlet_socket(struct outlet *);
 void outlet_close(struct outlet *);
 

@@ -1,18 +1,17 @@
 /*
- * maps - each directory's .redirect.json, on the primary (actors/redirectmap.h).
+ * maps - the .redirect.json of each directory on the primary (actors/redirectmap.h).
  *
- * It is written by each checkpoint, for the directories in which a stub came or
- * went since the last one, and becomes durable with it: so it says what the catalog
- * says, and what came later is noted again when the journal is read.  A directory
- * that is renamed takes it along.
+ * Each checkpoint writes the maps of the directories in which a stub was added or removed since the
+ * last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
+ * Recovery finds later changes again in the journal. A map moves with a renamed directory.
  *
- * Names that are no UTF-8 cannot be in it; the catalog knows them.
+ * A map cannot contain names that are not UTF-8. Only the catalog has these names.
  *
- * Content that comes back is promised to nobody, so a crash may undo that.  Until a checkpoint
- * has it, the map names the file.
+ * A recall of content is not logged, so a crash may undo the recall. The map therefore lists the
+ * file until a checkpoint has saved the recall.
  *
- * A map that could not be written, or is not the last any more, is known to the
- * catalog: so a start does not take what it says for OpenViking's word, and writes it.
+ * The catalog records which maps are out of date or could not be written. A start does not mistake
+ * such a map for data from OpenViking, and writes the map again.
  */
 
 #include "actors/journal_internal.h"
@@ -25,12 +24,12 @@
 #include <string.h>
 #include <utlist.h>
 
-#define OLD "map/" /* numbers of the catalog, with the directory */
+#define OLD "map/" /* prefix of catalog numbers; the directory follows */
 
 struct map {
     UT_hash_handle hh;
     bool is_frozen;
-    bool is_early; /* to write it: until a checkpoint has it, a crash undoes what it is to say */
+    bool is_early; /* too early to write: until the next checkpoint, a crash undoes the change */
     char directory[];
 };
 
@@ -68,7 +67,7 @@ map_freeze(struct journal *self, const char *directory)
     map_of(self, view_of(directory))->is_frozen = true;
 }
 
-/* ---- those that are old -------------------------------------------------------------------- */
+/* ---- outdated maps ------------------------------------------------------------------------- */
 
 static uint64_t
 state_of(struct catalog *catalog, const char *directory)
@@ -109,7 +108,7 @@ remember(void *context, const char *directory)
     struct journal *self = context;
     struct map *map = map_of(self, view_of(directory));
 
-    if (self->is_successor) /* a start has asked anew */
+    if (self->is_successor) /* after a start, the backups were asked again */
         map->is_frozen = state_of(self->catalog, directory) == MAP_IS_FROZEN;
 }
 
@@ -131,7 +130,7 @@ maps_committed(struct journal *self)
 {
     for (struct map *map = self->moves.maps; map; map = map->hh.next) {
         if (map->is_early && self->dirty_ms == 0)
-            self->dirty_ms = clock_ms(); /* the next checkpoint writes it */
+            self->dirty_ms = clock_ms(); /* the next checkpoint writes the map */
         map->is_early = false;
     }
 }
@@ -175,7 +174,7 @@ maps_are_frozen(const struct journal *self)
     return false;
 }
 
-/* What was to be written there is to be written here. */
+/* Pending maps at and below the old name are also pending under the new name. */
 void
 maps_moved(struct journal *self, const char *path, const char *to)
 {
@@ -200,7 +199,7 @@ maps_moved(struct journal *self, const char *path, const char *to)
     }
 }
 
-/* ---- its text ------------------------------------------------------------------------- */
+/* ---- the text of a map ---------------------------------------------------------------- */
 
 struct drawing {
     struct journal *journal;
@@ -224,7 +223,7 @@ add_entry(void *context, const struct catalog_away *away)
     json_object_set_new(drawing->entries, name.at, targets);
 }
 
-/* NULL: there is nothing to say of it. */
+/* NULL: the map has no entries. */
 static char *
 draw(struct journal *self, const char *directory)
 {
@@ -234,7 +233,7 @@ draw(struct journal *self, const char *directory)
     return redirectmap_print(drawing.entries);
 }
 
-/* ---- its place ---------------------------------------------------------------------------- */
+/* ---- writing a map ------------------------------------------------------------------------ */
 
 static void
 write_map(struct journal *self, const char *directory)
@@ -267,8 +266,8 @@ takes_away(const struct op *op, const char *directory)
 }
 
 /*
- * It has gone, or is about to, though the books do not say so yet: what may be there by now is another one, and
- * what was to be written here is to be written where it is then.
+ * True if the directory was or will soon be removed or renamed, but the catalog does not show this
+ * yet. The path may now be a different directory. The map is written later, under the new name.
  */
 static bool
 is_taken_away(const struct journal *self, const char *directory)

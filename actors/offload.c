@@ -1,24 +1,23 @@
 /*
- * offload - how a redirected file leaves the primary, and comes back.
+ * offload - how the content of a redirected file leaves the primary, and comes back.
  *
- *     PUT        it is on the primary, and owed to its targets, like any other
- *       │ a target has it
- *     KEEP       the target links the content to a name of its own, which no
- *       │          rename, removal or comparison of paths ever touches, if it is
- *       │          what the primary has, by size and time
- *     OFFLOAD    the router waits until nobody changes the file
+ *     PUT        the file is on the primary and pending for its targets, as usual
+ *       │ a target has the file
+ *     KEEP       if size and time match the primary, the target links the content to a
+ *       │          private name, which no rename, removal or comparison of paths touches
+ *     OFFLOAD    the router waits until no client changes the file
  *       │
- *     STUB       is promised like any change; the primary lets the content go
+ *     STUB       is logged like any change; the primary removes the content
  *       │
- *     RECALL     something is to be made of the file: its content comes back, and
- *                  leaves again if it stays as it was
+ *     RECALL     a change needs the file: the content comes back, and leaves again
+ *                  if the file stays unchanged
  *
- * So a dead target costs nothing but room on the primary; and the primary has
- * the content until another place was seen to keep it, whole and durable.
- * Targets that are late come to keep it as soon as they have it.
+ * A target with such a link is a "keeper". A failed target costs only space on the primary. The
+ * primary has the content until a keeper has confirmed a complete and durable copy. Late targets
+ * become keepers as soon as they have the file.
  *
- * Rows of the catalog say what is open; nothing here need survive a crash,
- * because each step may be done again.
+ * Rows in the catalog list the open (unfinished) files. The state in memory need not survive a
+ * crash, because every step can be repeated.
  */
 
 #include "actors/offload_internal.h"
@@ -33,11 +32,11 @@
 #include <string.h>
 
 enum {
-    REST_MIN_MS = 20, /* before what is open is looked at again, if nothing happens */
+    REST_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
     REST_MAX_MS = 5000,
-    FAILED_REST_MS = 500,   /* of a backup that has failed an errand */
-    UNFIT_REST_MS = 300000, /* of one that can keep nothing, until another place may be there */
-    ASK_AGAIN_MS = 10000,   /* the router, which need not answer */
+    FAILED_REST_MS = 500,   /* backoff of a backup after a failed errand */
+    UNFIT_REST_MS = 300000, /* for a backup without KEEP support; its place may be replaced */
+    ASK_AGAIN_MS = 10000,   /* repeat OFFLOAD, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
 
@@ -89,7 +88,7 @@ ask_to_keep(struct journal *self, unsigned backup, const struct catalog_away *aw
     errand->kept = away->kept;
 }
 
-/* Where a backup stands among the targets, in the order given; behind them if it is none. */
+/* The position of a backup in the configured list of targets. Other backups come last. */
 static size_t
 rank(const struct conf_targets *targets, uint64_t backup)
 {
@@ -100,7 +99,7 @@ rank(const struct conf_targets *targets, uint64_t backup)
     return i;
 }
 
-/* Who is asked first for the content comes first. */
+/* The keepers are sorted in the order in which readers ask for the content. */
 static size_t
 add_keeper(struct journal *self, const struct catalog_away *away, unsigned backup, char *keepers)
 {
@@ -120,7 +119,7 @@ add_keeper(struct journal *self, const struct catalog_away *away, unsigned backu
     return length + 4;
 }
 
-/* Now that it keeps the content: is it still wanted? */
+/* The backup now keeps the content. Record the keeper, or remove the content if obsolete. */
 static void
 note_keeper(struct journal *self, const struct errand *errand)
 {
@@ -157,10 +156,10 @@ keeping_ended(struct journal *self, const struct errand *errand, const struct me
         self->moves.doubted = errand->kept;
     if (errand->kept < self->next_seq &&
         (m->cause == CAUSE_CONFLICT ||
-            m->cause == CAUSE_NOT_FOUND)) { /* it was thought to have it */
+            m->cause == CAUSE_NOT_FOUND)) { /* the backup's copy is not as expected */
         journal_owe(self, errand->backup, REMOVE_TREE, errand->path, 0);
         if (catalog_away_get(self->catalog, errand->path, &away) && away.kept == errand->kept)
-            ask_router(self, &away); /* or the primary has another one */
+            ask_router(self, &away); /* or the primary has a different version */
     }
 }
 
@@ -186,7 +185,7 @@ close_row(struct journal *self, const struct catalog_away *away)
     forget_asked(self, away->kept);
 }
 
-/* The policies have changed: it stays, and nobody need keep its content. */
+/* The policies have changed. The file stays on the primary and needs no keeper. */
 static void
 forget_row(struct journal *self, const struct catalog_away *away)
 {
@@ -194,7 +193,7 @@ forget_row(struct journal *self, const struct catalog_away *away)
     catalog_away_forget(self->catalog, away->path);
 }
 
-/* Taken over from a map: backups have it, and none keeps it yet. */
+/* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
 static bool
 is_adopted(const struct catalog_away *away)
 {
@@ -208,7 +207,7 @@ may_keep(const struct journal *self, unsigned backup)
         clock_ms() >= self->moves.unfit_until_ms[backup];
 }
 
-/* Let those keep it that shall and can. */
+/* Send KEEP to the missing targets that are able to keep the content. */
 static void
 ask_missing(struct journal *self, const struct catalog_away *away, uint64_t missing)
 {
@@ -221,7 +220,7 @@ ask_missing(struct journal *self, const struct catalog_away *away, uint64_t miss
             ask_to_keep(self, b, away);
 }
 
-/* A copy of the row: the catalog's own does not live through its changes. */
+/* A copy of a row. A change of the catalog invalidates the catalog's own row. */
 struct row {
     struct row *next;
     struct catalog_away away;
@@ -244,7 +243,7 @@ consider(struct journal *self, const struct catalog_away *away)
         ask_router(self, away);
     else if (!away->is_away && !wanted)
         forget_row(self, away);
-    else if (!(wanted & ~keepers)) /* all keep it */
+    else if (!(wanted & ~keepers)) /* all targets are keepers */
         close_row(self, away);
 }
 
@@ -267,7 +266,7 @@ take_row(void *context, const struct catalog_away *away)
     *end = &row->next;
 }
 
-/* True if there are more behind them. */
+/* Process one batch of open rows. True if more rows follow. */
 static bool
 consider_some(struct journal *self)
 {
@@ -287,7 +286,7 @@ consider_some(struct journal *self)
     return count == BATCH;
 }
 
-/* What is kept under the old name of its place; true if it was. */
+/* Replace the keeper id from the old name of the place. True if the row had this id. */
 static bool
 rename_keeper(struct journal *self, struct row *row, uint32_t from, unsigned backup)
 {
@@ -327,7 +326,7 @@ moves_inherit(struct journal *self, uint32_t from, unsigned backup)
     } while (count == BATCH);
 }
 
-/* ---- coming back ------------------------------------------------------------------------- */
+/* ---- recalls ----------------------------------------------------------------------------- */
 
 static void
 tell_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
@@ -356,7 +355,7 @@ moves_recall(struct journal *self, const struct op *op)
         return;
     }
     errand = errand_ask(self, RECALLING, 0, op->path, &(struct message_apply){ .kind = PUT },
-        NULL); /* its content is fetched */
+        NULL); /* the store fetches the content */
     self->moves.recalls++;
     errand->request = op->request;
     errand->kept = is_away ? away.kept : 0;
@@ -364,9 +363,9 @@ moves_recall(struct journal *self, const struct op *op)
 }
 
 /*
- * Nothing was promised: a crash before the next checkpoint brings back the stub,
- * and the keepers still have the content.  But that checkpoint may be under way,
- * so the catalog hears only what is durable on the primary.
+ * A recall is not logged. A crash before the next checkpoint brings back the stub, and the keepers
+ * still have the content. But that checkpoint may already be in progress. So the catalog is updated
+ * only after the content is durable on the primary.
  */
 static bool
 recalling_applied(struct journal *self, const struct errand *errand,
@@ -408,9 +407,9 @@ moves_flushed(struct journal *self, const struct message_flushed *m)
     moves_soon(self);
 }
 
-/* ---- in turn -------------------------------------------------------------------------------- */
+/* ---- results and scheduling ----------------------------------------------------------------- */
 
-/* So a backup that fails is not asked again at once, and for ever. */
+/* Back off, so that a failing backup is not asked again in a tight loop. */
 static void
 errand_failed(struct journal *self, const struct errand *errand, const struct message_applied *m)
 {
@@ -418,7 +417,7 @@ errand_failed(struct journal *self, const struct errand *errand, const struct me
 
     if (m->outcome == RETRY)
         self->moves.resting_until_ms[backup] = clock_ms() + FAILED_REST_MS;
-    if (m->outcome == RETRY || errand->kind != CHECKING) /* else it is an answer like any other */
+    if (m->outcome == RETRY || errand->kind != CHECKING) /* for a check, REFUSED is normal */
         journal_log_failure(self, backup, m);
 }
 

@@ -2,35 +2,36 @@
 #define ACTORS_OFFLOAD_INTERNAL_H
 
 /*
- * What the journal asks of stores for redirected files, and has no answer to yet.
+ * Errands: the journal's unanswered requests to stores for redirected files. `kept` is the id of
+ * the content of such a file. offload.c describes the steps.
  *
- *     errands.c   each of them
+ *     errands.c   the table of errands
  *     offload.c   content that leaves the primary, or comes back
- *     litter.c    content that nobody wants any more
- *     arrange.c   what a backup has of a file
+ *     litter.c    content that is no longer needed
+ *     arrange.c   which version of a file a backup has
  */
 
 #include "actors/journal_internal.h"
 
 enum {
-    BATCH = 32,        /* rows looked at in one go */
-    ERRANDS_MAX = 256, /* under way */
+    BATCH = 32,        /* rows per step */
+    ERRANDS_MAX = 256, /* in flight */
 };
 
 enum errand_kind { KEEPING, CLEANING, SWEEPING, TIDYING, RECALLING, NOTING, ASKED, CHECKING };
 
 struct errand {
     UT_hash_handle hh; /* by number */
-    uint64_t number;   /* the attempt; of one that was ASKED, `kept` */
+    uint64_t number;   /* the attempt; for ASKED, `kept` */
     enum errand_kind kind;
     unsigned backup;
     uint64_t kept;
     uint64_t request;  /* the router's RECALL */
-    bool is_anew;      /* likewise: what backups keep of it is not to stay */
-    uint64_t until_ms; /* ASKED; TIDYING that has failed: then it is asked for again */
-    uint64_t store;    /* CHECKING: who is asked; 0 is the primary */
-    uint64_t size;     /* and of the file */
-    bool is_directory; /* what is to be there */
+    bool is_anew;      /* from the RECALL: replace the content that backups keep */
+    uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
+    uint64_t store;    /* CHECKING: the store that is asked; 0 is the primary */
+    uint64_t size;     /* CHECKING: the size of the file */
+    bool is_directory; /* CHECKING: a directory is expected */
     char path[];
 };
 
@@ -38,27 +39,27 @@ struct errand {
 struct errand *errand_new(struct journal *, enum errand_kind, uint64_t number, const char *path);
 struct errand *errand_find(struct journal *, uint64_t number); /* or NULL */
 void errand_end(struct journal *, struct errand *);
-void errands_expire(struct journal *); /* those that have waited for until_ms */
-/* Ask a store for a change of the journal's own; store 0 is the primary's. */
+void errands_expire(struct journal *); /* errands that have reached until_ms */
+/* Send an internal change of the journal to a store. Store 0 is the primary's store. */
 struct errand *errand_ask(struct journal *, enum errand_kind, uint64_t store, const char *path,
     const struct message_apply *, struct body *take_body);
-bool errand_may_go(const struct journal *, unsigned backup); /* one more, and now */
+bool errand_may_go(const struct journal *, unsigned backup); /* another errand may start now */
 bool errand_is_under_way(const struct journal *, enum errand_kind, unsigned backup, uint64_t kept);
 
 /* litter.c */
 void litter_clean(struct journal *, unsigned backup, uint64_t kept);
 void litter_cleaned(struct journal *, const struct errand *, const struct message_applied *);
-/* What lies below a stub goes, however often it takes. */
+/* Remove the primary's content under a stub. Retries as often as necessary. */
 void litter_tidy(struct journal *, const char *path, uint64_t kept);
-/* The primary has content where a stub is, or may have: nobody has looked there since the start. */
+/* True if the primary has content under a stub, or if the check after the start is not complete. */
 bool litter_lies(const struct journal *);
-/* Some of what the catalog lists; true if there is more. */
+/* Process one batch of the litter in the catalog. True if more remains. */
 bool litter_work(struct journal *);
-/* Each backup, once after a start: whatever it keeps that is not wanted of it goes. */
+/* Once after a start, each backup removes all content that it need not keep. */
 void litter_sweep(struct journal *);
 
 /* arrange.c */
-/* A file on the primary is to leave it, though no change has said so. */
+/* Start to offload a file from the primary, without a change of the file. */
 void arrange_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
 void arrange_checked(struct journal *, const struct errand *, const struct message_applied *);

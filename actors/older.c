@@ -1,12 +1,13 @@
 /*
- * older - files that were there before a backup that leaves them out ("history": false).
+ * older - the files that existed before a backup with "history": false.
  *
- * Such a backup gets what is written from then on, and is not compared.  So that nobody takes it for a
- * whole copy, the older files are counted once, when it is new or was accepted anew:
+ * Such a backup gets only new writes and is not compared. An operator must not mistake the backup
+ * for a complete copy. So the older files are counted once, when the backup is new or accepted
+ * again:
  *
- *     begin ──WALK──▶ pages of the primary's tree ──last one──▶ the catalog has the count
+ *     begin ──WALK──▶ pages of the primary's tree ──last page──▶ the catalog has the count
  *
- * A start that finds no count begins again.
+ * If a start finds no count, the counting begins again.
  */
 
 #include "actors/recovery_internal.h"
@@ -125,7 +126,7 @@ older_walked(struct journal *self, const struct message_walked *m, struct view p
     struct message message;
 
     if (!older->is_asked || m->ticket != (OLDER_TICKET | (self->epoch * BACKUPS_MAX + backup)))
-        return; /* a former journal asked */
+        return; /* the request came from an earlier journal */
     older->is_asked = false;
     free(older->after);
     older->after = m->outcome == DONE && m->more ? view_dup(m->next) : NULL;

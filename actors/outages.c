@@ -1,9 +1,9 @@
 /*
- * outages - two lines in the log for each time that a backup is down.
+ * outages - two log lines for each outage of a backup.
  *
- *     up ──down──▶ backup_down ──up──▶ it catches up ──has all of that time──▶ backup_up
+ *     up ──down──▶ backup_down ──up──▶ catching up ──backlog is applied──▶ backup_up
  *                      ▲                     │
- *                      └────── down again ───┘      the same outage: no other line
+ *                      └────── down again ───┘      the same outage: no new line
  */
 
 #include "actors/journal_internal.h"
@@ -31,7 +31,7 @@ begin(struct journal *self, unsigned backup, const char *reason, uint64_t now)
     LOG(WARN, "backup_down", "backup=%s reason=%s", self->backups[backup].name, log_quote(reason));
 }
 
-/* What rests for another reason is not waited for. */
+/* Paths that back off for another reason do not count. */
 static bool
 has_caught_up(const struct ledger_state *is, uint64_t up_for_ms)
 {

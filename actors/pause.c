@@ -1,18 +1,17 @@
 /*
- * pause - the journal is replaced by another one, and no client notices.
+ * pause - the router's part in replacing the journal. Clients do not notice the replacement.
  *
- *     PAUSE ──▶ FINISH to the journal, behind all that it was told
- *               what is to be told to it from now on is kept here
- *     RESUME ─▶ the arguments are taken anew, what was kept is told to the new one
+ *     PAUSE ──▶ send FINISH to the journal, after all earlier messages;
+ *               keep later messages for the journal here
+ *     RESUME ─▶ read the arguments again; send the kept messages to the new journal
  *
- * Nothing else stops: clients are heard, files are read, uploads come in, and
- * claims are held by what was kept.  What had been told to the old journal it has
- * answered when it said FINISHED; who still waits for backups then is handed on
- * by the journals themselves.
+ * All other work continues: requests, reads and uploads. Kept changes hold their path locks. The
+ * old journal answers all its messages before it sends FINISHED. The old journal hands the clients
+ * that still wait for backups directly to the new journal.
  *
- * Backups are called by their index in the configuration, which may be another
- * one now.  So what was kept is planned again, and what backups were asked for,
- * or the old journal about them, is asked again under a new number.
+ * Messages name a backup by its index in the configuration, and the index may have changed. So kept
+ * changes are planned again. Open requests to backups, and to the old journal about backups, are
+ * repeated under a new number.
  */
 
 #include "actors/router_internal.h"
@@ -22,7 +21,7 @@
 #include <string.h>
 #include <utlist.h>
 
-/* Something to be told to the journal. */
+/* A message that waits for the new journal. */
 struct kept {
     struct kept *prev, *next;
     struct body body;

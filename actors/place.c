@@ -12,7 +12,7 @@
 
 #define GUARD_NAME "backend_meta.json"
 #define GUARD "/" GUARD_NAME
-#define FLEETING "fleeting" /* instead of the first eight digits */
+#define FLEETING "fleeting" /* replaces the first eight digits of an id */
 
 enum { MADE_MAX = 256 };
 
@@ -42,7 +42,7 @@ put(const struct backend_kind *kind, struct backend *backend, const char *path, 
     return backend_do(kind, backend, &change, bytes.at, report);
 }
 
-/* DONE with *got bytes; a file that is not there has none. */
+/* DONE with *got bytes. A missing file gives 0 bytes. */
 static enum outcome
 get(const struct backend_kind *kind, struct backend *backend, const char *path, char *into,
     size_t room, size_t *got, struct report *report)
@@ -62,7 +62,7 @@ shape_wanted(const struct backend_args *args)
     return is_sealing(&args->sealed) ? SHAPE_SEALED : SHAPE_PLAIN;
 }
 
-/* An empty file where all is plain, else a sealed one of nothing. */
+/* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
 static void
 read_guard(struct place *place, const struct backend_args *args, struct view guard)
 {
@@ -108,7 +108,7 @@ on_found(void *context, const char *name, const struct entry *entry)
 }
 
 struct flush_answer {
-    struct flush flush; /* first */
+    struct flush flush; /* must be the first member */
     struct answer answer;
 };
 
@@ -136,7 +136,7 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
     if (has_guard(kind, backend))
         read_guard(place, args, (struct view){ guard, got });
     outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
-    /* A guard that a power cut has emptied: it says nothing where there is nothing. */
+    /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
     if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_SEALED)
         place->shape = SHAPE_UNKNOWN;
     return outcome;
@@ -165,7 +165,7 @@ place_look(const struct backend_kind *kind, const struct backend_args *args, str
         return DONE;
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
-        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome; /* no directory: it is empty */
+        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome; /* no directory: an empty place */
     outcome = look(kind, backend, args, place, report);
     kind->close(&backend);
     return outcome;
@@ -224,8 +224,8 @@ place_began_anew(const char *id, const char *found)
 }
 
 /*
- * A store that hung when it was to stop may mark a new place beside the one that has taken over: so
- * all that do it in this process give it the same id.
+ * A store that hung during its stop may mark a new place at the same time as its successor.
+ * Therefore every store of this process gives a place the same id.
  */
 static enum outcome
 new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *report)
@@ -234,7 +234,7 @@ new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *
         uint64_t place;
         char id[PLACE_ID_BYTES];
     } made[MADE_MAX];
-    static size_t count; /* the oldest one goes when there are too many */
+    static size_t count; /* a full table drops the oldest entry */
     static pthread_mutex_t guard = PTHREAD_MUTEX_INITIALIZER;
     const char *where = args->place ? args->place : "";
     const uint64_t place =
@@ -276,8 +276,8 @@ remove_guard(const struct backend_kind *kind, struct backend *backend, struct re
 }
 
 /*
- * Without it OpenViking would read every file to find out what they are; and so do we, if it
- * says otherwise than is wanted: they may have been changed since.
+ * Without a guard, OpenViking reads every file to find the shape. knarr does the same, also if the
+ * guard differs from the configuration, because the files may have changed since.
  */
 static enum outcome
 put_guard(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
@@ -303,7 +303,7 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     return outcome;
 }
 
-/* A store that hung there may still do something when the place answers again; or another server. */
+/* A hung store may still write when the place responds again. Another server may write, too. */
 static enum outcome
 lock_directory(const struct backend_kind *kind, struct backend *backend,
     const struct backend_args *args, struct report *report)
@@ -328,13 +328,13 @@ write_marks(const struct backend_kind *kind, struct backend *backend,
     if (outcome != DONE)
         return outcome;
     outcome = put_guard(kind, backend, args, place, report);
-    /* A guard that went and cannot be put back stops nobody. */
+    /* A lost guard that cannot be written again is not an error. */
     return outcome == DONE || !is_first ? flush(kind, backend, report) : outcome;
 }
 
 /*
- * The marker is written also where it is right: whoever wrote it may have ended before it was durable.
- * An id that may not be there the next time is none: it would be looked for.
+ * Write the marker even if it is correct, because the last writer may have ended before the marker
+ * was durable. Return no id unless the marker is durable: the next start would look for this id.
  */
 static enum outcome
 mark(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
@@ -369,7 +369,7 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     *place = (struct place){ .is_empty = true };
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;
-    /* Whatever the durability of files is: a power cut leaves the old marker, or the new one. */
+    /* With any durability setting, a power cut must leave either the old or the new marker. */
     careful.is_careless = false;
     careful.keeps_flushed = true;
     outcome = kind->open(&backend, &careful, report);

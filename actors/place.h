@@ -2,65 +2,66 @@
 #define ACTORS_PLACE_H
 
 /*
- * place - what marks a place as ours, and as this one and no other.
+ * place - the files that identify a place and its owner.
  *
- *     /.knarr-place        the marker: whose place this is (actors/marker.h)
+ *     /.knarr-place        the marker: the owner of the place (actors/marker.h)
  *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
  *
- * Kinds that keep nothing over a restart have no marker.  But a worker may have such a place while the
- * server sees it from afar: then the worker puts a new id there whenever it starts, which says what it is.
- * Another one of these is the same place, and empty.
+ * Backend kinds that lose their files at a restart have no marker. But a worker may serve such a
+ * place to the server. The worker then writes a new "fleeting" id at every start. A different
+ * fleeting id means the same place, but empty.
  */
 
 #include "actors/marker.h"
 
-/* How its files are stored: as the guard says, or where there is none, all that there are. */
+/* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
 enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_SEALED, SHAPE_MIXED };
 
 struct place {
     struct marker marker;
-    bool is_empty; /* nothing but our own files, and what systems put on each disk */
+    bool is_empty; /* has only knarr's own files and the files that systems put on every disk */
     enum shape shape;
-    bool has_other_key; /* sealed, and with none of the keys that we have */
-    bool has_old_guard; /* sealed with a root key that is retired */
+    bool has_other_key; /* encrypted with an unknown key */
+    bool has_old_guard; /* encrypted with a retired root key */
 };
 
-/* Look, and change nothing. */
+/* Inspect a place without changing it. */
 enum outcome place_look(const struct backend_kind *, const struct backend_args *, struct place *,
     struct report *);
-/* One question, however far the place is. */
+/* Needs only one request, also for a remote place. */
 enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
     struct marker *, struct report *);
 /*
- * Is it the one with this id?  If not, RETRY: it may not be mounted.  One question, however far it is.
- * `began_anew`: it is, but what was there is gone.
+ * Check that the place has this id, with one request. If not, RETRY: the disk may not be mounted.
+ * `began_anew`: the place is the same, but has lost its files.
  */
 enum outcome place_identify(const struct backend_kind *, const struct backend_args *,
     const char *id, bool *began_anew, struct report *);
 
-/* Of a kind that keeps nothing over a restart: a new id, each time. */
+/* Write a new fleeting id, for a kind that loses its files at a restart. */
 enum outcome place_mark_fleeting(const struct backend_kind *, struct backend *, struct report *);
 bool place_is_fleeting(const char *id);
-/* The place had this id, and was found with that one. */
+/* True if a place with the old `id` and the new id `found` has restarted empty. */
 bool place_began_anew(const char *id, const char *found);
 
 /*
- * Write the marker, with all that `wanted` says; without an id there, the place keeps its own or gets
- * one.  NULL: the place only needs an id.  RETRY if another process uses the directory.  What cannot be
- * marked has no id.
- * Where there is no guard, or another one than is wanted, all files are looked at: then there
- * is one if they are, or are to be, as is wanted, and else none.
+ * Write the marker with the fields of `wanted`. If `wanted` has no id, the place keeps its id or
+ * gets a new id. If `wanted` is NULL, the place only needs an id. RETRY if another process uses the
+ * directory. After a failure, `place` has no id.
+ *
+ * If the guard is missing or differs from the configuration, all files are inspected. The place
+ * gets the configured guard only if the files match the configuration, or no file shows a shape.
  */
 enum outcome place_mark(const struct backend_kind *, const struct backend_args *,
     const struct marker *wanted, struct place *, struct report *);
 
-/* Is this a name that systems, or knarr, put at the top of each place? */
+/* True for a name that systems or knarr put at the top of every place. */
 bool place_is_own_name(const char *name);
 
-/* Is it as the configuration has it?  If not, REFUSED says what is the matter, and what to do. */
+/* Check the shape against the configuration. REFUSED explains the problem and the solution. */
 enum outcome place_check_shape(const struct place *, const struct backend_args *, struct report *);
 
-/* place_shape.c: what all files of a place say, where there is no guard. */
+/* place_shape.c: find the shape from all files of a place without a guard. */
 enum outcome place_find_shape(const struct backend_kind *, struct backend *,
     const struct backend_args *, struct place *, struct report *);
 

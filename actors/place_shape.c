@@ -1,6 +1,6 @@
 /*
- * How the files of a place are stored, where no guard says it: as OpenViking finds out.
- * An empty file says nothing; nor do its locks, and what its queues and servers note down.
+ * Find out whether the files of a place without a guard are encrypted, as OpenViking does. Empty
+ * files are ignored, and so are OpenViking's locks, queue files and server information.
  */
 
 #include "actors/place.h"
@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/seal.h"
 
-/* What has the magic bytes by chance has no such header. */
+/* A file that has the magic bytes by chance has no valid header. */
 static enum outcome
 look_at(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     const char *path, struct place *place, struct report *report)

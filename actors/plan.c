@@ -25,7 +25,7 @@ plan_redirect(const struct conf *conf, const char *path, uint64_t size,
     return rule;
 }
 
-/* Does it leave the primary by its new name?  Then only for a fresh copy. */
+/* True if only the new name is redirected. The offload then needs a fresh copy. */
 static bool
 leaves(const struct conf *conf, const struct subject *s)
 {

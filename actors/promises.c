@@ -1,11 +1,11 @@
 /*
- * promises - from a COMMIT to its record, and what the primary answers.
+ * promises - from a COMMIT to the journal record (a "promise"), and the primary's answer.
  *
  *     COMMIT     becomes an op and a PROMISE record, in the order of arrival;
- *                the rename of a directory waits until all before it is
- *                durable on the primary, and all behind it waits for it
- *     applied    its backups are owed it, and the client hears or waits
- *     refused    an ABORT record; the client hears once that is durable
+ *                a directory rename waits until all earlier changes are durable
+ *                on the primary, and all later changes wait for the rename
+ *     applied    the change is enqueued for the backups; the client gets the answer or waits
+ *     refused    an ABORT record; the client gets the answer when the record is durable
  */
 
 #include "actors/journal_internal.h"
@@ -148,8 +148,8 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
 }
 
 /*
- * In the journal before the backup gets any of it: a power cut may tear the copy and leave its size and time
- * right, and then nobody would find it wrong again.
+ * Log the pending path before the backup gets any data. A power cut may tear the copy but leave the
+ * right size and time. No later comparison would find the damage.
  */
 void
 journal_note_owed(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
@@ -174,7 +174,7 @@ void
 journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
     uint64_t size)
 {
-    /* With the seq of a change under way it would be taken for that one. */
+    /* With the seq of a change in progress, the mark would be mistaken for that change. */
     const struct promise p = {
         .seq = journal_done_seq(self),
         .kind = kind,
@@ -237,7 +237,7 @@ admit(struct journal *self, struct op *op)
     }
 }
 
-/* Where nothing was, only what is still owed there, or of a directory above, may leave something. */
+/* A backup can have an old file at a new path only if the path or a parent is still pending. */
 static void
 compare_less(struct journal *self, struct op *op)
 {
@@ -275,7 +275,7 @@ on_commit(void *arg, struct envelope *envelope)
     op_free(&op);
 }
 
-/* Only behind the APPLYs of all that was promised before it does a FLUSH make that durable. */
+/* A FLUSH makes the earlier changes durable only if it follows all their APPLYs. */
 void
 ask_rename(struct journal *self)
 {
@@ -285,7 +285,7 @@ ask_rename(struct journal *self)
     journal_flush(self, TICKET_RENAME);
 }
 
-/* All before the rename of a directory is durable: it may be promised now. */
+/* All changes before the directory rename are durable. The rename can be logged now. */
 void
 rename_flushed(struct journal *self, const struct message_flushed *m)
 {
@@ -312,7 +312,7 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
 
 /* ---- the primary's answers ------------------------------------------------------ */
 
-/* What the ledgers are told of it. */
+/* The op, as the ledger needs it. */
 static struct promise
 promise_of(const struct op *op)
 {
@@ -345,12 +345,12 @@ owe(struct journal *self, const struct op *op, struct wait *wait)
     }
 }
 
-/* Those that may get changes and do not get this one, and why. */
+/* Record which receiving backups do not get this change, and why. */
 static void
 note_excluded(struct journal *self, const struct op *op, struct wait *wait)
 {
     if (op->kind == STUB)
-        return; /* the file is what it was */
+        return; /* the file is unchanged */
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (!self->backups[b].receives || (op->targets & (UINT64_C(1) << b)))
             continue;
@@ -374,13 +374,13 @@ begin_wait(struct journal *self, const struct op *op, struct wait *wait)
         wait->size = op->size;
     }
     if (op->targets == 0)
-        wait->deadline_ms = clock_ms(); /* nothing more will come */
+        wait->deadline_ms = clock_ms(); /* no backup will answer */
     else if (op->timeout_ms > 0)
         wait->deadline_ms = clock_ms() + op->timeout_ms;
     DL_APPEND(self->waits, wait);
 }
 
-/* The primary has it: the backups are owed it, and the client hears or waits. */
+/* The primary has the change. Enqueue the change, and answer the client or start the wait. */
 static void
 primary_done(struct journal *self, struct op *op)
 {
@@ -409,7 +409,7 @@ primary_done(struct journal *self, struct op *op)
         wait_free(wait);
 }
 
-/* Nobody knows what the primary has now: every backup is made as it is. */
+/* The state of the primary is unknown now, so every backup compares the path. */
 static void
 owe_comparison(struct journal *self, const struct op *op)
 {
@@ -420,7 +420,7 @@ owe_comparison(struct journal *self, const struct op *op)
             ledger_compare(self->ledger, b, &p, NULL);
 }
 
-/* It refused; that is said once recovery cannot bring the change back. */
+/* The primary has refused. Answer the client only when recovery can no longer redo the change. */
 static void
 primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
 {
@@ -441,7 +441,7 @@ primary_applied(struct journal *self, const struct message_applied *m)
 
     HASH_FIND(hh, self->ops, &m->attempt, sizeof m->attempt, op);
     if (!op)
-        return; /* a change of the journal's own */
+        return; /* an internal change of the journal */
     HASH_DEL(self->ops, op);
     if (m->outcome != DONE) {
         primary_refused(self, op, m);

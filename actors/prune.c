@@ -9,9 +9,9 @@
 
 enum { PAGE_NAMES = 256 };
 
-/* A directory that is being gone through. */
+/* A directory that is being scanned. */
 struct level {
-    struct level *next; /* the one above */
+    struct level *next; /* the parent */
     char *path;
     char *after; /* the last name listed */
     bool has_more;
@@ -25,17 +25,17 @@ struct name {
 };
 
 struct prune {
-    struct change removal;  /* under way, or not */
-    struct listing listing; /* likewise */
-    struct lookup lookup;   /* of what is here where it begins */
+    struct change removal;  /* the current removal, if any */
+    struct listing listing; /* the current listing, if any */
+    struct lookup lookup;   /* of the start path on the backup */
     struct prune_caller caller;
     const struct backend_kind *kind;
     struct backend *backend;
     uint64_t seq;
     struct level *levels; /* the deepest first */
-    struct name *names;   /* of the deepest, still to be asked for */
+    struct name *names;   /* names in the deepest level that are still to be checked */
     char *asked;
-    struct entry here; /* what is here of that name */
+    struct entry here; /* the backup's entry for `asked` */
     bool is_here;
     bool removes;
     struct view held;
@@ -131,7 +131,7 @@ prune_begin(struct prune *prune)
     prune->kind->lookup(prune->backend, &prune->lookup);
 }
 
-/* ---- one directory of ours ---------------------------------------------------------- */
+/* ---- one directory of the backup ---------------------------------------------------- */
 
 static void
 on_found(struct listing *listing, const char *name, const struct entry *entry)
@@ -147,7 +147,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     free(level->after);
     level->after = memory_copy(name, strlen(name));
     if (path_is_internal(view_of(found->path)))
-        free(found); /* our own, and nobody's business */
+        free(found); /* knarr's own file: never pruned */
     else
         LL_PREPEND(prune->names, found);
 }
@@ -155,7 +155,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
 static void go_on(struct prune *);
 static void remove_here(struct prune *);
 
-/* A file here where the primary has a directory: it has gone there, too. */
+/* The backup has a file where the primary has a directory, so the primary has removed the file. */
 static void
 remove_file(struct prune *prune)
 {
@@ -175,7 +175,7 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
         remove_file(prune);
         return;
     }
-    /* What is not here has nothing in it to remove. */
+    /* A missing directory has no files to remove. */
     if (outcome != DONE && report->cause != CAUSE_NOT_FOUND &&
         report->cause != CAUSE_NOT_A_DIRECTORY) {
         prune->caller.ended(prune->caller.context, outcome, report);
@@ -209,7 +209,7 @@ on_tidied(struct change *change, enum outcome outcome, const struct report *repo
         go_on(prune); /* a directory that is not empty stays */
 }
 
-/* An empty directory is nobody's file, and no change would ever remove it. */
+/* An empty directory holds no data, and no change would ever remove the directory. */
 static void
 remove_if_empty(struct prune *prune)
 {
@@ -225,7 +225,7 @@ remove_if_empty(struct prune *prune)
     prune->kind->begin(prune->backend, &prune->removal);
 }
 
-/* The next name to ask for; at the end of a directory, the one above. */
+/* Ask for the next name. At the end of a directory, continue with the parent. */
 static void
 go_on(struct prune *prune)
 {
@@ -257,7 +257,7 @@ go_on(struct prune *prune)
     ask(prune);
 }
 
-/* ---- what the primary has ------------------------------------------------------------ */
+/* ---- the primary's answers ----------------------------------------------------------- */
 
 static void
 enter(struct prune *prune, bool is_extra)
@@ -282,7 +282,7 @@ on_removed(struct change *change, enum outcome outcome, const struct report *rep
         go_on(prune);
 }
 
-/* Is one of the held files at the path, or below it? */
+/* True if a held file is at or below the path. */
 static bool
 holds(const struct prune *prune, const char *path)
 {
@@ -298,7 +298,7 @@ static void
 remove_here(struct prune *prune)
 {
     if (prune->levels && !prune->levels->path[1] && prune->here.is_directory) {
-        go_on(prune); /* in the root it may be anybody's */
+        go_on(prune); /* a directory in the root may have another owner */
         return;
     }
     if (holds(prune, prune->asked)) {
@@ -325,8 +325,8 @@ pass_over(struct prune *prune, const struct report *report)
 }
 
 /*
- * A directory in the root that the primary does not have may be anybody's, such as lost+found
- * or somebody's photos: nobody looks into it.
+ * If the primary does not have a directory in the root, the directory may have another owner, for
+ * example lost+found or a user's photos. Do not enter such a directory.
  */
 static void
 leave_here(struct prune *prune)
@@ -355,7 +355,7 @@ prune_heard(struct prune *prune, enum outcome outcome, const struct report *repo
         go_on(prune);
     else if (!prune->removes && (outcome == DONE || is_gone))
         leave_here(prune);
-    else if (outcome == DONE || is_gone) /* of a directory where it has a file it has nothing */
+    else if (outcome == DONE || is_gone) /* a file on the primary replaces the directory */
         remove_here(prune);
     else if (report->cause == CAUSE_IS_A_DIRECTORY && !prune->removes && prune->is_here &&
         !prune->here.is_directory)

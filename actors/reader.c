@@ -1,10 +1,10 @@
 /*
- * reader - two sorts of work: transfers (READ, FETCH: see transfers.h) and searches.
+ * reader - does two kinds of work: transfers (READ, FETCH: see transfers.h) and searches.
  *
- * A search (LIST, GLOB, GREP, WALK) may take long: it runs in slices, one after
- * the other with all the others, and between two turns the mailbox is drained; so
- * nobody waits for somebody else's tree.  One that has had its share of time ends
- * its page early, and says where to go on.
+ * A search (LIST, GLOB, GREP, WALK) may take long. Searches therefore run in time slices, round
+ * robin, and the reader drains its mailbox between two turns. A large tree then delays no other
+ * request. A search that has used its share of time ends its page early and returns the position to
+ * continue from.
  */
 
 #include "actors/reader.h"
@@ -20,10 +20,10 @@
 #include <utlist.h>
 
 enum {
-    SEARCHES_MAX = 256,       /* under way; more are told to come again */
-    SLICE_NS = 300 * 1000,    /* of one search, before the next one's */
-    TURN_NS = 2000 * 1000,    /* of all searches, before the mailbox is drained */
-    SHARE_NS = 250 * 1000000, /* of one search, before its page ends */
+    SEARCHES_MAX = 256,       /* in progress; further searches get RETRY */
+    SLICE_NS = 300 * 1000,    /* time of one search, before the next search runs */
+    TURN_NS = 2000 * 1000,    /* time of all searches, before the mailbox is drained */
+    SHARE_NS = 250 * 1000000, /* total time of one search, before its page ends */
 };
 
 struct reader;
@@ -31,7 +31,7 @@ struct reader;
 /* One search, from its arrival to its answer. */
 struct errand {
     struct reader *reader;
-    uint64_t number; /* the SEEK's or the WALK's */
+    uint64_t number; /* the number of the SEEK or WALK */
     struct errand *prev, *next;
     struct search search;
     uint64_t used_ns;
@@ -44,8 +44,8 @@ struct reader {
     struct backend *backend;
     struct couriers *couriers;
     struct transfers *transfers;
-    struct errand *errands; /* all */
-    struct errand *ready;   /* those that can go on, the next one first */
+    struct errand *errands; /* all searches */
+    struct errand *ready;   /* searches that can continue, the next one first */
     size_t count;
 };
 
@@ -157,7 +157,7 @@ on_ready(struct search *search)
     keep_awake(self);
 }
 
-/* The first of the searches that are ready has its slice, and goes to the end. */
+/* Run the first ready search for one slice, then move the search to the end of the list. */
 static void
 run_slice(struct reader *self)
 {
@@ -286,7 +286,7 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     return outcome;
 }
 
-/* The backend first: after that nothing ends any more. */
+/* Close the backend first: afterwards, no request can complete. */
 static void
 reader_close(void *state)
 {

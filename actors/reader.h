@@ -2,16 +2,16 @@
 #define ACTORS_READER_H
 
 /*
- * reader - the actor that answers what may take long, from the primary.
+ * reader - the actor that serves slow read requests from the primary.
  *
- *     hears   SEEK     from the router: READ, LIST, GLOB, GREP of clients
- *             FETCH    from stores that catch up: bytes of one file
- *             WALK     from the journal: what is in a tree, to be copied again
- *             REPLACING, REPLACED from the supervisor: others are to be asked
- *     says    SOUGHT, CHUNK, WALKED
- *     and     LOCATE, LEND for what backups keep instead of the primary: see actors/courier.h
+ *     receives  SEEK     from the router: READ, LIST, GLOB, GREP of clients
+ *               FETCH    from stores that catch up: bytes of one file
+ *               WALK     from the journal: the entries of a tree, to copy them again
+ *               REPLACING, REPLACED from the supervisor: a reload replaces the actors to ask
+ *     sends     SOUGHT, CHUNK, WALKED
+ *               LOCATE, LEND for content that is on backups instead: see actors/courier.h
  *
- * It has a handle of its own on the primary's place and changes nothing.
+ * The reader has its own handle of the primary's place and changes no file.
  */
 
 #include "actors/actor.h"
@@ -20,7 +20,7 @@
 
 enum seek_kind { SEEK_READ, SEEK_LIST, SEEK_GLOB, SEEK_GREP, SEEK_KINDS };
 
-enum { PAGE_BYTES_MAX = 256 << 10 }; /* a page of entries or matches stops growing here */
+enum { PAGE_BYTES_MAX = 256 << 10 }; /* the size limit of a page of entries or matches */
 
 struct reader_args {
     const struct backend_kind *kind;

@@ -1,17 +1,16 @@
 /*
- * reads - bytes of files.
+ * reads - the content of files, for clients.
  *
  *     READ ──▶ no backup may answer ──▶ the primary ──▶ CONTENT
  *         └──▶ copies.c ──▶ a backup ──▶ CONTENT
  *                      └──none──▶ the primary
  *
- * What is likely to be in the page cache and small is read here, because a hop
- * to the reader and back costs more than the read; all else is the reader's.
+ * The router itself reads small files that are probably in the page cache, because a round trip to
+ * the reader costs more than the read. The reader does all other reads.
  *
- * A client that reads in pieces names the version it goes on with.  Every place
- * has versions of its own; so where backups may answer, it is told one that all
- * copies of a file have in common: of its size and of its time, which is that
- * of the write to the nanosecond.
+ * A client that reads in pieces names the version of the file. Every place has its own versions. If
+ * backups may answer, the client therefore gets a version that is equal for all copies: a hash of
+ * the file's size and time. The time is the time of the write, to the nanosecond.
  */
 
 #include "actors/router_internal.h"
@@ -50,7 +49,7 @@ read_answer(struct request *r, const struct found *found, struct body *take_body
 
 /* ---- from the primary ------------------------------------------------------------- */
 
-/* That the primary has nothing there says little while somebody else may have it. */
+/* NOT_FOUND from the primary is not final while a backup that did not answer may have the file. */
 void
 read_failed(struct request *r, enum outcome outcome, const struct report *report)
 {
@@ -73,8 +72,8 @@ backups_may_answer(const struct request *r)
 }
 
 /*
- * The client may have begun before a reload, when it was told versions of the other
- * sort; then it goes on with the one that it knows.
+ * Accept both kinds of version. A client may have begun before a reload, with the other kind, and
+ * continues with the version that it knows.
  */
 static bool
 is_version(const struct request *r, const struct found *found)
@@ -83,7 +82,7 @@ is_version(const struct request *r, const struct found *found)
         r->version == read_version(found->size, found->mtime_ns);
 }
 
-/* A backup that a reload took away may have lent it. */
+/* The lender may be a backup that a reload has removed. */
 static const char *
 source_of(const struct router *self, const struct found *found)
 {
@@ -132,7 +131,7 @@ seek_read(struct request *r)
         NULL);
 }
 
-/* Backups keep it, or have what is damaged here. */
+/* Backups keep the content, or may have a good copy of a damaged file. */
 static bool
 is_elsewhere(enum cause cause)
 {
@@ -151,7 +150,7 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
     struct body body;
 
     if (outcome != DONE && is_elsewhere(report->cause)) {
-        seek_read(r); /* the reader knows how to get it from there */
+        seek_read(r); /* the reader can get the content from a backup */
         return;
     }
     if (outcome != DONE) {
@@ -159,7 +158,7 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
         return;
     }
     if (reading->got < r->length && reading->offset + reading->got < reading->entry.size) {
-        seek_read(r); /* there is more than is read here */
+        seek_read(r); /* the request is too large for the router */
         return;
     }
     body_copy(&body, (struct view){ reading->into, reading->got });
@@ -172,7 +171,7 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
         &body);
 }
 
-/* A client that does not know how small a file is asks for much. */
+/* A client that does not know the file's size asks for many bytes, even of a small file. */
 static void
 read_here(struct request *r)
 {
@@ -193,7 +192,7 @@ read_here(struct request *r)
 void
 read_primary(struct request *r)
 {
-    /* The first piece may be all; those behind it are of a large file. */
+    /* The first piece may be the whole file. Later pieces belong to a large file. */
     if (!r->router->slow_kind && (r->length <= SMALL_READ_BYTES || r->offset == 0))
         read_here(r);
     else
@@ -219,7 +218,7 @@ read_sought(struct request *r, const struct message_sought *m, struct body *body
             body);
 }
 
-/* ---- from whoever may answer -------------------------------------------------------- */
+/* ---- from the primary or a backup --------------------------------------------------- */
 
 enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, CONSISTENCIES };
 

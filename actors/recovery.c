@@ -1,31 +1,34 @@
 /*
- * recovery - what a start finds in the journal and does about it.
+ * recovery - at a start, replay the records in the journal.
+ *
+ * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
+ * change. "Owed" in a name means pending for a backup.
  *
  *     record                      on the primary                 for the backups it names
  *     ------------------------    ---------------------------    ------------------------
- *     PROMISE up to checkpoint    nothing                        nothing: the catalog has it
- *     PROMISE with an ABORT       nothing                        compared: nobody knows what
- *                                                                  the refusal left there
- *     PROMISE, policies have      as below                       compared
- *       a word in it
- *     PROMISE before the last     nothing: it was flushed        owed again
- *       RENAME of a directory       before that was promised
- *     that RENAME                 if the directory is still      owed: both trees are
- *                                   at its old name                compared
- *     PUT                         its bytes, or its stage,       owed again, as the file
- *                                   once more; if a restore        is by then
- *                                   lost the stage: nothing
- *     RENAME of a file            its bytes or its stage at      owed: both are compared
- *                                   the new name, the old one
- *                                   removed
- *     STUB                        once more: the content goes    nothing: they have it
- *     any other PROMISE           once more                      owed again
- *     OWED                        nothing                        compared
- *     NOTED                       nothing                        no longer owed
- *     any, and no catalog         as above                       the whole tree is compared
+ *     PROMISE up to checkpoint    nothing                        nothing: in the catalog
+ *     PROMISE with an ABORT       nothing                        compare: the state after
+ *                                                                  the refusal is unknown
+ *     PROMISE that policies       as below                       compare
+ *       affect
+ *     PROMISE before the last     nothing: flushed before the    enqueue again
+ *       RENAME of a directory       RENAME was recorded
+ *     that RENAME                 repeat if the directory        enqueue: compare both
+ *                                   still has its old name         trees
+ *     PUT                         write its bytes or its stage   enqueue again; copy the
+ *                                   again; if a restore lost       current file
+ *                                   the stage: nothing
+ *     RENAME of a file            write its bytes or its stage   enqueue: compare both
+ *                                   to the new name, remove        paths
+ *                                   the old name
+ *     STUB                        repeat: remove the content     nothing: they have it
+ *     any other PROMISE           repeat                         enqueue again
+ *     OWED                        nothing                        compare
+ *     NOTED                       nothing                        no longer pending
+ *     any, and no catalog         as above                       compare the whole tree
  *
- * A start is over when all that was done again is flushed and a checkpoint is
- * made; so a crash during recovery is just another start.
+ * Recovery ends with a flush of all repeated changes and a checkpoint. After a crash during
+ * recovery, the next start simply recovers again.
  */
 
 #include "actors/recovery_internal.h"
@@ -36,7 +39,7 @@
 #include <inttypes.h>
 #include <utlist.h>
 
-/* A flag of attempts: a record behind this one may have taken away what it changes. */
+/* A flag in an attempt number: a later record may have removed the file of this change. */
 #define MAY_FIND_NOTHING (UINT64_C(1) << 62)
 
 #define STAGE_DIRECTORY "/.knarr-stage"
@@ -50,7 +53,7 @@ struct again {         /* a change found in the journal */
     char *compared_ids;
     size_t compared_ids_length;
     bool is_aborted, is_owed;
-    struct again *prev, *next; /* among the owed */
+    struct again *prev, *next; /* in redo->owed */
 };
 
 struct noted {
@@ -105,7 +108,7 @@ forget(struct redo *redo, struct again *again)
     again_free(again);
 }
 
-/* An OWED has no number of its own, but that of the last promise before it. */
+/* An OWED record has no seq of its own, but the seq of the last PROMISE before it. */
 static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
@@ -174,7 +177,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
     return DONE;
 }
 
-/* ---- what backups are owed --------------------------------------------------------- */
+/* ---- pending changes of backups ---------------------------------------------------- */
 
 static void
 owe_again(struct journal *self, const struct again *again)
@@ -221,9 +224,9 @@ believe_noted(struct journal *self, const struct noted *noted)
 }
 
 /*
- * With a seq of its own: a change that had the same would be taken for a part of
- * it, though its path may have been read before.  The mark and the number are kept
- * by the same checkpoint, which fails if one cannot be.
+ * The resync gets its own seq. A change with the same seq would count as part of the resync,
+ * although the resync may have read the path earlier. One checkpoint saves both the mark (the queue
+ * entry) and the catalog number, and fails if either cannot be saved.
  */
 static void
 owe_whole(struct journal *self, unsigned b)
@@ -235,8 +238,8 @@ owe_whole(struct journal *self, unsigned b)
 }
 
 /*
- * Where a map names files that no target could be asked for, a backup may have the only copy of what the
- * primary seems not to have: so it is not compared before a start knows more.
+ * A redirect map may name files for which no target could be asked. A backup may then have the only
+ * copy of a file that the primary seems to lack. The comparison waits until a start knows more.
  */
 static void
 owe_whole_or_spare(struct journal *self, unsigned b)
@@ -251,7 +254,7 @@ owe_whole_or_spare(struct journal *self, unsigned b)
     recovery_set_whole(self, b, IS_NOT_WHOLE, &report);
 }
 
-/* As they were before the first change that is done again. */
+/* Load the stubs in their state before the first repeated change. */
 static enum outcome
 load_stubs(struct journal *self, struct report *report)
 {
@@ -311,7 +314,7 @@ look_at_primary(struct journal *self, const char *path, struct entry *entry, str
     return outcome;
 }
 
-/* Recovery begins with the last RENAME of a directory: all before it was flushed. */
+/* Recovery begins with the last RENAME of a directory: all earlier changes were flushed. */
 static enum outcome
 find_begin(struct journal *self, struct report *report)
 {
@@ -329,7 +332,7 @@ find_begin(struct journal *self, struct report *report)
     outcome = look_at_primary(self, rename->op->path, &old, report);
     is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
     redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
-    /* In a bucket, the last object of the old name may be left.  Listings would show that name. */
+    /* In a bucket, the last object with the old name may remain and would appear in listings. */
     if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND) {
         redo->left++;
         journal_own_change(self, REMOVE_TREE, rename->op->path);
@@ -348,11 +351,11 @@ apply_again(struct journal *self, struct op *op)
     if (op->kind == CHMOD || op->kind == RENAME || (op->stage && self->redo->is_restored))
         attempt |= MAY_FIND_NOTHING;
     if (op->kind == REMOVE)
-        op->kind = REMOVE_TREE; /* a directory may be there by now; what is in it comes again */
+        op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     if (op->kind == RENAME && op->inode == 0) {
         self->redo->left++;
         journal_own_change(self, REMOVE_TREE, op->path);
-        op->kind = op->kept ? STUB : PUT; /* its content is here, wherever the file is by now */
+        op->kind = op->kept ? STUB : PUT; /* the record has the content, wherever the file is now */
         free(op->path);
         op->path = op->to;
         op->to = NULL;
@@ -412,7 +415,7 @@ tell_serving(struct journal *self)
     recovery_close(self);
 }
 
-/* What is not there any more was taken away by a record behind this one. */
+/* A missing file is no error if a later record may have removed the file. */
 static bool
 is_settled(const struct message_applied *m)
 {
@@ -431,7 +434,7 @@ recovery_applied(struct journal *self, const struct message_applied *m)
         return;
     }
     if ((m->attempt & OWN_ATTEMPT) && m->attempt < (OWN_ATTEMPT | self->epoch << 32))
-        return; /* a former journal's */
+        return; /* an attempt of an earlier journal */
     redo->left--;
     if (!is_settled(m) && !redo->is_stopped) {
         redo->is_stopped = true;
@@ -446,8 +449,8 @@ recovery_applied(struct journal *self, const struct message_applied *m)
 }
 
 /*
- * Stages that no record names were never promised, or are published and durable.  They
- * are gone before anybody is served: the router has new ones made there without asking us.
+ * A stage without a record was never committed, or is published and durable. Remove these stages
+ * before serving clients: the router creates new stages there without asking the journal.
  */
 void
 recovery_checkpointed(struct journal *self)

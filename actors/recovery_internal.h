@@ -2,12 +2,12 @@
 #define ACTORS_RECOVERY_INTERNAL_H
 
 /*
- * A recovery under way, shared by
+ * The state of a recovery, shared by
  *
- *     recovery_open.c   what a start opens
- *     recovery.c        what it finds in the journal, and does about it
- *     adopt.c           what it takes over from OpenViking
- *     adopt_map.c       and of redirected files
+ *     recovery_open.c   opens the catalog, the ledger and the journal
+ *     recovery.c        replays the journal
+ *     adopt.c           takes over OpenViking's state
+ *     adopt_map.c       takes over OpenViking's redirected files
  */
 
 #include "actors/journal_internal.h"
@@ -17,51 +17,53 @@ struct again;
 struct noted;
 
 struct redo {
-    struct again *found; /* in seq order, as they were read */
-    struct again *owed;  /* likewise: what was found wrong at a backup */
+    struct again *found; /* PROMISE records, in seq order */
+    struct again *owed;  /* OWED records, in order: paths found wrong at a backup */
     struct noted *noted;
     size_t noted_count, noted_room;
-    uint64_t begin_seq; /* the first to be done again on the primary */
+    uint64_t begin_seq; /* the first change to repeat on the primary */
     uint64_t left;      /* applies not yet answered */
     uint64_t redone;
-    uint64_t clearing;          /* all is done but this attempt, which removes old stages; or 0 */
-    bool returned[BACKUPS_MAX]; /* nobody knows what they have: they are compared as a whole */
-    bool forgot;                /* the catalog is new, and the journal is not */
-    bool has_stubs;             /* the primary knows those that there are */
+    uint64_t clearing;          /* the last attempt, which removes old stages; else 0 */
+    bool returned[BACKUPS_MAX]; /* backups in an unknown state: compare the whole tree */
+    bool forgot;                /* the catalog is new, but the journal is not */
+    bool has_stubs;             /* the stubs are loaded into the primary */
     bool is_restored;           /* the primary is a copy of a backup: stages are gone */
-    bool is_stopped;            /* one of them failed: the program ends */
-    uint64_t last_seq;          /* in the journal; the catalog may not know it yet */
-    uint64_t least_seq;         /* OpenViking used those before */
-    uint64_t foretold_seq;      /* as the global state has it; 0: it has none */
+    bool is_stopped;            /* a repeated change failed: the program ends */
+    uint64_t last_seq;          /* in the journal; the catalog may be older */
+    uint64_t least_seq;         /* OpenViking has used the lower numbers */
+    uint64_t foretold_seq;      /* from OpenViking's global state; 0: none */
 };
 
-/* A wal_open visitor: keeps a record, with the journal as its context. */
+/* A wal_open visitor that keeps a record. The context is the journal. */
 enum outcome recovery_read(void *context, const struct wal_record *, struct report *);
-/* Is all that the backup has what the primary has, or owed to it?  The catalog has these numbers. */
+/*
+ * Is every path of the backup equal to the primary's, or pending? The catalog stores these numbers.
+ */
 enum whole {
     MAY_BE_WHOLE,
     IS_WHOLE,
-    IS_NOT_WHOLE, /* it did not receive what was written */
-    LEAVES_OLDER, /* files that were there before: they are counted */
+    IS_NOT_WHOLE, /* the backup has missed changes */
+    LEAVES_OLDER, /* the backup does not get older files; they are only counted */
 };
 enum outcome recovery_set_whole(struct journal *, unsigned backup, enum whole, struct report *);
 enum outcome recovery_doubt_whole(struct journal *, unsigned backup, struct report *);
-/* Once all is read: what backups are owed, and what the primary is to do again. */
+/* After all records are read: enqueue pending changes, and repeat changes on the primary. */
 enum outcome recovery_begin(struct journal *, struct report *);
 
-/* Once the backups have their ids: what OpenViking says that they lack is in the catalog. */
+/* Put the paths that OpenViking lists as pending into the catalog. The backups must have ids. */
 enum outcome adopt(struct journal *, const struct sidecar_home *primary, struct report *);
 /*
- * The .redirect.json of one directory after the other; of one that has none, too.  The catalog may
- * be behind: the journal has changes that it does not know yet.
+ * Take over .redirect.json, directory by directory, also for directories without that file.
+ * is_behind: the journal has changes that the catalog does not know yet.
  */
 struct maps;
 struct maps *maps_adopt_begin(struct journal *, const struct sidecar_home *primary, bool is_behind);
-/* By its log OpenViking has changed this name in the directory that comes next. */
+/* According to its log, OpenViking has changed this name in the next directory. */
 void maps_adopt_changed(struct maps *, const char *name);
 void maps_adopt(struct maps *, const char *directory, bool is_there);
-bool maps_adopt_end(struct maps **); /* false: the next start is to try again */
-/* Before anything is promised: the next number is known. */
+bool maps_adopt_end(struct maps **); /* false: the next start must try again */
+/* Determine the next seq. Call before the first change is recorded. */
 void adopt_number(struct journal *, const struct sidecar_home *primary);
 
 #endif

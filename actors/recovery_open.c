@@ -1,7 +1,7 @@
 /*
- * What a start opens before it recovers: the catalog, the journal's directory,
- * a number of its own, the ledger with the backups that there are, and the
- * journal, which is read while it is opened.
+ * Before recovery, a start opens the catalog and the journal's directory, and takes a new epoch.
+ * Then the start opens the ledger (the queues of the backups) and the journal. Opening the journal
+ * reads the records.
  */
 
 #include "actors/recovery_internal.h"
@@ -16,7 +16,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define SEALED "sealed" /* a number of the catalog: starts since files are */
+#define SEALED "sealed" /* catalog number: starts since encryption was turned on */
 
 #define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
 
@@ -62,9 +62,9 @@ recovery_doubt_whole(struct journal *self, unsigned b, struct report *report)
 }
 
 /*
- * A backup that is new, or receives again, is compared as a whole: it gets the older files that
- * it lacks, unless the configuration leaves them out.  That is remembered until a checkpoint has
- * the comparison among what the backup lacks.
+ * A backup that is new, or receives changes again, is compared as a whole. The backup then gets its
+ * missing older files, unless the configuration leaves them out. The catalog remembers this need
+ * until a checkpoint saves the comparison in the backup's queue.
  */
 static enum outcome
 know_whole(struct journal *self, unsigned b, struct report *report)
@@ -75,7 +75,7 @@ know_whole(struct journal *self, unsigned b, struct report *report)
 
     if (!backup->receives)
         return recovery_set_whole(self, b, IS_NOT_WHOLE, report);
-    if (backup->is_fresh) /* it lacks all in any case, and `refill` says what it gets of that */
+    if (backup->is_fresh) /* starts empty anyway; `refill` decides which files come back */
         return whole == IS_NOT_WHOLE ? recovery_set_whole(self, b, MAY_BE_WHOLE, report) : DONE;
     self->redo->returned[b] = (whole != IS_WHOLE || self->redo->is_restored) && !leaves_older;
     if (leaves_older && whole != IS_WHOLE && !self->redo->forgot)
@@ -107,7 +107,9 @@ backup_at(const struct journal *self, struct view name, struct view place)
     return self->backup_count;
 }
 
-/* A new name while nobody could look there: what it lacked under the old one is forgotten. */
+/*
+ * Was the backup renamed while its place was unreachable? Then the queue of the old name is lost.
+ */
 static bool
 had_another_name(const struct journal *self, const struct catalog_backup *row, struct view place,
     struct catalog_backup *other)
@@ -144,10 +146,10 @@ on_placed(void *arg, struct envelope *envelope)
     if (!began_anew || !self->backups[backup].receives)
         return;
     LOG(INFO, "backup_began_anew", "backup=%s", name);
-    journal_owe(self, backup, REMOVE_TREE, "/", 0); /* all that the primary has */
+    journal_owe(self, backup, REMOVE_TREE, "/", 0); /* enqueue the primary's whole tree */
 }
 
-/* One that was left out is like the others again, but for what it has. */
+/* A retired backup is active again, but may have missed changes. */
 static enum outcome
 welcome(struct journal *self, unsigned b, struct catalog_backup *row, struct report *report)
 {
@@ -194,7 +196,7 @@ find_leaving(void *context, const struct catalog_backup *row)
         leaving->rows[leaving->count++] = *row;
 }
 
-/* Backups that are no longer configured are owed nothing, and a whole tree if they return. */
+/* A backup that is no longer configured loses its queue, and gets a full resync if it returns. */
 static enum outcome
 retire_left_out(struct journal *self, struct report *report)
 {
@@ -212,9 +214,8 @@ retire_left_out(struct journal *self, struct report *report)
 }
 
 /*
- * Every start has a number of its own, higher than any before, and kept before
- * anything is done under it.  The catalog has it, and the journal as well, in
- * case the catalog was set aside.
+ * Every start has a new, higher number: the epoch. The epoch is saved before its first use. The
+ * catalog stores the epoch, and the journal does, too, in case the catalog was set aside.
  */
 static enum outcome
 begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
@@ -235,7 +236,7 @@ begin_epoch(struct journal *self, uint64_t *epoch, struct report *report)
     return outcome;
 }
 
-/* Of one backup: if it were of all, one that is slow would hold up the others. */
+/* The limit is per backup. With a shared limit, a slow backup would delay the others. */
 static uint64_t
 in_flight(const struct conf *conf)
 {
@@ -292,9 +293,9 @@ open_directory(struct journal *self, const char *directory, struct report *repor
 }
 
 /*
- * After encryption was turned on the journal's files still have what was written before,
- * and must not be used again.  Twice, because the first such start may be cut short when
- * this is noted and they are still there.
+ * After encryption is turned on, the journal's files still contain older plain data and must not be
+ * reused. This applies to two starts: the first start may be interrupted after it is counted, while
+ * the files still exist.
  */
 static bool
 must_forget(struct journal *self)
@@ -355,7 +356,7 @@ open_backups(struct journal *self, const struct sidecar_home *primary, struct re
     return outcome == DONE ? retire_left_out(self, report) : outcome;
 }
 
-/* The backups, and the journal behind them; the primary only to see what OpenViking left. */
+/* Open the backups, then the journal. The primary is opened only to read OpenViking's state. */
 static enum outcome
 open_known(struct journal *self, uint64_t epoch, const struct journal_args *args,
     struct report *report)

@@ -2,11 +2,11 @@
 #define ACTORS_REDIRECTMAP_H
 
 /*
- * redirectmap - which files of a directory are kept on backups, as OpenViking writes it down:
+ * redirectmap - OpenViking's list of the files in a directory whose content is on backups:
  *
  *     .redirect.json   {"version":1,"entries":{"big.pdf":{"targets":["one","two"]}}}
  *
- * Here an object of arrays, {"big.pdf":["one","two"]}.  The text may come from anywhere.
+ * In memory, the map is an object of arrays: {"big.pdf":["one","two"]}. The text is untrusted.
  */
 
 #include "actors/catalog.h"
@@ -16,16 +16,19 @@
 #include <jansson.h>
 
 /*
- * The caller's; NULL and why if the text is no such map.  An empty one has no entries.
- * What no client could call a file of `directory`, and what is no name of a target, is
- * left out.
+ * The caller owns the result. NULL and a report: the text is not a map. An empty text has no
+ * entries. Names that are not valid for a client's file in `directory` are skipped, and so are
+ * targets that are not strings.
  */
 json_t *redirectmap_read(struct view text, const char *directory, struct report *);
 
-/* Takes the object.  free() it; NULL: there is nothing to say. */
+/* Takes ownership of the object. The caller frees the text. NULL: the map is empty. */
 char *redirectmap_print(json_t *entries);
 
-/* A backup has another name: the next start writes all of them.  The catalog's next commit keeps that. */
+/*
+ * After a backup is renamed, the next start rewrites all maps. The catalog's next commit saves this
+ * request.
+ */
 void redirectmaps_are_old(struct catalog *);
 
 #endif

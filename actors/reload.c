@@ -1,6 +1,6 @@
 /*
- * reload - clients may ask for the configuration to be read again, or for a backup to use what is at
- * its place; the supervisor does it.
+ * reload - a client may ask the server to read the configuration again, or to accept the files at a
+ * backup's place. The router forwards both requests to the supervisor.
  */
 
 #include "actors/router_internal.h"

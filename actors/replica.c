@@ -13,7 +13,7 @@
 #include <utlist.h>
 
 enum {
-    OPEN_AGAIN_MS = 200, /* after a failure; until then reads end with the same */
+    OPEN_AGAIN_MS = 200, /* pause after a failed open; reads get the same error */
 };
 
 struct replica;
@@ -23,23 +23,23 @@ struct errand {
     struct replica *replica;
     struct errand *prev, *next;
     uint64_t request;
-    bool is_loan; /* asked for by a LEND */
-    char path[];  /* and behind it the one that it is read for */
+    bool is_loan; /* requested by a LEND */
+    char path[];  /* followed by the owner path, for which the file is read */
 };
 
 struct replica {
     struct host *host;
     uint64_t backup;
     const struct backend_kind *kind;
-    struct backend_args args; /* with strings of our own */
+    struct backend_args args; /* owns its strings */
     char *place_id;
 
-    bool may_open;           /* its store has it open */
-    bool is_ahead;           /* and not: the place is for clients that name the backup */
-    struct backend *backend; /* or NULL, and why */
+    bool may_open;           /* the backup's store has the place open */
+    bool is_ahead;           /* or not: only clients that name the backup may read */
+    struct backend *backend; /* or NULL; `down` has the reason */
     struct report down;
     uint64_t open_next_ms;
-    bool is_doubtful; /* it failed: open it anew */
+    bool is_doubtful; /* a read failed: open the place again */
 
     struct errand *errands;
     struct browse *browses;
@@ -112,7 +112,7 @@ end_errand(struct errand *errand)
     free(errand);
 }
 
-/* Nothing ends by itself after that. */
+/* After the close, no request completes by itself. */
 static void
 close_place(struct replica *self)
 {
@@ -133,7 +133,7 @@ static enum outcome
 open_place(struct replica *self)
 {
     enum outcome outcome = DONE;
-    bool began_anew; /* that is its store's to see to */
+    bool began_anew; /* unused: the backup's store handles this case */
 
     self->open_next_ms = clock_ms() + OPEN_AGAIN_MS;
     if (self->place_id[0])

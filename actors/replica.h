@@ -2,29 +2,29 @@
 #define ACTORS_REPLICA_H
 
 /*
- * replica - the actor that reads what one backup has, for clients.
+ * replica - the actor that reads from one backup, for clients.
  *
- *     hears   OPENED      from the backup's store
- *             CONSULT     from the router
- *             BROWSE      from the router
- *             LEND        from the reader
- *     says    CONSULTED   to the router
- *             BROWSED     to the router
- *             LENT        to the reader
+ *     receives  OPENED      from the backup's store
+ *               CONSULT     from the router
+ *               BROWSE      from the router
+ *               LEND        from the reader
+ *     sends     CONSULTED   to the router
+ *               BROWSED     to the router
+ *               LENT        to the reader
  *
- * It has a handle of its own on the backup's place, so that a read waits for no
- * flush, and a thread of its own, so that a backup that hangs delays nobody
- * else.  It opens the place only while its store has it open: by then it is the
- * right one, and what was acknowledged from the store's log is in it.
+ * The replica has its own handle of the backup's place, so a read waits for no flush. With its own
+ * thread, a hanging backup delays no other actor. The replica opens the place only while the store
+ * has the place open. At that time the place is verified and contains all changes that were
+ * acknowledged from the store's log.
  *
- * It says what is there; whether that may be believed is for who asks.
+ * The replica reports the files as they are. The caller decides whether to trust the answer.
  */
 
 #include "actors/actor.h"
 #include "backends/backend.h"
 
 struct replica_args {
-    uint64_t backup; /* its index; comes back in CONSULTED */
+    uint64_t backup; /* the backup's index; returned in CONSULTED */
     const struct backend_kind *kind;
     struct backend_args backend;
     const char *place_id; /* as in struct store_args */
@@ -32,7 +32,7 @@ struct replica_args {
 
 extern const struct actor_kind replica_actor;
 
-/* The mailbox of the one that reads this backup. */
+/* The mailbox of a backup's replica. */
 enum { REPLICA_NAME_BYTES = 32 };
 void replica_name(char name[REPLICA_NAME_BYTES], uint64_t backup);
 

@@ -1,5 +1,5 @@
 /*
- * router - requests, from their number to their end.
+ * router - the life of a request, from its creation to its end.
  */
 
 #include "actors/router_internal.h"
@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { CHECK_MS = 5000 }; /* for uploads that are silent and clients that have gone */
+enum { CHECK_MS = 5000 }; /* check for silent uploads and disconnected clients */
 
 struct request *
 request_new(struct router *self, struct envelope *envelope, uint64_t id)
@@ -22,7 +22,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     struct request *request;
 
     if (host_is_stopping(self->host))
-        return NULL; /* LEAVING says that it was not heard */
+        return NULL; /* LEAVING tells the client that the request did not arrive */
     if (!session)
         report_set(&report, REFUSED, CAUSE_INVALID_OPERATION, "%s", not_greeted);
     else if (request_of_client(session, id))
@@ -44,7 +44,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     body_init(&request->body);
     HASH_ADD(hh, self->requests, number, sizeof request->number, request);
     HASH_ADD(hh_client, session->requests, id, sizeof request->id, request);
-    if (id > session->heard_id && request->tag != PING) /* those have numbers of their own */
+    if (id > session->heard_id && request->tag != PING) /* PINGs have separate ids */
         session->heard_id = id;
     return request;
 }
@@ -92,7 +92,7 @@ request_paths(struct request *request, struct view uri, struct view to)
     return true;
 }
 
-/* Its client does not wait for it any longer. */
+/* The client no longer waits for the request. */
 static void
 request_detach(struct request *request)
 {
@@ -171,7 +171,7 @@ request_abandon(struct request *request)
             &(struct message){ .tag = GIVE_UP, .give_up = { request->number } }, NULL);
 }
 
-/* What was committed stays, and so does what is about to be. */
+/* A cancel does not undo a change that is committed or about to be committed. */
 static void
 on_cancel(void *arg, struct envelope *envelope)
 {
@@ -251,7 +251,7 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     return DONE;
 }
 
-/* Whoever waits for backups may wait for long. */
+/* Requests that wait for backups do not count: the wait may be long. */
 static bool
 router_is_busy(void *arg)
 {

@@ -1,14 +1,13 @@
 /*
- * routes - which backups may answer a read.
+ * routes - decides which backups may answer a read.
  *
- * Judged when the question is heard.  Whatever was answered to a client before
- * that is owed to the backups already, and what the primary may show before it
- * is answered is among the changes under way; so a copy that lacks nothing of
- * the path here is no older than anything that anybody has seen.  What comes
- * later may be read or not: the read has begun before.
+ * The journal decides when the ROUTE arrives. Every change that was answered to a client earlier is
+ * already in the queues of the backups. A change that the primary may show before its answer is
+ * among the changes in progress. A backup without a pending change of the path is therefore as new
+ * as any version that a client has seen. The read may or may not see later changes, because the
+ * read began earlier.
  *
- * A backup that receives nothing is kept by its operator.  What is there is
- * meant to be served.
+ * A backup that receives no changes is managed by its operator. Its files are meant to be served.
  */
 
 #include "actors/journal_internal.h"
@@ -18,7 +17,7 @@
 
 #include <string.h>
 
-enum { LACK_BYTES = 48 }; /* a LACK, packed */
+enum { LACK_BYTES = 48 }; /* size of a packed LACK */
 
 static bool
 is_at_or_below(const char *path, const char *tree)
@@ -27,13 +26,13 @@ is_at_or_below(const char *path, const char *tree)
 }
 
 /*
- * The last change before the first one of the path that is promised and not yet
- * made: that one the primary may show any moment.
+ * The seq before the path's first change that is recorded but not yet applied. The primary may show
+ * that change at any moment.
  */
 static uint64_t
 settled_seq(const struct journal *self, const char *path)
 {
-    for (const struct op *op = self->ops; op; op = op->hh.next) /* in the order of their seqs */
+    for (const struct op *op = self->ops; op; op = op->hh.next) /* in seq order */
         if (is_at_or_below(path, op->path) || (op->to && is_at_or_below(path, op->to)))
             return op->seq - 1;
     return self->next_seq - 1;
@@ -48,7 +47,7 @@ is_made(const struct journal *self, uint64_t seq)
     return seq < self->next_seq && !op;
 }
 
-/* One question, and what is found out about each backup. */
+/* One ROUTE, and the result for each backup. */
 struct route {
     struct journal *journal;
     const char *path;
@@ -71,7 +70,7 @@ tell_lack(struct route *self, unsigned backup, uint64_t stale_ms, uint64_t seq)
         self->lacks + self->used, sizeof self->lacks - self->used);
 }
 
-/* Whoever asks for a change by its number asks for more than an operator can say of it. */
+/* A backup that its operator manages cannot guarantee a change with a given seq. */
 static bool
 may_serve_own(struct route *self, unsigned backup)
 {
@@ -81,7 +80,9 @@ may_serve_own(struct route *self, unsigned backup)
     return true;
 }
 
-/* A policy keeps the file from this backup.  A comparison leaves an old copy there, whatever its age. */
+/*
+ * A policy excludes the file from this backup. A comparison leaves an old copy of any age in place.
+ */
 static bool
 is_excluded(const struct route *self, unsigned backup)
 {
@@ -102,7 +103,7 @@ may_serve(struct route *self, unsigned backup)
     if (self->stale_ms == 0 && (!self->is_settled || ledger_is_down(ledger, backup)))
         return false;
     if (catalog_is_held(self->journal->catalog, self->journal->ids[backup], self->path))
-        return false; /* at no age: it is no version of a file of the primary */
+        return false; /* at any age: a held file is no version of the primary's file */
     if (is_excluded(self, backup))
         return false;
     if (!ledger_lacks(ledger, backup, self->path, &lack))
@@ -163,7 +164,7 @@ on_route(void *arg, struct envelope *envelope)
     free(path);
 }
 
-/* Those that have what the primary has there: to be asked where the primary cannot read it. */
+/* The backups with the current version of the path. They are asked if the primary cannot read. */
 size_t
 routes_fresh(struct journal *self, const char *path, char order[BACKUPS_MAX])
 {
@@ -178,7 +179,7 @@ routes_fresh(struct journal *self, const char *path, char order[BACKUPS_MAX])
     return count;
 }
 
-/* Whoever read it has passed it over. */
+/* A read has skipped the backup's damaged copy: enqueue the path again. */
 void
 on_mend(void *arg, struct envelope *envelope)
 {

@@ -11,7 +11,7 @@ enum { PAGE_LEAST = 4 << 10, BEHIND = '>' };
 
 static enum search_step on_entry(struct search *);
 
-/* ---- how it ends ---------------------------------------------------------------------- */
+/* ---- the end of a search -------------------------------------------------------------- */
 
 static enum search_step
 over(struct search *self)
@@ -40,7 +40,7 @@ give_up(struct search *self)
     return SEARCH_OVER;
 }
 
-/* There is more, behind what was dealt with last. */
+/* End the page. The next page begins after the last processed entry. */
 static enum search_step
 end_page_behind(struct search *self)
 {
@@ -142,7 +142,7 @@ add_match(struct search *self)
         .match = { .line = self->scan.match.line + 1, .text = self->scan.text } };
 
     if (!path_to_uri(view_of(self->file), uri))
-        return true; /* nobody may see it */
+        return true; /* hidden from clients */
     message.match.uri = view_of(uri);
     return page_add(self, &message);
 }
@@ -208,7 +208,7 @@ deal_with(struct search *self, struct view relative)
     self->has_progress = true;
 }
 
-/* On with the walk, which is behind the file. */
+/* Continue the walk after the file. */
 static enum search_step
 leave_file(struct search *self)
 {
@@ -255,7 +255,7 @@ on_line(struct search *self)
 {
     if (self->outcome != DONE && (self->is_file || !is_no_file(&self->report)))
         return SEARCH_OVER;
-    if (self->outcome != DONE) { /* gone by now: it has no lines */
+    if (self->outcome != DONE) { /* the file was removed: no lines */
         self->outcome = DONE;
         return leave_file(self);
     }
@@ -336,7 +336,7 @@ pass_on(struct search *self)
     return SEARCH_GOES_ON;
 }
 
-/* Of a file that a listing did not tell all of; it may be gone. */
+/* The lookup of a file has ended; the listing gave an incomplete entry. The file may be gone. */
 static enum search_step
 on_told(struct search *self)
 {
@@ -367,9 +367,9 @@ on_entry(struct search *self)
     return pass_on(self);
 }
 
-/* ---- the start -------------------------------------------------------------------------------- */
+/* ---- the start ----------------------------------------------------------------------------- */
 
-/* What the start itself is has been found out. */
+/* The lookup of the start path has ended. */
 static enum search_step
 on_start(struct search *self)
 {
@@ -394,7 +394,7 @@ begin_at_start(struct search *self)
 
 /* ---- opening -------------------------------------------------------------------------------- */
 
-/* "OFFSET LINE SKIPPING a/b": the position, and its length; 0 if it is none. */
+/* Parse the position in "OFFSET LINE SKIPPING a/b". Returns its length, or 0 if invalid. */
 static size_t
 parse_position(struct view after, struct position *position)
 {
@@ -410,7 +410,7 @@ parse_position(struct view after, struct position *position)
     return (size_t) (used + 1);
 }
 
-/* On where a page ended: ">a/b" is behind that entry, anything else within that file. */
+/* Continue after a page: ">a/b" means after that entry; any other text is a position in a file. */
 static enum outcome
 open_behind(struct search *self, struct view after, struct report *report)
 {

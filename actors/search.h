@@ -2,20 +2,20 @@
 #define ACTORS_SEARCH_H
 
 /*
- * search - one page of a long answer from below a path of the primary.
+ * search - produces one page of a long answer about a tree of the primary.
  *
  *     search_open ──▶ search_run* ──SEARCH_OVER──▶ outcome, page, next
  *                         └─SEARCH_WAITING──▶ ready()
  *
  *     LIST   ENTRYs of a directory or its tree
  *     GLOB   ENTRYs whose path below the start matches a pattern
- *     GREP   MATCHes: lines of the files below, or of the one file
- *     WALK   PLACEs of everything, the start too
+ *     GREP   MATCHes: lines of the files in the tree, or of a single file
+ *     WALK   PLACEs of all entries, including the start
  *
- * A page ends when `limit` messages or PAGE_BYTES_MAX are in it, or before
- * that when search_cut was called: a search that finds nothing for long gives
- * an empty page and says where to go on.  A search keeps nothing between
- * pages; `next` says it all (a path, for GREP also the place in the file).
+ * A page ends at `limit` messages or PAGE_BYTES_MAX, or earlier at a call of search_cut. A search
+ * that finds no result for a long time thus returns an empty page and the position to continue
+ * from. A search keeps no state between pages: `next` has the path, and for GREP also the position
+ * in the file.
  */
 
 #include "actors/glob.h"
@@ -28,15 +28,15 @@ enum search_kind { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP, SEARCH_WALK };
 struct search_args {
     enum search_kind kind;
     struct view path, pattern, after;
-    uint64_t limit, depth; /* 0: no bound */
+    uint64_t limit, depth; /* 0: no limit */
     bool hidden, ignore_case;
-    bool is_exact; /* WALK: each file's own time, also where a listing does not tell */
+    bool is_exact; /* WALK: get each file's exact time, even if a listing lacks it */
 };
 
 enum search_step { SEARCH_GOES_ON, SEARCH_WAITING, SEARCH_OVER };
 
 struct page {
-    char *bytes; /* messages, one behind the other */
+    char *bytes; /* a sequence of packed messages */
     size_t length, room;
     uint64_t count;
 };
@@ -47,7 +47,7 @@ struct search {
     /* After SEARCH_OVER. */
     enum outcome outcome;
     struct report report;
-    struct page page; /* its bytes may be taken: set them to NULL */
+    struct page page; /* the caller may take `bytes` and set the field to NULL */
     bool has_more;
     char *next;
 
@@ -65,21 +65,21 @@ struct search {
     struct scan scan;
     struct lookup lookup;
     struct reading reading;
-    bool is_file;                  /* the start is one */
-    bool is_asking, is_waited_for; /* lookup or reading */
+    bool is_file;                  /* the start is a file */
+    bool is_asking, is_waited_for; /* a lookup or a read is in progress */
     bool has_progress;
-    char file[PATH_BYTES_MAX + 1]; /* being scanned, if scan.bytes */
-    char last[PATH_BYTES_MAX + 1]; /* dealt with; relative */
+    char file[PATH_BYTES_MAX + 1]; /* the file being scanned, if scan.bytes */
+    char last[PATH_BYTES_MAX + 1]; /* the last processed path, relative */
 };
 
-/* An outcome other than DONE leaves nothing to close. */
+/* After a failure, do not call search_close. */
 enum outcome search_open(struct search *, const struct backend_kind *, struct backend *,
     const struct search_args *, struct report *);
 void search_close(struct search *); /* not while waiting, unless the backend is closed */
 
-/* A small step, some hundred microseconds at most with a backend that is quick. */
+/* Do a small step: at most a few hundred microseconds with a fast backend. */
 enum search_step search_run(struct search *);
-/* End the page here; false, and it goes on, if nothing was dealt with yet. */
+/* End the page here. false: the search has made no progress yet, and continues. */
 bool search_cut(struct search *);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * sessions - who is at the other end of a connection.
+ * sessions - the state of each client's connection.
  */
 
 #include "actors/router_internal.h"
@@ -24,7 +24,7 @@ find_session(struct router *self, struct view peer)
     return session;
 }
 
-/* Its changes go on without it, but for those that lack bytes only it could send. */
+/* The session's changes continue, except uploads that still need bytes from the client. */
 void
 session_end(struct router *self, struct session *session)
 {
@@ -34,7 +34,7 @@ session_end(struct router *self, struct session *session)
 
         HASH_DELETE(hh_client, session->requests, request);
         request->session = NULL;
-        request_abandon(request); /* which may grant, refuse and free others of them */
+        request_abandon(request); /* may grant, refuse and free other requests */
     }
     answers_drop(self, session);
     HASH_DEL(self->sessions, session);
@@ -44,7 +44,7 @@ session_end(struct router *self, struct session *session)
     free(session);
 }
 
-/* ZeroMQ says that a peer has gone only when something is said to it. */
+/* ZeroMQ reports a disconnected peer only when a message is sent to the peer. */
 static bool
 is_there(struct router *self, const struct session *session)
 {
@@ -69,7 +69,7 @@ sessions_probe(struct router *self)
     }
 }
 
-/* Behind all that was answered: what they ask for from now on is asked of nobody. */
+/* Send LEAVING after all answers. The server ignores later requests. */
 void
 sessions_take_leave(struct router *self)
 {
@@ -86,8 +86,8 @@ sessions_take_leave(struct router *self)
 }
 
 /*
- * One that has nothing under way may stay until its room is needed.  Then one goes whose
- * client has gone, however lately that was; only if there is none, the longest silent.
+ * An idle session may stay until its slot is needed. Then end a session whose client has
+ * disconnected, however recently. If there is none, end the session with the longest silence.
  */
 static void
 make_room(struct router *self)
@@ -102,7 +102,7 @@ make_room(struct router *self)
     session_end(self, session ? session : self->by_age);
 }
 
-/* One that reads nothing may lose what refuses more than it may ask for. */
+/* A client that reads no answers may lose the refusals of requests beyond its limit. */
 void
 refuse_peer(struct router *self, struct view peer, uint64_t id, const struct report *report)
 {
@@ -188,7 +188,7 @@ on_greet(void *arg, struct envelope *envelope)
         NULL);
 }
 
-/* Who speaks has perhaps read something, too. */
+/* A client that sends may also have read answers, so offer the unsent answers again. */
 struct session *
 session_of(struct router *self, struct envelope *envelope)
 {

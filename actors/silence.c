@@ -1,9 +1,9 @@
 /*
- * silence - a store whose place hangs cannot say so.
+ * silence - detects a hanging place, which its store cannot report.
  *
- * Each backup's store is asked now and then whether its place can be opened.  A store that waits in a
- * system call hears nothing, so after a while its silence is the reason why the backup is down.
- * The question also makes a store whose place was away look there again.
+ * The journal regularly asks each backup's store whether its place can be opened. A store that is
+ * blocked in a system call receives no messages. After a timeout, the backup is down, and the
+ * silence is the reason. The question also makes a store check an unreachable place again.
  */
 
 #include "actors/journal_internal.h"
@@ -15,8 +15,8 @@
 
 enum {
     ASK_MS = 5000,
-    SILENT_MS = 30000, /* a busy disk may take that long to make much durable */
-    TELL_MS = 1000,    /* the reason says for how long */
+    SILENT_MS = 30000, /* a busy disk may need this time for a large flush */
+    TELL_MS = 1000,    /* update the reason, which contains the duration */
 };
 
 void

@@ -10,7 +10,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum { COPY_BYTES = 1 << 20 }; /* read from the base at once */
+enum { COPY_BYTES = 1 << 20 }; /* size of one read from the base */
 
 enum phase { LINKING, HEAD, FRESH, TAIL, ENDING, WHOLE, FLUSHING };
 
@@ -21,18 +21,18 @@ struct staging {
     uint64_t request;
     enum phase phase;
     char *path, *base, *owner;
-    uint64_t head;     /* bytes of base, or zeros, to come first */
-    uint64_t fresh_in; /* new bytes heard */
+    uint64_t head;     /* number of leading bytes from base, or zeros */
+    uint64_t fresh_in; /* new bytes received */
     bool keeps_tail, is_last;
     uint64_t copied; /* position in base */
-    bool is_copied;  /* to its end */
-    bool is_reading; /* its next slice */
+    bool is_copied;  /* base is copied to its end */
+    bool is_reading; /* the next slice of base is being read */
     struct held *held;
-    uint64_t size; /* of the stage so far */
+    uint64_t size; /* current size of the stage */
     XXH3_state_t *hash;
 };
 
-/* A slice of a base on its way; its stage may have gone when it comes. */
+/* A slice of a base that is being read. The stage may be gone when the read completes. */
 struct slice {
     struct reading reading; /* first: the backend hands back a pointer to it */
     struct slice *prev, *next;
@@ -172,7 +172,7 @@ on_ended(struct change *change, enum outcome outcome, const struct report *repor
         s->phase = WHOLE;
 }
 
-/* There is room for as many of the client's. */
+/* The client may send as many bytes as the backend has consumed. */
 static void
 on_consumed(struct change *change, size_t bytes)
 {
@@ -207,7 +207,7 @@ append(struct staging *s, struct body *take)
     return find(all, request) != NULL;
 }
 
-/* What base lacks before the new bytes reads as zeros. */
+/* If base ends before the offset of the new bytes, zeros fill the gap. */
 static void
 take_slice(struct staging *s, struct slice *slice)
 {
@@ -241,14 +241,14 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
     slice_free(slice);
 }
 
-/* It has something under way, and goes on when that has ended. */
+/* A read or write is in progress. The staging continues when the request completes. */
 static bool
 is_busy(const struct staging *s)
 {
     return s->is_reading || s->held;
 }
 
-/* The next slice of base, up to `end`; true if it is written, and the stage still there. */
+/* Copy the next slice of base, up to `end`. true: the slice is written and the stage exists. */
 static bool
 copy_slice(struct staging *s, uint64_t end)
 {
@@ -284,7 +284,7 @@ finish(struct staging *s)
     s->all->kind->finish(s->all->backend, &s->change);
 }
 
-/* The new bytes are in: go on with what base has behind them, or end. */
+/* The new bytes are complete: continue with the tail of base, or finish. */
 static bool
 leave_fresh(struct staging *s)
 {
@@ -304,7 +304,7 @@ copies(const struct staging *s)
     return !is_busy(s) && (s->phase == TAIL || (s->phase == HEAD && s->copied < s->head));
 }
 
-/* One slice of work; true if there is more to do without hearing anything. */
+/* Do one slice of work. true: more work is possible without a message. */
 static bool
 step(struct staging *s)
 {
@@ -370,16 +370,16 @@ stagings_data(struct stagings *all, const struct message_stage_data *m, struct b
     struct staging *s = find(all, m->request);
 
     if (!s)
-        return; /* it failed; the router has been told */
+        return; /* the stage failed, and the router was informed */
     if (s->phase == HEAD)
-        step(s); /* nothing is before the new bytes, or they would wait for room */
+        step(s); /* no head to copy; else the router would wait for STAGE_ROOM */
     assert(s->phase == FRESH);
     s->fresh_in += body_view(take).length;
     s->is_last = m->last;
     append(s, take);
 }
 
-/* What could not be removed is removed by the next start. */
+/* If the removal fails, the next start removes the stage. */
 static void
 on_removed(struct change *change, enum outcome outcome, const struct report *report)
 {
@@ -433,7 +433,7 @@ stagings_work(struct stagings *all)
             has_more = true;
             continue;
         }
-        if (copies(s)) { /* and the others are before it the next time */
+        if (copies(s)) { /* move to the end: the other stages come first next time */
             copied = s;
             HASH_DEL(all->by_request, s);
             HASH_ADD(hh, all->by_request, request, sizeof s->request, s);

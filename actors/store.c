@@ -78,7 +78,7 @@ tell_flushed(struct store *self, uint64_t ticket, enum outcome outcome, const st
         NULL);
 }
 
-/* ---- hearing ---------------------------------------------------------------------- */
+/* ---- messages --------------------------------------------------------------------- */
 
 static void
 on_apply(void *arg, struct envelope *envelope)
@@ -136,7 +136,7 @@ on_flush_ended(struct flush *flush, enum outcome outcome, const struct report *r
     for (size_t i = 0; i < self->tickets_flushing.count; i++)
         tell_flushed(self, self->tickets_flushing.at[i], outcome, report);
     if (outcome != DONE && self->number == 0 && self->tickets_flushing.count == 0)
-        tell_flushed(self, 0, outcome, report); /* it did not ask, and has to know */
+        tell_flushed(self, 0, outcome, report); /* the journal did not ask, but must know */
     self->flushing.count = self->tickets_flushing.count = 0;
     if (self->stagings)
         stagings_flushed(self->stagings, outcome, report);
@@ -159,7 +159,7 @@ on_stage(void *arg, struct envelope *envelope)
 {
     struct store *self = arg;
 
-    assert(self->stagings); /* asked of the primary's only */
+    assert(self->stagings); /* only the primary's store gets STAGE */
     stagings_begin(self->stagings, &envelope_message(envelope)->stage);
 }
 
@@ -183,7 +183,7 @@ on_unstage(void *arg, struct envelope *envelope)
 
 /* ---- settled ---------------------------------------------------------------------- */
 
-/* All that came before the tickets has ended, but for what comes back. */
+/* All changes before the flush tickets have ended, except recalls. */
 static bool
 has_settled(const struct store *self)
 {
@@ -218,7 +218,10 @@ store_flush(struct store *self)
         on_flush_ended(&self->flush, RETRY, &self->down);
 }
 
-/* What would be done through it from now on would be done again.  The primary's handle is lent, and stays. */
+/*
+ * Changes through an unsound handle would have to be repeated. The primary's handle is lent to the
+ * journal and stays open.
+ */
 static bool
 is_sound(struct store *self)
 {
@@ -244,7 +247,7 @@ store_settled(void *arg)
         self->is_lost |= !place_is_there(self);
     if (!self->is_flushing && self->is_lost)
         handle_give_up(self);
-    if (self->applied.count > 0 && !self->is_flushing) /* else the end of that wakes it */
+    if (self->applied.count > 0 && !self->is_flushing) /* else the flush's end wakes the store */
         host_wake_at(self->host, self->flush_due_ms);
     if (self->intake && !self->is_flushing)
         host_wake_at(self->host, intake_due_ms(self->intake));
@@ -279,7 +282,7 @@ store_close(void *arg)
     struct store *self = arg;
     struct apply *apply, *next;
 
-    self->is_advancing = true; /* nothing begins any more */
+    self->is_advancing = true; /* prevents the start of further changes */
     turns_close(self);
     DL_FOREACH_SAFE(self->waiting, apply, next)
     {
@@ -322,8 +325,8 @@ lend(struct store *self)
 }
 
 /*
- * Without the primary there is nothing to serve.  A backup may be down for now, or
- * hang: it is opened when its store runs already, and nobody waits for it.
+ * The server cannot run without the primary. A backup may be down or hang, so its place is opened
+ * after the store has started, and delays no other actor.
  */
 static enum outcome
 store_open(void *arg, struct host *host, const void *args, struct report *report)
@@ -345,7 +348,7 @@ store_open(void *arg, struct host *host, const void *args, struct report *report
         return outcome;
     }
     self->stagings = stagings_new(host, self->kind, self->backend);
-    if (self->loan && !self->turns) /* who borrows it wants an answer at once */
+    if (self->loan && !self->turns) /* the borrower needs requests that end at once */
         lend(self);
     return DONE;
 }

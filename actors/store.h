@@ -2,26 +2,26 @@
 #define ACTORS_STORE_H
 
 /*
- * store - the actor that keeps one place up to date: the primary's, or a
- * backup's, here or in a worker far away.  It is the same actor everywhere.
+ * store - the actor that keeps one place up to date: the primary's or a backup's, local or in a
+ * remote worker. The actor is the same in all cases.
  *
- *     hears   APPLY FLUSH         from the journal
- *             STAGE STAGE_DATA    from the router (the primary's only)
- *             CHUNK               from the reader, after its own FETCH
- *     says    APPLIED FLUSHED STAGE_ROOM STAGED FETCH
- *             OPENED              to the replica, where clients read this backup
+ *     receives  APPLY FLUSH         from the journal
+ *               STAGE STAGE_DATA    from the router (only the primary's store)
+ *               CHUNK               from the reader, after a FETCH
+ *     sends     APPLIED FLUSHED STAGE_ROOM STAGED FETCH
+ *               OPENED              to the replica, if clients read this backup
  *
  *             APPLY ──▶ waiting ──▶ running ──▶ applied ──▶ APPLIED
  *                   a barrier before?  │  fetching   flush, once for many
  *                                      └──any failure──▶ APPLIED retry|refused
  *
- * Changes begin in the order in which they are heard and may overlap; one that
- * is a barrier overlaps with none.  A backup says done when the change is
- * durable; the primary when it is applied, because the journal carries it.
+ * Changes begin in the order of arrival and may overlap. A barrier overlaps with no other change. A
+ * backup reports done when the change is durable. The primary reports done when the change is
+ * applied, because the journal holds the change.
  *
- * The content of a PUT comes with it, or is fetched from the primary as it is
- * by then: by state, not by history.  If it is gone there, it goes here; if it
- * is a directory there, it is made one here.
+ * The content of a PUT comes with the APPLY, or the store fetches the current file from the
+ * primary. The store copies the state, not the history: if the path is gone on the primary, the
+ * store removes the path. If the path is a directory there, the store makes a directory.
  */
 
 #include "actors/actor.h"
@@ -31,37 +31,40 @@
 #include "conf/conf.h"
 
 /*
- * A backup that cannot be opened does not keep the store from starting: every
- * APPLY is answered with the reason until it can.  After a failed flush, what
- * was not durable is answered with RETRY, and the place is opened anew.
+ * The store starts even if a backup cannot be opened. Until the place opens, every APPLY is
+ * answered with the reason. After a failed flush, changes that were not durable get RETRY, and the
+ * store opens the place again.
  */
 
 struct store_args {
-    uint64_t number; /* 0 the primary, else 1 + the backup's index; comes back in APPLIED */
+    uint64_t number; /* 0: the primary; else 1 + the backup's index; returned in APPLIED */
     const struct backend_kind *kind;
     struct backend_args backend;
-    const struct known_places *places; /* to judge its place by; NULL: any place is right */
+    const struct known_places *places; /* to verify the place; NULL: accept any place */
     const struct backend_kind *primary_kind;
     struct backend_args
-        primary; /* to look there, if `places` is given; its strings stay the caller's */
-    uint64_t flush_delay_ms; /* how long an applied change waits for others behind it; 0: not */
-    uint64_t flush_items;    /* or until so many wait */
-    const struct conf *conf; /* its policies say what it does not get, even if asked to fetch it */
-    bool has_replica;        /* which hears when the place is open */
-    struct loan *loan;       /* the primary's: where it lends its handle; or NULL */
+        primary;             /* for lookups, if `places` is given; the caller keeps the strings */
+    uint64_t flush_delay_ms; /* time that a flush waits for further changes; 0: no delay */
+    uint64_t flush_items;    /* flush earlier if this many changes wait */
+    const struct conf *conf; /* its policies exclude files, even if an APPLY asks for them */
+    bool has_replica;        /* send OPENED to the replica */
+    struct loan *loan;       /* the primary's store lends its handle here; or NULL */
 };
 
 extern const struct actor_kind store_actor;
 
-/* APPLY.kind: see actors/prune.h; and actors/offload.c */
+/* Further values of APPLY.kind: see actors/prune.h and actors/offload.c. */
 enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE };
 
-/* With the kind of a COMMIT, a PROMISE and an APPLY: its body is sealed (base/seal.h). */
+/* A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/seal.h). */
 #define BODY_IS_SEALED (UINT64_C(1) << 8)
 
-/* Where a backup keeps content that is not on the primary, whatever the file is called. */
+/*
+ * The path of kept content, which is on a backup instead of the primary. The path does not depend
+ * on the file's name.
+ */
 enum { KEPT_PATH_BYTES = 40 };
-#define KEPT_MADE_UP (UINT64_C(1) << 62) /* from here on it is no change's number, but a time */
+#define KEPT_MADE_UP (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
 void kept_path(char path[KEPT_PATH_BYTES], uint64_t kept);
 
 /* The mailbox of a store: "store/0" is the primary's. */

@@ -5,7 +5,7 @@
 
 #include <utlist.h>
 
-enum { GATHER_DELAYS = 10 }; /* times flush_delay_ms that a change may wait for its flush */
+enum { GATHER_DELAYS = 10 }; /* a change waits at most this many flush_delay_ms for its flush */
 
 void
 apply_free(struct apply *apply)
@@ -23,8 +23,8 @@ apply_free(struct apply *apply)
 }
 
 /*
- * The flush waits until nothing came for a while, but not for ever: each one
- * makes the file system commit, and the journal's next sync waits behind that.
+ * Delay the flush until changes stop arriving, but only up to a limit. Each flush makes the file
+ * system commit, and the journal's next sync waits for that commit.
  */
 static void
 gather(struct store *self)
@@ -38,7 +38,7 @@ gather(struct store *self)
         self->flush_due_ms = self->flush_late_ms;
 }
 
-/* What is durable later is told later; what a lost handle did is not told as done. */
+/* A change that needs a flush is reported after the flush. A lost handle never reports DONE. */
 static void
 tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
 {
@@ -111,7 +111,7 @@ on_consumed(struct change *change, size_t bytes)
         fetch_more(apply);
 }
 
-/* Of all that is to be fetched; where files are sealed, other bytes come than those that it is of. */
+/* The hash of the content to fetch. With encryption, the hash does not match the fetched bytes. */
 static const uint8_t *
 hash_of(const struct apply *apply)
 {

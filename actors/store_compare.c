@@ -1,10 +1,11 @@
 /*
- * A path that a comparison found: is the copy here equal, as far as the place can keep that?
+ * A comparison has found a path. Check whether the copy equals the primary's file, in the
+ * attributes that the place can store.
  *
- *     FETCH of no bytes ──▶ CHUNK  equal here      done
- *                                  another mode    set here
- *                                  another file    CONFLICT, and the journal has it copied
- *                                  nothing         done
+ *     FETCH of no bytes ──▶ CHUNK  equal copy        done
+ *                                  different mode    set the mode
+ *                                  different file    CONFLICT; the journal orders a copy
+ *                                  gone on primary   done
  */
 
 #include "actors/store_internal.h"
@@ -60,7 +61,7 @@ on_compared(struct lookup *lookup, enum outcome outcome, const struct report *re
     apply_end(apply, RETRY, &other);
 }
 
-/* What has gone meanwhile, or is excluded, needs no copy. */
+/* A file that was removed meanwhile, or is excluded, needs no copy. */
 void
 compare_heard(struct apply *apply, const struct message_chunk *m, const struct report *report)
 {

@@ -1,18 +1,17 @@
 /*
- * The content of a change, from the primary, as it is there by now.
+ * Fetch the content of a change from the primary, in its current state.
  *
- *     FETCH ──▶ CHUNK  bytes          begin, give, FETCH the next while they are written
- *                      replaced       begin again with the new one
- *                      elsewhere      see store_keep.c: it may be kept here
- *                      a directory    make it one here; what is in it stays
- *                      nothing, or a file that this backup excludes:
+ *     FETCH ──▶ CHUNK  bytes          begin, write, and FETCH the next bytes during the write
+ *                      replaced       begin again with the new file
+ *                      elsewhere      see store_keep.c: this backup may keep the content
+ *                      a directory    make a directory here; its entries stay
+ *                      no file, or a file that this backup excludes:
  *                                     see actors/absence.h
  *
- * Of a path that a comparison found, the first question is what it is: an equal copy stays as it
- * is, and the journal hears of another one (CONFLICT).
+ * For a path that a comparison found, the first FETCH asks only for attributes. An equal copy
+ * stays. A different copy is reported to the journal (CONFLICT).
  *
- * At most one FETCH of a change is under way, so every CHUNK that is heard
- * while it fetches is the answer to its last question.
+ * A change has at most one open FETCH, so every CHUNK for the change answers its last FETCH.
  */
 
 #include "actors/store_internal.h"
@@ -22,11 +21,11 @@
 #include <stdio.h>
 
 enum {
-    FETCH_TRIES = 16, /* a file that is replaced this often while it is read rests */
-    /* Of a backend that takes its time: all that is fetched for it, and how much of one file. */
+    FETCH_TRIES = 16, /* replacements of a file during a fetch; then the path backs off */
+    /* For a slow backend: the limits of fetched bytes in memory, in total and per file. */
     AT_ONCE_BYTES = 64 << 20,
     AHEAD_BYTES = 2 << 20,
-    PARTS_AHEAD = 5, /* of an object that goes in parts: those that are sent, and the next one */
+    PARTS_AHEAD = 5, /* multipart upload: the parts being sent, and the next part */
 };
 
 static void
@@ -69,7 +68,7 @@ apply_is_excluded(const struct apply *apply, const char *path, uint64_t size)
         plan_rule(self->conf, (unsigned) self->number - 1, path, size) != NULL;
 }
 
-/* ---- what the primary does not have ---------------------------------------------------- */
+/* ---- paths that the primary does not have ---------------------------------------------- */
 
 static void
 ask_primary(void *context, const char *path)
@@ -99,7 +98,7 @@ on_extra(void *context, const char *path, const struct entry *entry)
         NULL);
 }
 
-/* The path is gone on the primary, or this backup is not to have it. */
+/* The path is gone on the primary, or is excluded from this backup. */
 static void
 begin_absence(struct apply *apply, bool removes)
 {
@@ -152,7 +151,7 @@ begin_prune(struct apply *apply)
     prune_begin(apply->prune);
 }
 
-/* What it keeps in memory until the backend has it. */
+/* The bytes that the change keeps in memory until the backend has consumed them. */
 static uint64_t
 needed_for(const struct apply *apply)
 {
@@ -171,12 +170,12 @@ fetch_start(struct apply *apply)
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         begin_prune(apply);
     else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
-        tell_fetch(apply, apply->path, 0); /* what matters is what it is */
+        tell_fetch(apply, apply->path, 0); /* only the attributes are needed */
     else
         tell_fetch(apply, apply->path, UINT64_MAX);
 }
 
-/* ---- its content ------------------------------------------------------------------------ */
+/* ---- content ---------------------------------------------------------------------------- */
 
 void
 fetch_anew(struct apply *apply)
@@ -194,7 +193,7 @@ fetch_unnamed(struct apply *apply)
 
     HASH_FIND(hh, apply->store->fetching, &apply->change.seq, sizeof apply->change.seq, found);
     if (found)
-        return false; /* the hash is not to blame, as not all of it came */
+        return false; /* the content is incomplete, so the hash is not the cause */
     if (apply->has_ended)
         *apply->has_ended = true;
     apply->has_ended = NULL;
@@ -221,7 +220,7 @@ fetch_has_room(const struct store *self, const struct apply *apply)
         self->reserved == 0 || self->reserved + needed_for(apply) <= AT_ONCE_BYTES;
 }
 
-/* It was replaced while we read it: begin again with the new one. */
+/* The file was replaced during the fetch: begin again with the new file. */
 static void
 fetch_again(struct apply *apply, const struct report *report)
 {
@@ -257,20 +256,20 @@ fetch_failed(struct apply *apply, const struct message_chunk *m, const struct re
     }
 }
 
-/* Of all its bytes, as they come. */
+/* The total size of the bytes as they arrive, encrypted or plain. */
 static uint64_t
 size_of(const struct message_chunk *m)
 {
     return m->sealed_size ? m->sealed_size : m->size;
 }
 
-/* False if that was the end of it: a refusal, or an empty file of a kind that ends at once. */
+/* false: the change has ended, by a refusal, or as an empty file of a kind that ends at once. */
 static bool
 fetch_begins(struct apply *apply, const struct message_chunk *m)
 {
     apply->version = m->version;
     if (apply->change.size != m->size)
-        apply->change.hash = NULL; /* it is another by now */
+        apply->change.hash = NULL; /* the file has changed */
     apply->change.size = size_of(m);
     apply->change.is_sealed = m->sealed_size > 0;
     apply->change.mode = (uint32_t) m->mode;
@@ -285,7 +284,7 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     struct report report;
 
     if (!apply->is_begun && apply_is_excluded(apply, apply->path, m->size)) {
-        begin_absence(apply, true); /* the primary has it */
+        begin_absence(apply, true); /* excluded, although the primary has the file */
         return;
     }
     if (!apply->is_begun && m->kept && !apply->has_none_kept && apply->store->number > 0) {
@@ -294,7 +293,7 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     }
     if (!apply->is_begun && !fetch_begins(apply, m))
         return;
-    if (apply->change.size == 0) { /* there is nothing to give: it ends later */
+    if (apply->change.size == 0) { /* no bytes to write: the change ends later */
         fetch_stop(apply);
         return;
     }
@@ -309,11 +308,11 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     else if (apply->held)
         apply->is_sated = true;
     else
-        tell_fetch(apply, apply->path, UINT64_MAX); /* read while this one is written */
+        tell_fetch(apply, apply->path, UINT64_MAX); /* read ahead during the write */
     apply_give(apply, body);
 }
 
-/* A file that is excluded here counts as none, but a comparison leaves what there is. */
+/* An excluded file counts as missing, but a comparison leaves an existing copy in place. */
 static void
 hear_for_prune(struct apply *apply, const struct message_chunk *m, struct report *report)
 {
@@ -334,7 +333,7 @@ fetch_heard(struct store *self, struct envelope *envelope)
 
     HASH_FIND(hh, self->fetching, &m->attempt, sizeof m->attempt, apply);
     if (!apply)
-        return; /* it failed here, with this on its way */
+        return; /* the change failed while the CHUNK was in transit */
     apply->is_fetching = false;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (apply->compares)

@@ -1,15 +1,14 @@
 /*
- * The backend's handle of a store.
+ * The store's handle of its backend.
  *
- * The primary must open or nothing starts.  A backup may be down for a while:
- * until it opens, every change is answered with the reason, and opening is
- * tried again by the changes that come to see, and when the journal asks, not more often than every
- * OPEN_AGAIN_MS.
+ * The primary must open, or the server does not start. A backup may be down for a while. Until the
+ * backup opens, every change is answered with the reason. New changes and the journal's questions
+ * trigger another attempt to open, at most every OPEN_AGAIN_MS.
  *
- * After a flush that failed, or is known to fail, a handle is not believed any more (backend.h): all
- * that was done through it since the last good flush, all that is under way and
- * all that waits behind it is answered with RETRY, and it is opened anew.  What
- * waits is answered, too, because it may build on what was lost.
+ * After a flush has failed or is known to fail, the handle is no longer trusted (backend.h). The
+ * store answers RETRY for changes since the last good flush, for running changes and for waiting
+ * changes. Then the store opens the handle again. Waiting changes get RETRY because they may build
+ * on lost changes.
  */
 
 #include "actors/replica.h"
@@ -25,8 +24,8 @@
 enum { OPEN_AGAIN_MS = 200 };
 
 /*
- * A store that hung there when it was to stop may do one more thing when the place
- * answers again; what comes behind it must not be before it.
+ * An old store that hung at its stop may do one more operation when the place answers again. The
+ * lock keeps the changes of its successor after that operation.
  */
 static enum outcome
 lock_place(struct store *self, struct report *report)
@@ -40,7 +39,7 @@ lock_place(struct store *self, struct report *report)
         self->opened.name, self->opened.place);
 }
 
-/* Of what another handle left, nobody knows what is durable: that is flushed first. */
+/* Changes of an earlier handle may not be durable, so a flush must come first. */
 static enum outcome
 open_backend(struct store *self, struct report *report)
 {
@@ -73,7 +72,10 @@ tell_opened(struct store *self, bool is_open, bool is_ahead)
         NULL);
 }
 
-/* Nothing may be owed to it, and then nobody else would hear.  One that is to end has a successor, who tells. */
+/*
+ * If the backup has no pending change, only this message tells the journal about the place. A
+ * stopping store leaves the message to its successor.
+ */
 void
 handle_tell_reached(struct store *self)
 {
@@ -89,7 +91,7 @@ handle_tell_reached(struct store *self)
         NULL);
 }
 
-/* What was acknowledged there may be in the log of the place only. */
+/* Replay the place's log: acknowledged changes may exist only in that log. */
 static bool
 settle(struct store *self)
 {
@@ -102,7 +104,7 @@ settle(struct store *self)
     return true;
 }
 
-/* The operator may want the newer files that are there: knarr restore NAME --newer. */
+/* The operator may want the backup's newer files: knarr restore NAME --newer. */
 static void
 let_look(struct store *self, bool was_ahead)
 {
@@ -154,7 +156,7 @@ answer_unflushed(struct store *self)
     self->applied.count = 0;
 }
 
-/* But for those that the backend still has something of, and will say how that ended. */
+/* Skip changes that wait for a backend request: the backend will report their end. */
 static void
 answer_fetching(struct store *self)
 {
@@ -191,7 +193,7 @@ handle_give_up(struct store *self)
     answer_fetching(self);
     answer_waiting(self);
     if (self->running > 0)
-        return; /* of a kind that ends later: the store comes back when it is settled */
+        return; /* an asynchronous backend: the store calls again later */
     tell_opened(self, false, false);
     intake_free(&self->intake);
     self->kind->close(&self->backend);

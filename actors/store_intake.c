@@ -1,12 +1,13 @@
 /*
- * What is logged before it is applied, and what must wait until the log is empty.
+ * Decides which changes go to the backup's log (the intake) before they are applied, and which
+ * changes must wait until the log is empty.
  *
- *     the log     heard: may be logged     heard: may not
- *     empty       logged, then begun       begun; after that, not logged but flushed
- *     not empty   logged, then begun       all is flushed, then begun
+ *     the log     loggable change     other change
+ *     empty       log, then begin     begin; later changes are flushed, not logged
+ *     not empty   log, then begin     flush everything, then begin
  *
- * The rules are those of actors/intake.h.  What is logged waits until nothing
- * more is heard, so that one sync serves for all.
+ * actors/intake.h has the rules. A change waits for the log until the mailbox is empty, so one sync
+ * serves many changes.
  */
 
 #include "actors/store_internal.h"
@@ -15,7 +16,7 @@
 
 enum {
     LOGGED_BYTES_MAX =
-        64 << 10, /* of one body; a larger one is cheaper to flush than to write twice */
+        64 << 10, /* per body; for a larger body, a flush is cheaper than a second write */
     GROUP_BYTES_MAX = 1 << 20,
 };
 
@@ -59,7 +60,7 @@ add(struct store *self, struct apply *apply, struct report *report)
         change->kind == PUT ? body_view(&apply->body) : view_of(""), report);
 }
 
-/* Those that wait, up to the first that may not. */
+/* Log the waiting changes, up to the first change that cannot be logged. */
 static void
 log_waiting(struct store *self)
 {
@@ -82,7 +83,7 @@ log_waiting(struct store *self)
     if (outcome == DONE)
         outcome = intake_commit(self->intake, &report);
     if (outcome == DONE && !place_is_there(self)) {
-        self->is_lost = true; /* what is logged elsewhere is not acknowledged */
+        self->is_lost = true; /* never acknowledge a log in the wrong place */
         return;
     }
     for (apply = self->waiting; outcome == DONE && apply != end; apply = apply->next)

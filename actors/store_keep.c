@@ -1,13 +1,13 @@
 /*
- * Content that is kept here instead of on the primary.
+ * Kept content: a backup holds the content of a redirected file instead of the primary.
  *
- *     APPLY_KEEP   path ──is it this size and time?──▶ linked to /.knarr-kept/NAME
- *                  or only asked about, if no name comes with it
- *     a fetch      that says what the content is called, and it is kept here:
+ *     APPLY_KEEP   path ──same size and time?──▶ linked to /.knarr-kept/NAME
+ *                  without a name, the file is only checked
+ *     a fetch      that names content which this backup keeps:
  *                  /.knarr-kept/NAME ──linked──▶ path
  *
- * The name says which change made the content, so what is called so is never
- * another.  Paths come and go around it.
+ * The name identifies the change that wrote the content, so a name always means the same content.
+ * Changes of paths do not affect kept content.
  */
 
 #include "actors/place.h"
@@ -24,7 +24,7 @@ kept_path(char path[KEPT_PATH_BYTES], uint64_t kept)
     snprintf(path, KEPT_PATH_BYTES, "/" INTERNAL_PREFIX "-kept/%016" PRIx64, kept);
 }
 
-/* If that can be done here.  What is not there needs no key. */
+/* Renew the file's encryption key, if the backend can. A missing file needs no key. */
 static bool
 renew(const struct apply *apply, const char *path)
 {
@@ -37,8 +37,8 @@ renew(const struct apply *apply, const char *path)
 }
 
 /*
- * Sealed as it would be now, or made so.  What is kept is another file than the one at the path, if that
- * got a mode of its own.
+ * Is the file encrypted as a new file would be, if necessary after a renewal? The kept content is a
+ * separate file if the path got a different mode.
  */
 static bool
 is_well_sealed(const struct apply *apply, const struct entry *entry)
@@ -97,9 +97,9 @@ keep_start(struct apply *apply)
     self->kind->lookup(self->backend, &apply->lookup);
 }
 
-/* ---- notes about files, beside them ------------------------------------------------- */
+/* ---- metadata files beside the files ------------------------------------------------ */
 
-/* The directory may have gone since somebody thought of it. */
+/* The directory may have been removed since the note was planned. */
 static void
 on_parent(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
@@ -127,7 +127,7 @@ note_start(struct apply *apply)
     apply->store->kind->lookup(apply->store->backend, &apply->lookup);
 }
 
-/* ---- what is kept already ------------------------------------------------------------- */
+/* ---- content that is already kept ----------------------------------------------------- */
 
 static void
 on_mode_set(struct change *link, enum outcome outcome, const struct report *report)

@@ -1,7 +1,7 @@
 /*
- * Whose files are at a backup's place?  Only the backup's own store looks there, in its own thread, so
- * a place that hangs stops nobody else.  A place that is not this backup's is neither read nor
- * written; the journal hears why, and the place is judged again at each try to open it.
+ * Checks that a backup's place belongs to the backup. Only the backup's store accesses the place,
+ * in its own thread, so a hanging place blocks no other actor. A foreign place is neither read nor
+ * written, and the journal gets the reason. Every attempt to open the place repeats the check.
  */
 
 #include "actors/store_internal.h"
@@ -16,11 +16,11 @@
 #include <string.h>
 
 enum {
-    WATCH_MS = 60000,   /* between two looks at the path of a directory that is open */
+    WATCH_MS = 60000,   /* between two checks of the path of an open directory */
     MARKING_MS = 10000, /* between two markers that differ in the highest change only */
 };
 
-/* Markers and guards are as they are stored. */
+/* Markers and guards bypass encryption. */
 static const struct backend_kind *
 stored_kind(const struct store *self)
 {
@@ -35,7 +35,7 @@ struct search {
     bool has_others;
 };
 
-/* Accounts are directories at the top. */
+/* Accounts are top-level directories. */
 static bool
 on_found(void *context, const char *name, const struct entry *entry)
 {
@@ -69,7 +69,7 @@ search_place(struct store *self, struct search *search, struct report *report)
     return outcome;
 }
 
-/* Has the place anything but copies of the primary's accounts, such as rclone makes? */
+/* Does the place contain more than copies of the primary's accounts, as made by rclone? */
 static enum outcome
 find_others(struct store *self, bool *has_others, struct report *report)
 {
@@ -100,7 +100,7 @@ tell_placed(const struct store *self, const char *id)
         NULL);
 }
 
-/* As the primary's marker is in this run, so that the two can be compared later. */
+/* Base the marker on the primary's marker of this run, so the two can be compared later. */
 static struct marker
 marker_wanted(const struct store *self, const struct marker *found)
 {
@@ -113,7 +113,7 @@ marker_wanted(const struct store *self, const struct marker *found)
     return marker;
 }
 
-/* A disk that is full keeps the marker that it has: files can still be removed there. */
+/* A full disk keeps its old marker and stays usable, because files can still be removed. */
 static enum outcome
 write_marker(const struct store *self, enum verdict verdict, struct place *place,
     struct report *report)
@@ -126,7 +126,7 @@ write_marker(const struct store *self, enum verdict verdict, struct place *place
     if (outcome == DONE || verdict != IS_OURS || report->cause != CAUSE_NO_SPACE)
         return outcome;
     *place = found;
-    place->marker = wanted; /* it is written with the next change that finds room */
+    place->marker = wanted; /* written with the next change that finds space */
     return DONE;
 }
 
@@ -135,7 +135,7 @@ take_place(struct store *self, enum verdict verdict, struct place *place, struct
 {
     enum outcome outcome = DONE;
 
-    /* The look may have taken long: then another store has the place by now, and marks it. */
+    /* The check may have taken long. Then a new store has the place and writes the marker. */
     if (store_is_dropping(self))
         return report_set(report, RETRY, CAUSE_BUSY, "%s: this store is to end", self->opened.name);
     if (!place_is_fleeting(place->marker.id))
@@ -187,7 +187,7 @@ judge(struct store *self, struct report *report)
     return DONE;
 }
 
-/* Nobody else has written to the place since this store judged it. */
+/* true: no other server has written to the place since this store judged the place. */
 static bool
 is_same(const struct marker *one, const struct marker *other)
 {
@@ -212,11 +212,11 @@ place_check(struct store *self, struct report *report)
     return judge(self, report);
 }
 
-/* ---- a directory that is open, and its path ------------------------------------------------- */
+/* ---- an open directory and its path --------------------------------------------------------- */
 
 /*
- * A disk that was unmounted (umount -l), or a directory that was replaced, still takes changes by its old handle.
- * Where the path leads to cannot be told if it cannot be opened: the handle is then opened anew, too.
+ * An unmounted disk (umount -l) or a replaced directory still accepts changes through the old
+ * handle. If the path cannot be opened, its target is unknown, and the handle is reopened, too.
  */
 static bool
 leads_here(int directory, const char *path)
@@ -258,7 +258,7 @@ struct marking {
 static void
 on_marked(struct change *change, enum outcome outcome, const struct report *report)
 {
-    (void) outcome; /* the next one says more */
+    (void) outcome; /* the next marker is newer anyway */
     (void) report;
     place_forget_marking(((struct marking *) change)->store);
 }
@@ -277,7 +277,9 @@ place_forget_marking(struct store *self)
     self->marking = NULL;
 }
 
-/* A journal that a power cut may shorten does not tell who is ahead. */
+/*
+ * With is_careless, a power cut may shorten the journal, so a seq cannot show which side is ahead.
+ */
 static bool
 is_worth_noting(const struct store *self, bool is_last)
 {

@@ -1,10 +1,10 @@
 /*
- * Content that is kept here and wanted by nobody.
+ * Removes kept content that is no longer needed.
  *
- * The journal removes what it knows to be kept for nothing.  After a crash it
- * may not know, so at every start it says what is still wanted: numbers in
- * ascending order.  Of the content that was made by then, all else goes: up to a
- * change, or, if its name was made up, up to a time.
+ * The journal removes kept content that it knows to be unused. A crash may lose this knowledge, so
+ * at every start the journal sends the ids that are still needed, in ascending order. The sweep
+ * removes all other content that existed at that moment: up to a seq, or, for made-up ids, up to a
+ * time.
  */
 
 #include "actors/store_internal.h"
@@ -21,10 +21,10 @@ struct sweep {
     struct listing listing; /* first: the backend hands back a pointer to it */
     struct change removal;
     struct apply *apply;
-    uint64_t found[PAGE_NAMES]; /* of this page, to go */
+    uint64_t found[PAGE_NAMES]; /* ids of this page to remove */
     size_t found_count;
     char after[KEPT_PATH_BYTES], path[KEPT_PATH_BYTES], directory[KEPT_PATH_BYTES];
-    bool is_stepping, may_step; /* so that a long way is not a deep stack */
+    bool is_stepping, may_step; /* a loop instead of deep recursion */
     bool *has_ended;
 };
 
@@ -114,7 +114,7 @@ list(struct sweep *sweep)
     sweep->apply->store->kind->list(sweep->apply->store->backend, &sweep->listing);
 }
 
-/* Those of the page, one by one; then the next page. */
+/* Remove the page's unused content, one id at a time. Then list the next page. */
 static void
 step(struct sweep *sweep)
 {

@@ -1,12 +1,13 @@
 /*
- * The primary's changes in turn, where each takes its time, as in an object store.
+ * Orders the changes of a slow primary, such as an object store. A turn is the lock on the paths of
+ * a change.
  *
- *     APPLY ──asks for its paths──▶ waiting, and begun like any other
- *     FLUSH ──────────────────────▶ flushed, once all that came before it has ended, but for content
- *                                     that comes back
+ *     APPLY ──locks its paths──▶ waiting, then begun like any other change
+ *     FLUSH ───────────────────▶ flushed after all earlier changes have ended, except recalls
  *
- * So any number are under way at once, but never two that would meet.  What clients change does not meet,
- * as the router has claimed it: only what a start does again waits here.  Nothing waits for a flush.
+ * Any number of changes run at once, but never two with overlapping paths. Changes of clients do
+ * not overlap, because the router has locked their paths. Only changes that a start repeats wait
+ * here. No change waits for a flush.
  */
 #include "actors/store_internal.h"
 
@@ -18,7 +19,7 @@
 struct flush_turn {
     struct flush_turn *next;
     uint64_t ticket;
-    uint64_t heard; /* of the last change before it */
+    uint64_t heard; /* `heard` of the last change before the flush */
 };
 
 void
@@ -28,7 +29,7 @@ turns_open(struct store *self)
         self->turns = claims_new();
 }
 
-/* Those are due before which nothing is left that has not ended. */
+/* A flush is due when all earlier changes have ended. */
 static void
 find_due(struct store *self)
 {

@@ -1,5 +1,5 @@
 /*
- * survey - what operators are told.
+ * survey - the status for operators.
  */
 
 #include "actors/journal_internal.h"
@@ -17,13 +17,13 @@ enum {
     TARGETS_MAX = 1000,
 };
 
-/* Messages packed one behind the other. */
+/* A sequence of packed messages. */
 struct packing {
     struct journal *journal;
     char *at;
     size_t used, room;
     uint64_t count;
-    const char *backup; /* the TARGETs' */
+    const char *backup; /* the backup for the TARGETs */
     struct view reads;  /* the SURVEY's body */
     char last[PATH_BYTES_MAX + 1];
 };
@@ -168,7 +168,7 @@ kind_name(unsigned kind)
     }
 }
 
-/* One path on one backup, and the rule that excludes it or ""; false: no room. */
+/* Pack one path of one backup, with the excluding rule or "". false: no room. */
 static bool
 pack_target(struct packing *p, const char *backup, const struct target *t, bool is_in_sync,
     const char *rule)
@@ -195,7 +195,7 @@ pack_target(struct packing *p, const char *backup, const struct target *t, bool 
         });
 }
 
-/* The rule that keeps a path from a backup, or "". */
+/* The rule that excludes a path from a backup, or "". */
 static const char *
 rule_of(const struct journal *self, unsigned backup, const struct catalog_version *version,
     bool lacks)
@@ -208,7 +208,7 @@ rule_of(const struct journal *self, unsigned backup, const struct catalog_versio
     return rule ? rule : "";
 }
 
-/* A path that the primary has, as every backup has it; false: no room. */
+/* Pack the state of one of the primary's paths on every backup. false: no room. */
 static bool
 pack_path(struct packing *p, const struct catalog_version *version)
 {
@@ -225,7 +225,7 @@ pack_path(struct packing *p, const struct catalog_version *version)
                 .size = version->size,
                 .reason = "",
             };
-        struct lack lack; /* it may be owed with a directory above it */
+        struct lack lack; /* the path may be pending as part of a parent directory */
         const bool lacks = ledger_target(self->ledger, b, version->path, &lacking);
 
         if (!self->backups[b].receives ||
@@ -240,7 +240,7 @@ pack_path(struct packing *p, const struct catalog_version *version)
     return true;
 }
 
-/* Rows are kept apart while they are looked up elsewhere. */
+/* Rows are copied, because other lookups run while the rows are used. */
 struct version_row {
     struct version_row *next;
     struct catalog_version version;
@@ -266,7 +266,7 @@ keep_version(void *context, const struct catalog_version *version)
     rows->count++;
 }
 
-/* In path order from behind `after`; true if there are more. */
+/* Pack the paths after `after`, in path order. true: there are more paths. */
 static bool
 pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
 {
@@ -286,7 +286,10 @@ pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
     return !has_room || rows.count == limit;
 }
 
-/* What a backup lacks and the primary has no more, or has as part of a tree.  A page has room for others, too. */
+/*
+ * Pack a pending path that the primary no longer has, or has only as part of a tree. Half of the
+ * page stays free for other paths.
+ */
 static void
 pack_gone(void *context, const struct target *target)
 {

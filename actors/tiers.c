@@ -1,12 +1,13 @@
 /*
- * tiers - redirected files whose content leaves the primary, or comes back.
+ * tiers - redirected files whose content leaves the primary, or comes back. A stub is the entry
+ * that stays on the primary. A claim is a lock on a path.
  *
- *     OFFLOAD ──▶ claim ──granted──▶ COMMIT of a STUB, refused if it is another file by now
+ *     OFFLOAD ──▶ claim ──granted──▶ COMMIT of a STUB, refused if the file has changed
  *     a change that builds on a stub ──RECALL──▶ RECALLED ──▶ as if granted now
- *     OFFLOAD of nothing ──▶ claim ──RECALL──▶ RECALLED     it is kept elsewhere, not sealed
- *                                                           as it should be, or damaged
+ *     OFFLOAD with kept 0 ──▶ claim ──RECALL──▶ RECALLED    the content is elsewhere, not
+ *                                                           encrypted as it should be, or damaged
  *
- * Both hold the claim on the path, so nobody sees a file that is half here.
+ * Both directions hold the claim on the path, so no client sees a partial file.
  */
 
 #include "actors/router_internal.h"
@@ -15,7 +16,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 
-/* Each read of it says so. */
+/* Every read of a damaged file reports the damage again. */
 static bool
 is_being_mended(const struct router *self, struct view path)
 {
@@ -61,14 +62,14 @@ granted_offload(struct request *r)
         request_free(r);
         return;
     }
-    if (!is_there || entry.is_directory) /* and the journal does not know it */
+    if (!is_there || entry.is_directory) /* the journal does not know of this state */
         entry = (struct entry){ .size = SIZE_UNKNOWN };
     r->old = entry;
     r->mode = entry.mode;
     change_commit(r, STUB, 0);
 }
 
-/* Else it would be asked for ever, if the journal says that nothing is away here. */
+/* Without this failure, the recall would repeat forever if the journal knows of no redirect. */
 static void
 did_not_come_back(struct request *r)
 {

@@ -7,25 +7,25 @@
 #include <utlist.h>
 
 enum {
-    TRANSFERS_MAX = 64, /* under way; more wait, as many as those who ask may have */
-    CARRIED_MAX = 256,  /* likewise of those that a backup is asked for */
+    TRANSFERS_MAX = 64, /* in progress; more wait, up to the limits of their senders */
+    CARRIED_MAX = 256,  /* likewise, for transfers from a backup */
 };
 
 struct transfer {
     struct reading reading; /* first: the backend hands back a pointer to it */
     struct transfers *all;
     struct line *line;
-    uint64_t number; /* the SEEK's or the FETCH's */
+    uint64_t number; /* the number of the SEEK or FETCH */
     char *mailbox;   /* of the FETCH, else NULL */
     char *path;
-    bool is_carried;              /* from a backup */
-    bool *has_ended;              /* set by its end while read() runs; else NULL */
-    struct transfer *prev, *next; /* among the waiting, then those under way */
+    bool is_carried;              /* the content comes from a backup */
+    bool *has_ended;              /* set if the transfer ends while read() runs; else NULL */
+    struct transfer *prev, *next; /* in `waiting`, then in `under_way` */
 };
 
 struct line {
     struct transfer *waiting, *under_way;
-    size_t count, carried; /* under way */
+    size_t count, carried; /* transfers in progress */
 };
 
 struct transfers {
@@ -82,7 +82,7 @@ tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
     chunk->attempt = transfer->number;
     chunk->outcome = outcome;
     chunk->offset = reading->offset;
-    chunk->mode = reading->entry.mode; /* of a directory, too */
+    chunk->mode = reading->entry.mode; /* also for a directory */
     if (outcome == DONE) {
         chunk->size = reading->entry.size;
         chunk->version = reading->entry.version;
@@ -103,9 +103,9 @@ tell(struct transfer *transfer, enum outcome outcome, const struct report *repor
     (transfer->mailbox ? tell_chunk : tell_content)(transfer, outcome, report, body);
 }
 
-/* ---- in turn ------------------------------------------------------------------------------ */
+/* ---- the queue ---------------------------------------------------------------------------- */
 
-/* The redirected file's stub was found, and the end is still to come: so somebody else is asked. */
+/* If read() has found the stub of a redirected file and has not ended, a backup is being asked. */
 static void
 begin(struct transfer *transfer)
 {
@@ -212,7 +212,7 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
     ask(self, transfer, fetch->path);
 }
 
-/* ---- all of them ---------------------------------------------------------------------------- */
+/* ---- the set of transfers ------------------------------------------------------------------- */
 
 enum outcome
 readable_path(struct view path, struct report *report)

@@ -4,9 +4,9 @@
 /*
  * transfers - reads of the primary whose buffer becomes the body of the answer.
  *
- * Clients have so many under way at once, and stores that catch up as many of their own:
- * so neither waits for the other's backlog.  What a backup has to give does not count
- * among them: one that hangs holds up who asked it.
+ * Clients and stores that catch up have separate, equal limits of concurrent transfers, so neither
+ * group waits for the other's backlog. Transfers from a backup do not count towards these limits: a
+ * hanging backup delays only the requests for its content.
  */
 
 #include "actors/actor.h"
@@ -14,14 +14,14 @@
 
 struct transfers;
 
-/* What clients and backups may see there: REFUSED for an illegal path, and for what is internal. */
+/* May clients and backups see the path? REFUSED for an illegal or internal path. */
 enum outcome readable_path(struct view path, struct report *);
 
-/* `backend` is opened by then, and closed before them. */
+/* Open `backend` before the first transfer, and close `backend` before transfers_free. */
 struct transfers *transfers_new(struct host *, const struct backend_kind *,
     struct backend **backend);
 void transfers_free(struct transfers **);
-void transfers_seek(struct transfers *, const struct message_seek *);   /* a SEEK_READ: SOUGHT */
-void transfers_fetch(struct transfers *, const struct message_fetch *); /* CHUNK */
+void transfers_seek(struct transfers *, const struct message_seek *); /* SEEK_READ; sends SOUGHT */
+void transfers_fetch(struct transfers *, const struct message_fetch *); /* sends CHUNK */
 
 #endif

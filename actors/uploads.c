@@ -1,12 +1,12 @@
 /*
- * uploads - bodies that come in many pieces, or build on what is there.
+ * uploads - bodies that arrive in many pieces, or build on an existing file.
  *
  *     client ──WRITE DATA──▶ router ──STAGE STAGE_DATA──▶ the primary's store
  *            ◀──────GO──────        ◀──────STAGE_ROOM────
  *
- * A piece goes on as it comes, unless the upload builds on a file: then it is
- * kept until the claim is granted and the store has copied what is before it.
- * The client may be ahead of the store by its credit, and not by a byte more.
+ * The router forwards each piece at once, unless the upload builds on a file. Then the router keeps
+ * the pieces until the path is locked and the store has copied the bytes before them. The client
+ * may be ahead of the store by at most its credit.
  */
 
 #include "actors/router_internal.h"
@@ -20,11 +20,11 @@
 #include <utlist.h>
 
 enum {
-    SILENCE_MS = 60000,      /* an upload that says nothing for so long is dropped */
-    EARLY_PIECES_MAX = 1024, /* kept; their bytes are bounded by the credit */
+    SILENCE_MS = 60000,      /* drop an upload after this time without data */
+    EARLY_PIECES_MAX = 1024, /* pieces in the router; the credit limits their bytes */
 };
 
-/* A piece to the store. */
+/* Send a piece to the store. */
 static void
 forward(struct request *r, struct body *take_body, bool is_last)
 {
@@ -50,7 +50,7 @@ forward_kept(struct request *r)
     r->pieces = NULL;
 }
 
-/* 0 if nobody knows yet. */
+/* 0 if the size is not known yet. */
 static uint64_t
 whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tail)
 {
@@ -102,7 +102,7 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
     r->piece_count++;
 }
 
-/* What was promised is the journal's; what failed, the store has dropped. */
+/* A committed stage belongs to the journal. The store has already dropped a failed stage. */
 static void
 drop_stage(struct request *r)
 {
@@ -167,7 +167,7 @@ on_data(void *arg, struct envelope *envelope)
     struct report report;
 
     if (!r || !r->is_upload)
-        return; /* its answer is on the way */
+        return; /* the answer was already sent */
     if (!piece_fits(r, m, body_view(body).length, &report)) {
         request_answer(r, REFUSED, &report);
         return;
@@ -227,7 +227,7 @@ on_staged(void *arg, struct envelope *envelope)
         change_claim(r);
 }
 
-/* A client that has sent all that it may waits for the store. */
+/* A client with unconfirmed bytes may be waiting for the store, and does not count as silent. */
 static struct request *
 find_silent(struct router *self)
 {
@@ -240,7 +240,7 @@ find_silent(struct router *self)
     return NULL;
 }
 
-/* One after the other: the end of one may grant, refuse and free others. */
+/* Search again after each upload: its end may grant, refuse and free other requests. */
 void
 uploads_expire(struct router *self)
 {

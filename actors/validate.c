@@ -1,8 +1,7 @@
 /*
- * validate - what may be changed, as the primary is now.
+ * validate - checks a change against the current state of the primary.
  *
- * The paths are claimed when this is asked, so the answer stays true until the
- * change is applied.
+ * The paths are locked during the check, so the result stays true until the change is applied.
  */
 
 #include "actors/router_internal.h"
@@ -23,7 +22,7 @@ look(struct router *self, const char *path, struct entry *entry, struct report *
     return backend_look(self->primary_kind, self->primary, path, entry, report);
 }
 
-/* Also whether it is odd, for who asks whether a file is to be written anew. */
+/* Like look(), but also sets is_odd, which tells whether the file must be written again. */
 enum outcome
 look_closely(struct router *self, const char *path, struct entry *entry, struct report *report)
 {
@@ -35,9 +34,10 @@ look_closely(struct router *self, const char *path, struct entry *entry, struct 
 }
 
 /*
- * To see that a directory is there takes three requests of an object store.  So those seen there are
- * remembered until one is removed or moved: nobody else changes the primary.  Without markers one would
- * go with the last file in it, too.
+ * In an object store, the check for a directory takes three requests. Known directories are
+ * therefore cached until a directory is removed or moved; only this server changes the primary.
+ * Without directory markers there is no cache, because a directory also disappears with its last
+ * file.
  */
 static uint64_t *
 slot_of(struct router *self, const char *directory, uint64_t *hash)
@@ -87,7 +87,7 @@ parents_fit(struct request *r, const char *path, struct report *report)
         outcome = look(self, above, &entry, report);
         if (outcome == DONE && !entry.is_directory)
             return word_path(report, CAUSE_NOT_A_DIRECTORY, above);
-        if (outcome == DONE && r->has_claim) /* else it may be on its way out */
+        if (outcome == DONE && r->has_claim) /* without the lock, a removal may be running */
             remember(self, above);
         if (outcome == DONE)
             return DONE;

@@ -1,9 +1,9 @@
 /*
- * versions - the newest change of each path that the primary has, for those who
- * ask.  What is gone is forgotten; what was moved as part of a directory was
- * changed by that.  A row that is missing costs an answer its seq, and nothing
- * else; so those of a directory with very many are not moved but forgotten,
- * which takes a twentieth of the time.
+ * versions - records the newest change of each path of the primary, for queries.
+ *
+ * A removed path is forgotten. The rename of a directory counts as a change of every path in the
+ * directory. A missing row only means that an answer has no seq. The rows of a very large directory
+ * are therefore deleted instead of moved, which takes a twentieth of the time.
  */
 
 #include "actors/journal_internal.h"
@@ -11,14 +11,14 @@
 #include <string.h>
 
 enum {
-    MOVED_MAX = 4096, /* rows; some 50 ms in which nothing else is promised */
+    MOVED_MAX = 4096, /* rows; blocks the journal for about 50 ms */
     HASHED_BYTES_MIN = 1 << 20,
 };
 
 static void
 note(struct journal *self, const char *path, const struct op *op)
 {
-    bool is_directory = op->inode != 0; /* of a CHMOD or RENAME; told apart from files for good */
+    bool is_directory = op->inode != 0; /* CHMOD or RENAME; always recorded as MKDIR */
     struct catalog_version version = { .path = path,
         .seq = op->seq,
         .kind = is_directory ? MKDIR : op->kind,
@@ -27,7 +27,7 @@ note(struct journal *self, const char *path, const struct op *op)
 
     if (op->has_hash)
         memcpy(version.hash, op->hash, sizeof version.hash);
-    /* If the catalog cannot take it, its next checkpoint fails and says why. */
+    /* If the catalog cannot store the row, the next checkpoint fails with the reason. */
     catalog_version_put(self->catalog, &version, &report);
 }
 

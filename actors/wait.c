@@ -124,7 +124,7 @@ wait_release(struct wait_link **links, unsigned backup)
     }
 }
 
-/* Another name or another size would do; nothing that is done to the backup. */
+/* Only another name or size would help. No repair of the backup can remove these causes. */
 static bool
 is_for_good(enum cause cause)
 {

@@ -2,12 +2,12 @@
 #define ACTORS_WAIT_H
 
 /*
- * wait - somebody who wants to hear when backups have something.
+ * wait - a client's wait until backups have a change.
  *
- * A wait is held by every mark that must be applied first, through a link that
- * travels with the mark when it is replaced by a newer one.  Of each backup it
- * counts its links; at zero that backup has acknowledged.  A wait that is over
- * takes its links along, so that those who gave up cost nothing.
+ * A mark is an entry in a backup's queue. Every mark that must be applied first holds the wait
+ * through a link. When a newer mark replaces the mark, the link moves to the newer mark. The wait
+ * counts its links for each backup; at zero, that backup has acknowledged. A finished wait removes
+ * its links, so abandoned waits cost nothing.
  */
 
 #include "base/outcome.h"
@@ -19,32 +19,32 @@
 enum { WAIT_BACKUPS_MAX = 64 };
 
 struct wait_link {                   /* one mark's hold on a wait */
-    struct wait_link *next, **place; /* in the mark's list: behind it; what points to it */
+    struct wait_link *next, **place; /* in the mark's list: next link; pointer to this link */
     struct wait_link *wait_prev, *wait_next;
     struct wait *wait;
-    bool is_refused; /* for good: nobody can mend the cause */
+    bool is_refused; /* permanently: the cause cannot be repaired */
 };
 
 struct wait_backup {
     uint32_t links;   /* marks still to be applied */
-    uint32_t refused; /* so many of them for good */
+    uint32_t refused; /* number of these marks that are refused permanently */
     enum cause cause; /* of the last failure */
     char *reason;
-    const char *rule; /* that excludes it, or NULL; not the wait's own */
+    const char *rule; /* the rule that excludes the backup, or NULL; not owned */
 };
 
 struct wait {
     uint64_t request; /* the router's number */
     uint64_t seq;
-    uint64_t targets;         /* set of backups concerned */
-    uint64_t excluded;        /* and of those that do not get it */
-    uint64_t pending;         /* those that have not acknowledged */
-    uint64_t hopeless;        /* those that never will: all their links are refused */
+    uint64_t targets;         /* set of backups that get the change */
+    uint64_t excluded;        /* set of backups that policies exclude */
+    uint64_t pending;         /* targets that have not acknowledged */
+    uint64_t hopeless;        /* targets that never will: all their links are refused */
     uint64_t required;        /* acknowledgements wanted */
     uint64_t deadline_ms;     /* UINT64_MAX: none */
-    char *path;               /* of the file that the change leaves, or NULL */
-    uint64_t size;            /* of that */
-    struct wait *prev, *next; /* among the journal's */
+    char *path;               /* of the file after the change, or NULL */
+    uint64_t size;            /* of that file */
+    struct wait *prev, *next; /* in the journal's list */
     struct wait_link *links;
     struct wait_backup backup[];
 };
@@ -53,28 +53,28 @@ struct wait *wait_new(unsigned backups, uint64_t request, uint64_t seq, uint64_t
 void wait_free(struct wait *);
 
 /*
- * What is asked for is cut to the backups that there are; but if there is none, a
- * copy that is asked for is missed.
+ * Limit `acks` to the number of targets. Without any target, `acks` stays as it is, so a required
+ * copy counts as missing.
  */
 uint64_t wait_required(uint64_t acks, uint64_t targets);
 
-/* A backup does not get it; the rule is copied. */
+/* A rule excludes the backup. The rule is copied. */
 void wait_exclude(struct wait *, unsigned backup, struct view rule);
-/* Of its last failure, or the rule that excludes it; "" if there is none. */
+/* The reason of the backup's last failure, or the excluding rule, or "". */
 const char *wait_reason(const struct wait *, unsigned backup);
 
-uint64_t wait_acked(const struct wait *); /* how many backups have it */
+uint64_t wait_acked(const struct wait *); /* number of backups that have the change */
 bool wait_is_met(const struct wait *);
-/* Enough backups have it, or may have it some day. */
+/* Enough backups have the change, or may still get the change. */
 bool wait_can_end(const struct wait *);
 
-/* One more link, in front of those of a mark. */
+/* Add a link at the front of a mark's list. */
 void wait_hold(struct wait *, unsigned backup, struct wait_link **links);
-/* The links let go: applied. */
+/* The mark was applied: release its links. */
 void wait_release(struct wait_link **, unsigned backup);
-/* They fail, for now: the reason is kept for the answer. */
+/* The mark has failed for now: keep the reason for the answer. */
 void wait_blame(struct wait_link *, unsigned backup, enum cause, struct view reason);
-/* The links of `from` in front of those of `to`; a list moves by no other means. */
+/* Move the links of `from` to the front of `to`. Never move a list in any other way. */
 void wait_pass_on(struct wait_link **from, struct wait_link **to);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * waits - who waits for backups, and what such a client is told.
+ * waits - clients that wait for backups, and their answers.
  */
 
 #include "actors/journal_internal.h"
@@ -22,7 +22,9 @@ copy_state(const struct wait *wait, unsigned backup)
     return wait->backup[backup].reason ? "failed" : "pending";
 }
 
-/* Of this change; else of the backup, which has not even tried. */
+/*
+ * The reason of this change's failure. If the backup has not tried yet, the reason why it is down.
+ */
 static const char *
 reason_of(const struct journal *self, const struct wait *wait, unsigned backup)
 {
@@ -125,7 +127,7 @@ refuse(struct journal *self, uint64_t request, const struct report *report)
         NULL);
 }
 
-/* The set of backups a name stands for; 0 for an unknown one. */
+/* The set of backups for a name; 0 for an unknown name. */
 static uint64_t
 named(const struct journal *self, struct view name)
 {
@@ -172,7 +174,7 @@ on_await(void *arg, struct envelope *envelope)
     DL_APPEND(self->waits, wait);
 }
 
-/* Its deadline is now. */
+/* Make the wait expire now. */
 void
 on_give_up(void *arg, struct envelope *envelope)
 {

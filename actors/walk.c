@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* Pages of a directory double: most are small, and a large one is read seldom. */
+/* The page size doubles: most directories are small, and a large directory needs few reads. */
 enum { PAGE_LEAST = 256, PAGE_MOST = 8192 };
 
 struct item {
@@ -14,16 +14,16 @@ struct item {
     size_t name; /* in `names` */
 };
 
-/* A directory that is half done. */
+/* A directory that is partly walked. */
 struct walk_level {
     size_t path_bytes; /* of the directory; 0 for "/" */
     size_t limit;
-    char after[NAME_BYTES_MAX + 1]; /* the last name of the page before */
+    char after[NAME_BYTES_MAX + 1]; /* the last name of the previous page */
     struct item *items;
     size_t at, count, item_room;
     char *names; /* each with its NUL */
     size_t name_bytes, name_room;
-    bool has_more; /* behind this page */
+    bool has_more; /* after this page */
 };
 
 static struct walk_level *
@@ -32,7 +32,7 @@ top(struct walk *self)
     return &self->levels[self->level_count - 1];
 }
 
-/* Go into the directory that is the first `path_bytes` of self->path, behind `after`. */
+/* Enter the directory in the first `path_bytes` of self->path, and begin after `after`. */
 static void
 push(struct walk *self, size_t path_bytes, struct view after)
 {
@@ -60,7 +60,7 @@ pop(struct walk *self)
     self->level_count--;
 }
 
-/* A level for each directory on the way to `after`, and one for itself if it was a directory. */
+/* Push a level for each parent of `after`, and a level for `after` in case it is a directory. */
 static bool
 resume(struct walk *self, struct view after)
 {
@@ -137,7 +137,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     size_t bytes = strlen(name) + 1;
 
     if (level->count == level->limit)
-        return; /* more than were asked for */
+        return; /* more entries than requested */
     if (level->count == level->item_room) {
         level->item_room = level->item_room ? 2 * level->item_room : 16;
         level->items = memory_resize(level->items, level->item_room * sizeof *level->items);
@@ -151,7 +151,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     level->name_bytes += bytes;
 }
 
-/* What is no directory any more, or a link put in its place, has nothing in it. */
+/* A directory that is gone, or was replaced by a file or a link, counts as empty. */
 static bool
 has_vanished(const struct report *report)
 {
@@ -208,7 +208,7 @@ list(struct walk *self)
 
 /* ---- stepping ----------------------------------------------------------------------- */
 
-/* The next item of the page becomes path and entry; false if nobody may see it. */
+/* Set path and entry from the page's next item. false: the item is hidden. */
 static bool
 take_item(struct walk *self)
 {

@@ -2,33 +2,31 @@
 #define ACTORS_WALK_H
 
 /*
- * walk - what is below a directory, one entry at a time, to be gone on with
- * later.
+ * walk - a resumable traversal of a tree, one entry at a time.
  *
  *     walk_init ──▶ walk_next* ──▶ WALK_OVER or WALK_FAILED ──▶ walk_fini
  *
- * Depth first, a directory before what is in it, names in byte order.  Names
- * that are internal, and paths longer than PATH_BYTES_MAX, are passed over; so is what systems
- * put at the top of each disk, such as lost+found.
+ * The order is depth first: a directory before its entries, and names in byte order. The walk skips
+ * internal names, paths longer than PATH_BYTES_MAX, and system entries at the top of a disk, such
+ * as lost+found.
  *
- * A walk begun after a path (of an earlier walk, relative to the start) goes
- * on behind it, whether or not it is still there: the path says which
- * directories are half done and where in each.  So nothing has to be kept
- * between two pages of a long answer, and what changes meanwhile does no harm.
- * A directory that vanishes while it is walked counts as empty; only the start
- * has to be there.  One that may not be listed is a failure, or told as closed.
+ * A walk can begin after a path of an earlier walk, relative to the start, even if the path no
+ * longer exists. The path identifies the unfinished directories and the position in each. A long
+ * answer therefore needs no state between two pages, and concurrent changes do no harm. A directory
+ * that vanishes during the walk counts as empty; only the start must exist. A directory without
+ * permission to list is a failure, or WALK_CLOSED with `tells_closed`.
  *
- * The memory it takes is one page of names for each level of the path.
+ * A walk needs memory for one page of names per level of the path.
  */
 
 #include "backends/backend.h"
 
 enum walk_step {
-    WALK_ENTRY,   /* walk->path and walk->entry are the next one */
-    WALK_CLOSED,  /* walk->path may not be listed, walk->report says why; it is passed over */
+    WALK_ENTRY,   /* walk->path and walk->entry are the next entry */
+    WALK_CLOSED,  /* skipped: walk->path may not be listed; see walk->report */
     WALK_WAITING, /* for the backend; ready() will be called */
     WALK_OVER,
-    WALK_FAILED, /* walk->outcome and walk->report say how */
+    WALK_FAILED, /* see walk->outcome and walk->report */
 };
 
 struct walk_level;
@@ -40,7 +38,7 @@ struct walk {
     bool tells_closed;
     void (*ready)(struct walk *);
 
-    /* To be read after WALK_ENTRY, until the next call. */
+    /* Valid after WALK_ENTRY, until the next call. */
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
     struct entry entry;
 
@@ -55,19 +53,19 @@ struct walk {
     size_t level_count, level_room;
     struct listing listing;
     bool is_listing, is_waited_for;
-    bool is_closed; /* what was listed last */
-    bool descends;  /* into the entry given last */
+    bool is_closed; /* the last listing was not permitted */
+    bool descends;  /* the next step enters the last returned entry */
 };
 
-/* `after` is empty or walk_relative() of the entry to go on behind; false if no path can be. */
+/* `after` is empty, or walk_relative() of the entry to continue after. false: an invalid path. */
 bool walk_init(struct walk *, const struct backend_kind *, struct backend *, const char *start,
     struct view after);
-void walk_fini(struct walk *); /* not while the backend is listing for it */
+void walk_fini(struct walk *); /* not while the backend lists for the walk */
 
 enum walk_step walk_next(struct walk *);
-void walk_prune(struct walk *); /* do not go into the directory just given */
+void walk_prune(struct walk *); /* do not enter the directory just returned */
 
-/* The path just given without the start: "b/c.txt". */
+/* The path just returned, without the start: "b/c.txt". */
 struct view walk_relative(const struct walk *);
 
 #endif

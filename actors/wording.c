@@ -1,10 +1,9 @@
 /*
- * wording - what clients are told when something is not as they wish.
+ * wording - error messages for clients.
  *
- * A backend names its own path and its own place; a client knows neither.  So
- * the causes that it can do something about are told in OpenViking's words and
- * with the URI that it used, and a failing storage in the storage's words, less
- * the directory it is in.
+ * A backend's report names internal paths and places, which a client does not know. Errors that the
+ * client can correct therefore get OpenViking's wording, with the client's URI. Storage failures
+ * keep the storage's message, without the storage's directory.
  */
 
 #include "actors/router_internal.h"
@@ -31,7 +30,7 @@ static const struct {
     { CAUSE_CONFLICT, "File was replaced while it was read: ", "" },
 };
 
-/* Printable, and cut between two characters. */
+/* Make the URI printable, and shorten it at a character boundary. */
 static void
 tell_uri(const char *uri, char into[TOLD_BYTES + 4])
 {
@@ -65,7 +64,7 @@ word_path(struct report *report, enum cause cause, const char *path)
     return word_cause(report, cause, path_to_uri(view_of(path), uri) ? uri : "viking://");
 }
 
-/* Every `from` in the text becomes `to`, as far as there is room. */
+/* Replace every `from` in the text with `to`, as far as there is room. */
 static void
 replace(char text[REPORT_TEXT_BYTES], const char *from, const char *to)
 {
@@ -99,7 +98,7 @@ is_of_storage(enum cause cause)
         cause == CAUSE_DAMAGED;
 }
 
-/* The server's own user lacks rights: that is mended where the server is. */
+/* The server's own user lacks permissions. The fix is on the server's machine. */
 static void
 word_denial(struct report *report, const char *uri)
 {
