@@ -1,6 +1,6 @@
 #include "backends/backend.h"
 
-/* Each place may have cut off or moved a time; then it is somewhere between two others. */
+/* A place may have truncated or clamped a time. The real time is then within a range. */
 static bool
 is_same_time(const struct entry *one, const struct entry *other)
 {

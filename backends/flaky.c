@@ -1,24 +1,24 @@
 /*
- * flaky - another kind of backend that fails as it is told.  Test builds only.
+ * flaky - wraps another kind of backend and fails on command. Test builds only.
  *
  *     place = KIND:PLACE?CONTROL      e.g. local:/tmp/b2?/tmp/b2.control
  *
- * CONTROL is a file that is read again at every call, so that a test can steer a
- * running server by replacing it; missing or empty means healthy.  The first
- * line that fits a call decides:
+ * CONTROL is a file that is read again at every call, so a test can steer a running server by
+ * replacing the file. A missing or empty file means no failures. The first line that matches a call
+ * decides:
  *
  *     CALL DEED [path=TEXT]
  *
  *     CALL   all, change, or one of: open put mkdir remove remove_tree rename
  *            link chmod write finish flush lookup read list space
- *     DEED   fail OUTCOME CAUSE   e.g. fail retry io: not done, and reported so
- *            lose OUTCOME CAUSE   done, but reported so (put, other changes, flush)
- *            slow MS              blocks so long, or until CONTROL says something
- *                                 else, then goes on as usual
+ *     DEED   fail OUTCOME CAUSE   e.g. fail retry io: not executed, reported as failed
+ *            lose OUTCOME CAUSE   executed, but reported as failed (put, other changes, flush)
+ *            slow MS              blocks for MS, or until the line leaves CONTROL,
+ *                                 then continues as usual
  *            down                 fail retry network
- *     path   only where the path has TEXT in it
+ *     path   only if the path contains TEXT
  *
- * The wrapped kind must be one that ends at once.
+ * The wrapped kind must end its requests at once.
  */
 #include "backends/backend.h"
 
@@ -42,14 +42,16 @@ struct backend {
     struct backend *inner;
 };
 
-/* What is to become of a call. */
+/* The planned result of a call. */
 struct order {
     enum deed deed;
     enum outcome outcome;
     struct report report;
 };
 
-/* Between begin and ended; the inner change stands for the outer one. */
+/*
+ * Exists from begin to ended. The wrapped kind gets the inner change instead of the outer change.
+ */
 struct attempt {
     struct change inner;
     struct change *outer;
@@ -119,7 +121,7 @@ fill(struct order *order, const struct backend *self, const char *call, const ch
         call, cause);
 }
 
-/* Do what the line says to do first; what remains to be done is the order. */
+/* Execute the line's delay, if any, and store the remaining action in `order`. */
 static void
 obey(struct order *order, const struct backend *self, const char *call, const char *line)
 {
@@ -268,7 +270,7 @@ flaky_cancel(struct backend *self, struct change *change)
     change->of_backend = NULL;
 }
 
-/* A write or finish that is to fail; true if it did. */
+/* Fail a write or finish if CONTROL demands a failure. true: the call has failed. */
 static bool
 has_failed(struct backend *self, struct change *change, const char *call)
 {
@@ -374,7 +376,7 @@ flaky_directory(struct backend *self)
     return self->kind->directory ? self->kind->directory(self->inner) : -1;
 }
 
-/* The traits are those of local; wrapped around memory, a restart forgets. */
+/* The traits are the traits of local. If the wrapped kind is memory, a restart loses the files. */
 const struct backend_kind backend_flaky = {
     .name = "flaky",
     .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE,

@@ -13,9 +13,9 @@
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
 enum {
-    CONNECTIONS = 32, /* unless somebody says how many */
-    READY_MAX = 64,   /* sockets looked at in one go */
-    ROUNDS_MAX = 32,  /* so often, before anybody else has a turn */
+    CONNECTIONS = 32, /* default */
+    READY_MAX = 64,   /* sockets handled at once */
+    ROUNDS_MAX = 32,  /* rounds before other work gets a turn */
     ROUNDS_MS = 1000, /* nor for so long: whoever was frozen sees first whether he may go on */
     IDLE_MAX = 64,
     SENT_AT_ONCE = 64 << 10, /* bytes, by libcurl */
@@ -27,26 +27,26 @@ struct http {
     CURLM *multi;
     struct http_settings settings;
     char *ca_file;
-    int sockets; /* an epoll of those that libcurl waits for */
+    int sockets; /* epoll fd for the sockets of libcurl */
     int socket_count;
-    unsigned large_count; /* of requests under way */
-    uint64_t due_ms;      /* libcurl wants to be asked; UINT64_MAX: it does not */
+    unsigned large_count; /* large requests in progress */
+    uint64_t due_ms;      /* libcurl's next timeout; UINT64_MAX: none */
     CURL *idle[IDLE_MAX];
     size_t idle_count;
 };
 
-/* A request under way. */
+/* A request in progress. */
 struct transfer {
     CURL *easy;
     struct http_call *call;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
-    bool is_large;    /* its body is not sent in one go */
-    bool is_too_long; /* the answer */
-    bool is_start;    /* what came of it, and that is enough */
+    bool is_large;    /* the body is larger than SENT_AT_ONCE */
+    bool is_too_long; /* the response exceeds the limit */
+    bool is_start;    /* only the start of the response fits, which is enough */
 };
 
-/* ---- waiting ---------------------------------------------------------------------------- */
+/* ---- waiting -------------------------------------------------------------------------------- */
 
 static int
 on_socket(CURL *easy, curl_socket_t fd, int what, void *context, void *known)
@@ -95,9 +95,9 @@ http_watch(struct http *http, struct pollfd *fds, int limit, int *timeout_ms)
     return 1;
 }
 
-/* ---- one request ------------------------------------------------------------------------ */
+/* ---- one request ---------------------------------------------------------------------------- */
 
-/* As much as there is room for; libcurl gives up an answer of which not all is taken. */
+/* Copy as many bytes as fit. libcurl aborts the response unless all bytes are taken. */
 static size_t
 fill(struct transfer *transfer, const char *bytes, size_t count)
 {
@@ -120,7 +120,7 @@ on_body(char *bytes, size_t size, size_t count, void *context)
     struct http_call *call = transfer->call;
     long status = 0;
 
-    (void) size; /* 1 */
+    (void) size; /* always 1 */
     curl_easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
     if (call->into && status / 100 == 2)
         return fill(transfer, bytes, count);
@@ -148,7 +148,7 @@ set_headers(struct transfer *transfer)
 {
     const char *const *headers = transfer->call->headers;
 
-    /* What libcurl would say of its own accord, and nobody asked for. */
+    /* Suppress headers that libcurl adds by default. */
     transfer->headers = curl_slist_append(NULL, "Expect:");
     transfer->headers = curl_slist_append(transfer->headers, "Content-Type:");
     for (; headers && *headers; headers++)
@@ -258,7 +258,7 @@ http_date(const char *text)
     return time_s >= 0 && time_s < YEAR_10000_S ? time_s : -1;
 }
 
-/* ---- how it ended ----------------------------------------------------------------------- */
+/* ---- the outcome ---------------------------------------------------------------------------- */
 
 static const struct {
     CURLcode code;
@@ -272,7 +272,7 @@ static const struct {
     { CURLE_OPERATION_TIMEDOUT, RETRY, CAUSE_TIMEOUT },
 };
 
-/* Scheme, host and port: the rest says more than a sentence needs. */
+/* The length of scheme, host and port. A report does not need the rest of the URL. */
 static int
 server_length(const char *url)
 {
@@ -317,13 +317,13 @@ conclude(struct http *http, CURL *easy, CURLcode code)
     call = transfer->call;
     call->status = (int) status;
     outcome = judge(transfer, code, &report);
-    call->ended(call, outcome, &report); /* it may begin anew, or be gone */
+    call->ended(call, outcome, &report); /* may restart or free the call */
     transfer_end(http, transfer);
 }
 
 /*
- * libcurl sends 64 KiB of a body whenever it is called.  So while there is a large one, it is called until
- * the sockets are full, and the server has enough to do while we are elsewhere.
+ * libcurl sends 64 KiB of a body per call. So while a large body is in progress, call libcurl until
+ * the sockets are full. The server then stays busy while this thread does other work.
  */
 static void
 go_on(struct http *http)
@@ -344,7 +344,7 @@ go_on(struct http *http)
         if (clock_ms() >= http->due_ms) {
             http->due_ms = UINT64_MAX;
             curl_multi_socket_action(http->multi, CURL_SOCKET_TIMEOUT, 0, &running);
-            count++; /* it may have begun something */
+            count++; /* libcurl may have started a transfer */
         }
     }
 }
@@ -359,15 +359,15 @@ http_turn(struct http *http)
     while (told < READY_MAX && (message = curl_multi_info_read(http->multi, &left))) {
         if (message->msg == CURLMSG_DONE)
             conclude(http, message->easy_handle, message->data.result);
-        if (http->large_count > 0) /* who is told next may take long, too */
+        if (http->large_count > 0) /* the next callback may take long, too */
             go_on(http);
         told++;
     }
     if (told == READY_MAX)
-        http->due_ms = 0; /* for those that are left */
+        http->due_ms = 0; /* for the remaining messages */
 }
 
-/* ---- begin, end, wait --------------------------------------------------------------------- */
+/* ---- begin, end, wait ----------------------------------------------------------------------- */
 
 static void
 prepare(void)
@@ -419,7 +419,7 @@ http_free(struct http **freed)
 }
 
 struct doing {
-    struct http_call call; /* first */
+    struct http_call call; /* must be first */
     enum outcome outcome;
     struct report *report;
     bool has_ended;

@@ -47,7 +47,7 @@ change_name(enum change_kind kind)
 }
 
 struct looking {
-    struct lookup lookup; /* first: the kind hands back a pointer to it */
+    struct lookup lookup; /* must be first: the callback casts the pointer */
     enum outcome outcome;
     struct report *report;
     bool has_ended;
@@ -94,7 +94,7 @@ backend_look_closely(const struct backend_kind *kind, struct backend *backend, c
 }
 
 struct doing {
-    struct change change; /* first */
+    struct change change; /* must be first */
     enum outcome outcome;
     struct report *report;
     bool has_ended;
@@ -127,7 +127,7 @@ backend_do(const struct backend_kind *kind, struct backend *backend, const struc
 }
 
 struct fetching {
-    struct reading reading; /* first */
+    struct reading reading; /* must be first */
     enum outcome outcome;
     struct report *report;
     bool has_ended;
@@ -158,7 +158,7 @@ backend_read(const struct backend_kind *kind, struct backend *backend, struct re
 }
 
 struct gathering {
-    struct listing listing; /* first */
+    struct listing listing; /* must be first */
     bool (*found)(void *, const char *, const struct entry *);
     void *context;
     char after[NAME_BYTES_MAX + 1];

@@ -1,20 +1,18 @@
 /*
  * local - files in a directory of this machine.
  *
- * A file is written under a temporary name beside its target and renamed over
- * it, so it appears whole or not at all.  Nothing is synced on the way: flush()
- * is one syncfs for all that changed since the last one.  For that to cover
- * everything, a change never crosses into another file system mounted below
- * the root; it is refused with a sentence that says so.
+ * A file is written under a temporary name beside the target and then renamed over the target. So
+ * the file appears complete or not at all. Changes are not synced individually: flush() is one
+ * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
+ * another file system mounted below the root is refused with an explanation.
  *
- * After a syncfs that failed, the kernel may have dropped what it could not
- * write and will not tell again.  So a failed flush means: everything since the
- * last good one must be applied anew, through a handle opened anew.  This one
- * keeps failing with the same report instead of believing a second syncfs,
- * whatever has been changed since: that it was all of it nobody here can know.
+ * After a failed syncfs, the kernel may have dropped the unwritten data, and will not report the
+ * error again. So after a failed flush, every change since the last good flush must be applied
+ * again, through a new handle. The old handle keeps failing with the same report and does not trust
+ * a second syncfs: the handle cannot know whether the caller has repeated every change.
  *
- * A handle begins as if something had changed: what a process that was killed
- * did not flush counts as applied for the one that finds it done already.
+ * A new handle starts dirty. A killed process may have left unflushed changes, and the next process
+ * finds these changes done and counts them as applied.
  */
 #include "backends/local_internal.h"
 
@@ -26,9 +24,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-enum { PLACE_BYTES = 512 }; /* of a longer one no command is said */
+enum { PLACE_BYTES = 512 }; /* for a longer path, the report suggests no command */
 
-#define OTHERS_NS (3600 * UINT64_C(1000000000)) /* that they may need for one change */
+#define OTHERS_NS (3600 * UINT64_C(1000000000)) /* longest change by another process */
 
 enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
@@ -47,7 +45,7 @@ open_place(const char *place)
     return disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
-/* A disk that was away and came back is another directory, though it has the same path. */
+/* A disk that was removed and mounted again is a different directory with the same path. */
 static bool
 is_at_its_path(const struct backend *self)
 {
@@ -96,7 +94,7 @@ local_explain(struct backend *self, const char *path, struct report *report)
     return DONE;
 }
 
-/* Every part of the place that is missing, from the top. */
+/* Create every missing directory of the path, from the top. */
 static int
 make_place(const char *place)
 {
@@ -156,7 +154,7 @@ backend_new(const struct backend_args *args)
     self->top->mode_asked = MODE_UNKNOWN;
     self->is_dirty = true;
     self->aside_ns = clock_wall_ns();
-    if (!args->is_trial) /* else nothing is old enough: a server may be at work with it */
+    if (!args->is_trial) /* a trial sweeps no asides: a server may be using them */
         self->swept_ns = self->aside_ns - (args->is_shared ? OTHERS_NS : 0);
     return self;
 }
@@ -213,7 +211,7 @@ local_flush(struct backend *self, struct flush *flush)
         return;
     }
     if (self->has_lent)
-        parents_forget(self); /* before that is durable */
+        parents_forget(self); /* restore the modes before the sync */
     if (disk->syncfs(self->root) != 0) {
         report_set(&report, RETRY, CAUSE_IO,
             "%s: what changed since the last flush may not be on the disk of %.150s: %s",
@@ -243,11 +241,11 @@ local_space(struct backend *self, struct space *space, struct report *report)
         return local_failed(self, errno, "measure the space of", "/", report);
     space->free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
     space->total_bytes = (uint64_t) found.f_blocks * found.f_frsize;
-    space->free_files = found.f_files ? found.f_favail : UINT64_MAX; /* some count no files */
+    space->free_files = found.f_files ? found.f_favail : UINT64_MAX; /* some have no file count */
     return DONE;
 }
 
-/* A directory that is open here may be elsewhere by now, or gone. */
+/* A cached open directory may have been moved or removed. */
 static void
 local_seen(struct backend *self, const char *path, bool is_gone)
 {

@@ -1,23 +1,24 @@
 /*
- * What has to go is first set aside: renamed, in one step, to a temporary name
- * in the root of the place.  Then it is gone whole, for everybody, and what
- * takes its place can be put there; only then is it deleted, which may take
- * long and may fail halfway without anybody seeing half a tree.
+ * A tree that must be removed is first set aside: renamed, in one step, to a temporary name in the
+ * root of the place. The whole tree then disappears for every reader, and a replacement can take
+ * the name. Deletion follows afterwards. Deletion may take long and may fail halfway, but no reader
+ * sees half a tree.
  *
- *     take ──▶ the change ──▶ discard     deleted; what cannot be deleted is left
- *                   └───────▶ bring_back  the change failed: it stands where it stood
+ *     take ──▶ the change ──▶ discard     delete the tree; undeletable files remain
+ *                   └───────▶ bring_back  the change failed: restore the old name
  *
- * A crash or a failure leaves it under its temporary name, in the root, where a
- * sweep finds it without walking: when a handle is opened, and when another
- * tree has been discarded.  The name is the time of day in 16 hexadecimal
- * digits; a sweep takes what is older than its handle, by an hour if others may be at
- * work there.  What a PUT is writing has a number that is far from the time of day: of an
- * attempt, small, or of a stage, from the other end.  A sweep takes SWEEP_MS at most; the
- * next goes on.
+ * A crash or a failure leaves the tree in the root, under the temporary name. A sweep finds the
+ * tree without a walk. Sweeps run when a handle is opened and after another tree is discarded. A
+ * sweep takes at most SWEEP_MS; the next sweep continues.
  *
- * Where that is refused (EXDEV: the root has another quota; EACCES: the
- * directory may not be written to), it is set aside in the directory it is in,
- * and goes with that one.
+ * The name is the wall-clock time in 16 hexadecimal digits. A sweep removes names older than the
+ * handle, or an hour older if other processes may share the place. The temporary file of a PUT has
+ * a number far from the wall-clock time: small for an attempt, near the top of the range for a
+ * stage.
+ *
+ * The rename to the root may be refused (EXDEV: the root has another quota; EACCES: no write
+ * permission for the directory). The tree is then set aside in its own parent directory, and is
+ * removed together with the parent.
  */
 #include "backends/local_internal.h"
 
@@ -51,7 +52,7 @@ enum outcome
 aside_take(struct backend *self, struct aside *aside, int dir, const char *name, const char *path,
     struct report *report)
 {
-    aside_discard(self, aside); /* somebody has put another one there meanwhile */
+    aside_discard(self, aside); /* another process has filled the name again */
     parents_forget(self);
     aside->dir = self->root;
     for (int tries = 1;; tries++) {
@@ -113,7 +114,7 @@ is_old_aside(const struct backend *self, const char *name)
         digits[ASIDE_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
 }
 
-/* Not those of this handle: what it could not delete a moment ago is left to the next one. */
+/* Skips the asides of this handle: after a failed deletion, the next handle tries again. */
 void
 asides_sweep(struct backend *self)
 {

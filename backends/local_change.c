@@ -1,6 +1,6 @@
 /*
- * The changes other than PUT: each tries the plain system call first and looks
- * at what is in the way only when that fails.
+ * The changes other than PUT. Each change tries the plain system call first, and looks for
+ * obstacles only after a failure.
  */
 #include "backends/local_internal.h"
 
@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-/* What is open below a directory was opened with its former mode. */
+/* Cached directories at or below a directory were opened under the old mode. */
 static enum outcome
 change_mode_of(struct backend *self, int fd, const struct stat *found, const struct change *change,
     struct report *report)
@@ -23,7 +23,7 @@ change_mode_of(struct backend *self, int fd, const struct stat *found, const str
     return DONE;
 }
 
-/* Give the directory `name` this mode if it has another. */
+/* Set the mode of the directory `name`, if the mode differs. */
 static enum outcome
 set_directory_mode(struct backend *self, int dir, const char *name, const struct change *change,
     struct report *report)
@@ -88,7 +88,7 @@ make_directory(struct backend *self, struct change *change, struct report *repor
         parent_release(&parent);
         if (outcome != REFUSED || report->cause != CAUSE_NOT_FOUND || tries == TRIES_MAX)
             return outcome;
-        parents_forget(self); /* the directory was removed by somebody else */
+        parents_forget(self); /* another process removed the directory */
     }
 }
 
@@ -118,7 +118,7 @@ remove_path(struct backend *self, struct change *change, struct report *report)
     return outcome;
 }
 
-/* A file that shares its bytes with another name must not share its new mode. */
+/* Copy a file that has hard links, because the other names must not get the new mode. */
 static enum outcome
 copy_with_mode(struct backend *self, int dir, const struct change *change, struct report *report)
 {
@@ -161,7 +161,7 @@ change_mode(struct backend *self, struct change *change, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    /* It may be readable for nobody, until this. */
+    /* O_PATH, because the old mode may forbid reading. */
     fd = disk->openat(parent->fd, name_of(change->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0)
         outcome = local_failed(self, errno, "open", change->path, report);
@@ -170,12 +170,12 @@ change_mode(struct backend *self, struct change *change, struct report *report)
     if (fd >= 0)
         disk->close(fd);
     if (outcome == DONE)
-        temporary_forget(parent->fd, change->seq); /* of a copy that is not needed any more */
+        temporary_forget(parent->fd, change->seq); /* leftover of a copy no longer needed */
     parent_release(&parent);
     return outcome;
 }
 
-/* Where several names lead to one file, a change of one must not be done to another. */
+/* If several names lead to one file, a change must not affect a file with another name. */
 static enum outcome
 check_names(struct backend *self, const struct change *change, bool *is_absent,
     struct report *report)
@@ -216,7 +216,7 @@ local_begin(struct backend *self, struct change *change)
     }
     outcome = check_names(self, change, &is_absent, &report);
     if (outcome == DONE)
-        self->is_dirty = true; /* whatever comes of it */
+        self->is_dirty = true; /* even if the change fails */
     if (outcome == DONE && change->kind == PUT) {
         put_begin(self, change);
         return;

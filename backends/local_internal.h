@@ -2,21 +2,21 @@
 #define BACKENDS_LOCAL_INTERNAL_H
 
 /*
- * local_internal - what the files of the local backend share.
+ * local_internal - declarations shared by the files of the local backend.
  *
  *     local.c            open, close, flush, space, and the table
- *     local_parent.c     the directory a name is in, opened part by part
- *     local_temporary.c  a file that appears whole: create, fill, place
+ *     local_parent.c     opens the parent directory of a path, part by part
+ *     local_temporary.c  writes a file atomically: create, fill, place
  *     local_put.c        PUT
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
- *     local_tree.c       removing what is at a name, whatever it is
- *     local_aside.c      one step that makes a tree gone before it is deleted
+ *     local_tree.c       removes a file or a tree
+ *     local_aside.c      moves a tree aside in one step before deletion
  *     local_read.c       lookup, read
- *     local_list.c       list, over a snapshot of the names
- *     local_keeps.c      what the place can keep: times, modes, names
- *     local_names.c      names where several lead to one file
- *     local_rights.c     directories that their owner may not write to
+ *     local_list.c       list, from a snapshot of the names
+ *     local_keeps.c      probes which times, modes and names the place can store
+ *     local_names.c      file systems where several names lead to one file
+ *     local_rights.c     directories without write permission for the owner
  *
  * Functions that take a directory's fd and a name never follow a link.
  */
@@ -26,47 +26,47 @@
 
 enum {
     PARENTS_MAX = 16,         /* directories kept open */
-    PARENT_TRUST_MS = 20,     /* how long somebody else's rename may go unnoticed */
-    TRIES_MAX = 16,           /* against somebody who changes the place under us */
-    PARENT_MODE = 0755,       /* of directories that appear on demand */
+    PARENT_TRUST_MS = 20,     /* how long another process's rename may go unnoticed */
+    TRIES_MAX = 16,           /* when another process changes the place concurrently */
+    PARENT_MODE = 0755,       /* of directories created on demand */
     MODE_MASK = 0777,         /* set-id bits are never kept */
     PREALLOCATE_MIN = 8 << 20 /* bytes */
 };
 
-/* A directory that names are changed in. */
+/* An open directory in which changes happen. */
 struct parent {
     int fd;
     unsigned references;
     uint64_t generation;     /* of the backend when it was opened */
-    uint64_t verified_ns;    /* when its path led to it */
-    bool is_closed, is_lent; /* its owner may not write there, or only now; see local_rights.c */
-    mode_t mode_asked;       /* a file created here with this mode */
-    mode_t mode_got;         /* had that one: umask and default ACLs */
+    uint64_t verified_ns;    /* when the path last led to this directory */
+    bool is_closed, is_lent; /* no write permission; permission lent. See local_rights.c */
+    mode_t mode_asked;       /* a file was created here with this mode */
+    mode_t mode_got;         /* and got this mode, after umask and default ACLs */
     size_t length;
     char path[]; /* "" is the root, else as "/a/b" */
 };
 
-/* No file has been created yet that would say what becomes of a mode. */
+/* No file was created here yet, so the effect of umask and ACLs is unknown. */
 #define MODE_UNKNOWN ((mode_t) -1)
 
 struct snapshot; /* the sorted names of the directory listed last */
-struct names;    /* those that the place is known to have */
+struct names;    /* cache of names known to exist */
 
 #define KEEPS_NAME INTERNAL_PREFIX "-keeps"
 
-/* What the place can keep. */
+/* The times, modes and names that the place can store. */
 struct keeps {
-    uint64_t step_ns;              /* of modification times; 1: all digits */
-    uint64_t oldest_ns, newest_ns; /* stand for all times beyond them */
+    uint64_t step_ns;              /* resolution of modification times; 1: exact */
+    uint64_t oldest_ns, newest_ns; /* times outside this range are clamped */
     bool has_no_modes;
     bool folds_names; /* names that differ in case or accents may lead to one file */
-    bool drops_dots;  /* at the end of names, and spaces */
+    bool drops_dots;  /* and spaces, at the end of names */
 };
 
-/* Both times: some FUSE file systems, such as exfat-fuse, ignore a request for one of them. */
+/* Sets atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
 int local_set_time(int fd, const struct timespec *mtime);
 void keeps_find(struct keeps *, int root, const struct backend_args *);
-/* The entry says how exact it is. */
+/* Record in the entry how exact the time and the mode are. */
 void keeps_widen(const struct keeps *, struct entry *);
 
 struct backend {
@@ -80,92 +80,94 @@ struct backend {
     struct names *names; /* or NULL */
 
     struct parent *top;                  /* the root */
-    struct parent *parents[PARENTS_MAX]; /* latest used first */
-    uint64_t generation;                 /* goes up when a directory here moves or goes */
+    struct parent *parents[PARENTS_MAX]; /* most recently used first */
+    uint64_t generation;                 /* increases when a directory is moved or removed */
 
-    bool is_dirty; /* something may have changed since the last flush that succeeded */
-    bool is_lost;  /* a flush failed: this handle is not believed any more */
+    bool is_dirty; /* the place may have changed since the last successful flush */
+    bool is_lost;  /* a flush failed: the handle is no longer trusted */
     struct report loss;
 
-    uint64_t swept_ns, aside_ns; /* time of day: what is older goes; of the last name */
-    bool has_leftovers;          /* set aside and not deleted */
-    bool has_lent;               /* there are parents that is_lent */
+    uint64_t swept_ns, aside_ns; /* wall clock: older asides are swept; of the last aside name */
+    bool has_leftovers;          /* a tree was set aside and not deleted */
+    bool has_lent;               /* some parent has is_lent set */
 
     struct snapshot *snapshot;
 };
 
-/* Fail with a sentence that names the act, the path and the root. */
+/* Fail with a report that names the action, the path and the root. */
 enum outcome local_failed(struct backend *, int error, const char *act, const char *path,
     struct report *);
-/* The same where something was to get this path: is it the name that the place cannot have? */
+/* Like local_failed, after a failure to create `path`. Also detects an impossible name. */
 enum outcome local_not_made(struct backend *, int error, const char *act, const char *path,
     struct report *);
 
 /*
- * Something went wrong again and again at a path.  DONE: nothing is known of why; else the place is not
- * at its path any more (RETRY, and the handle is lost), or cannot have such a name (REFUSED).
+ * Find the cause of repeated failures at a path. RETRY: the place is no longer at its path, and the
+ * handle is lost. REFUSED: the place cannot store the name. DONE: no cause found.
  */
 enum outcome local_explain(struct backend *, const char *path, struct report *);
 
-/* Does the path lead to a file of another name?  `other` is NULL, or has room for that path. */
+/* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
 bool names_differ(struct backend *, const char *path, char *other);
-/* A file may come to be there; `from` is the one that it is now, or NULL. */
+/* Check that a file may get this path. `from` is the file's current path, or NULL. */
 enum outcome names_allow(struct backend *, const char *path, const char *from, struct report *);
 bool names_are_possible(const struct backend *, const char *path);
-/* What was at the path is not there any more; NULL: that may be true of any. */
+/* Remove a path from the cache of names. NULL: clear the cache. */
 void names_forget(struct backend *, const char *path);
 
-mode_t mode_of(const struct stat *); /* as it was set */
+mode_t mode_of(const struct stat *); /* without a lent write permission */
 void directory_lend(int fd);
 void directory_restore(int fd);
-void directory_at(int dir, const char *name, void (*act)(int fd)); /* one of these two */
+void directory_at(int dir, const char *name, void (*act)(int fd)); /* act: lend or restore */
 
 /*
- * The directory that `path` is in, for writing.  With `make`, missing ones appear, and files
- * or links in their place go; else what is missing is NOT_FOUND.  A directory
- * on another file system is UNSUPPORTED.  Give it back with parent_release.
+ * Open the parent directory of `path` for writing. With `make`, missing directories are created,
+ * and files or links in the way are removed. Without `make`, a missing directory is NOT_FOUND. A
+ * directory on another file system is UNSUPPORTED. Release the result with parent_release.
  */
 enum outcome parent_open(struct backend *, const char *path, bool make, struct parent **,
     struct report *);
 void parent_release(struct parent **);
 bool parent_is_current(const struct backend *, const struct parent *);
-void parents_forget(struct backend *); /* before a directory moves or goes */
+void parents_forget(struct backend *); /* before a directory is moved or removed */
 
-/* A file under a temporary name, in the directory where it will appear. */
+/* A file under a temporary name, in the directory of the target. */
 struct temporary {
     struct parent *parent;
-    int fd; /* to write to, or -1 */
+    int fd; /* open for writing, or -1 */
     char name[32];
 };
 
 enum outcome temporary_create(struct backend *, struct temporary *, const char *path, uint64_t seq,
     uint32_t mode, struct report *);
-/* The same as a hard link to the file `name` in `from`. */
+/* Create the temporary as a hard link to the file `name` in `from`. */
 enum outcome temporary_link(struct backend *, struct temporary *, const char *path, uint64_t seq,
     struct parent *from, const char *name, struct report *);
-/* Put it at `path`, whatever is there.  It is gone afterwards, also on failure. */
+/*
+ * Rename the temporary over anything at `path`. The temporary is gone afterwards, also on failure.
+ */
 enum outcome temporary_place(struct backend *, struct temporary *, const char *path,
     struct report *);
 void temporary_drop(struct temporary *);
-/* What a crash may have left of this attempt, when there is nothing to create anew. */
+/* Remove a crash's leftover of this attempt, when no new temporary is needed. */
 void temporary_forget(int dir, uint64_t seq);
-/* A file with the content and the modification time of `from` is at `path`. */
+/* Copy the content and the modification time of `from` to a file at `path`. */
 enum outcome temporary_copy(struct backend *, int from, const char *path, uint64_t seq,
     uint32_t mode, struct report *);
 
 /*
- * Before the file open as `fd` replaces what is called `name`: a name must not
- * come to stand for bytes that a power cut can still take.  0, or -1 with errno.
+ * Call before the file `fd` replaces `name`. An existing name must never refer to bytes that a
+ * power cut can still destroy. Returns 0, or -1 with errno.
  */
 int temporary_settle(const struct backend *, int fd, int dir, const char *name);
 
-/* What has to go, whole, under a temporary name; `name` is "" while there is none. */
+/* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
 struct aside {
     int dir;
     char name[32];
 };
 
-/* Nothing is at the name afterwards: it is set aside, or there was nothing. */
+/* Set aside the file or tree at `name`, if any. The name is free afterwards. */
 enum outcome aside_take(struct backend *, struct aside *, int dir, const char *name,
     const char *path, struct report *);
 void aside_bring_back(const struct backend *, struct aside *, int dir, const char *name);
@@ -173,17 +175,17 @@ void aside_discard(struct backend *, struct aside *);
 void asides_sweep(struct backend *);
 
 /*
- * Nothing is at the name afterwards, nor below it.  On failure all of it is
- * still there, unless another file system is mounted in it.
+ * Remove the file or tree at `name`. After a failure the tree is still complete, unless another
+ * file system is mounted inside.
  */
 enum outcome local_remove_at(struct backend *, int dir, const char *name, const char *path,
     struct report *);
-/* The same for a directory, name by name, until this clock_ns(); 0: to the end. */
+/* Remove a directory name by name. Stop when clock_ns() reaches `until_ns`; 0: no limit. */
 enum outcome local_remove_tree(struct backend *, int dir, const char *name, const char *path,
     uint64_t until_ns, struct report *);
 enum outcome local_empty(struct backend *, int dir, const char *path, struct report *);
 enum outcome local_removal_failed(struct backend *, const char *path, struct report *);
-/* Remove the directory `name` if nothing but temporaries is in it; 0, or -1 with errno. */
+/* Remove the directory `name` if it contains only temporaries. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);
 
 void put_begin(struct backend *, struct change *);

@@ -1,23 +1,23 @@
 /*
- * What a place can keep: exFAT, FAT, NTFS and network file systems keep less of a file than
- * others.
+ * Which times, modes and names can a place store? exFAT, FAT, NTFS and network file systems store
+ * less metadata than other file systems.
  *
- * The place itself is asked, not the name of its file system.  Each question is a file in
- * /.knarr-keeps, with a time, a mode or a name that not every place keeps; what became of
- * it is the answer.  The files stay there: so a handle that only reads has the answers, too.
- * A trial asks under a temporary name, and removes its files at once.
+ * The backend probes the place, and does not rely on the name of the file system. Each probe, a
+ * `question`, is a file in /.knarr-keeps with a time, a mode or a name that some places cannot
+ * store. The stored result is the answer. The files stay, so a read-only handle has the answers,
+ * too. A trial probes under a temporary name and removes the files at once.
  *
- *     step     a time whose last digits are all 9: what is missing is less than the step
- *     oldest   the time 1 ns: a place that begins later gives its first time
- *     newest   the year 2500: likewise its last one
- *     é        does it stand for e with an accent of its own, too?
- *     dot.     is its end dropped?
+ *     step     a time whose last digits are all 9: the lost part is less than the resolution
+ *     oldest   the time 1 ns: a place with a later minimum stores the minimum
+ *     newest   the year 2500: a place with an earlier maximum stores the maximum
+ *     é        does e with a combining accent lead to the same file?
+ *     dot.     is the final dot dropped?
  *
- * `step` is also looked for as STEP.  Where two names lead to one file, every name is
- * compared with the directory before something is done at it (local_names.c).
+ * `step` is also looked up as STEP. If two names lead to one file, every name is compared with the
+ * directory's listing before use (local_names.c).
  *
- * A copy of the place on another disk may bring the files along with wrong times or modes.
- * So a handle that writes asks again where an answer cannot be one.
+ * A copy of the place on another disk may contain the files with wrong times or modes. So a writing
+ * handle probes again if an answer is implausible.
  */
 #include "backends/local_internal.h"
 
@@ -27,15 +27,15 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define COARSEST_NS (2 * NS_PER_S) /* FAT */
 
-#define TRIAL_NAME BACKEND_TEMPORARY "0000000000000000" /* a server removes it after a crash */
+#define TRIAL_NAME BACKEND_TEMPORARY "0000000000000000" /* a server sweeps this after a crash */
 
-enum { MODE_ASKED = 0614 }; /* which no mount option gives to all files */
+enum { MODE_ASKED = 0614 }; /* no mount option gives this mode to all files */
 
 enum question { STEP, OLDEST, NEWEST, COMPOSED, DOTTED, QUESTIONS };
 
 static const struct {
     const char *name, *alias;
-    uint64_t mtime_ns, after_ns, before_ns; /* answers are between the last two */
+    uint64_t mtime_ns, after_ns, before_ns; /* the last two bound a valid answer */
 } questions[QUESTIONS] = {
     [STEP] = { "step", "STEP", 1000000000 * NS_PER_S - 1, 999999997 * NS_PER_S,
         1000000001 * NS_PER_S },
@@ -60,7 +60,7 @@ is_answer(enum question question, const struct stat *found)
     return mtime_ns >= questions[question].after_ns && mtime_ns <= questions[question].before_ns;
 }
 
-/* What cannot be asked, as the disk is full or may only be read, is asked next time. */
+/* If the disk is full or read-only, the probe is repeated at the next open. */
 static void
 ask(int dir, enum question question)
 {

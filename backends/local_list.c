@@ -1,21 +1,19 @@
 /*
- * list: pages of a directory in byte order, out of a snapshot of its names.
+ * list: pages of a directory in byte order, from a snapshot of the names.
  *
- * readdir knows no order and cannot start at a name.  Reading and sorting the
- * whole directory for every page would make a long listing quadratic.  So the
- * sorted names of the directory listed last are kept until its last page, and
- * used again while the directory's modification time says that no name came or
- * went.  That time ticks slowly; when it was younger than SETTLED_MS and the place's
- * step while the names were read, it proves nothing and they are read again.
+ * readdir has no order and cannot start at a name. Reading and sorting the whole directory for
+ * every page would make a long listing quadratic. So the sorted names of the last listed directory
+ * are kept until the last page. The snapshot is reused while the directory's modification time is
+ * unchanged. That time is coarse. If the time was younger than SETTLED_MS plus the place's
+ * resolution when the names were read, the time is no proof, and the names are read again.
  *
- * A large directory that changes all the time would be read for every page even
- * so.  There, a page that continues may come from a snapshot no older than
- * STALE_FACTOR times what reading took; names that came since may be missing
- * from it.  The first page never does that.
+ * A large directory that changes constantly would still be read for every page. So a later page of
+ * a large directory may use a snapshot whose age is at most STALE_FACTOR times the duration of the
+ * read. Newer names may be missing from such a page. The first page never uses a stale snapshot.
  *
- * A snapshot takes at most SNAPSHOT_MAX bytes.  When a directory has more names,
- * the upper half of those read so far is dropped, together with every later name
- * that sorts behind: the snapshot then covers the names from `from` to `upto`.
+ * A snapshot takes at most SNAPSHOT_MAX bytes. If a directory has more names, the upper half of the
+ * names read so far is dropped, and so is every later name that sorts after the cut. The snapshot
+ * then covers the names from `from` to `upto`.
  */
 #include "backends/local_internal.h"
 
@@ -38,12 +36,12 @@ struct snapshot {
     struct timespec mtime;
     bool is_settled;
     uint64_t read_ns, cost_ns;
-    char from[NAME_BYTES_MAX + 1]; /* names up to and with this one were left out */
-    char upto[NAME_BYTES_MAX + 1]; /* and from this one on, unless it is "" */
+    char from[NAME_BYTES_MAX + 1]; /* has only names greater than this */
+    char upto[NAME_BYTES_MAX + 1]; /* and less than this, unless "" */
 
-    char *bytes; /* the names, each with its NUL */
+    char *bytes; /* the names, NUL-terminated */
     size_t bytes_used, bytes_size;
-    uint32_t *starts; /* of each name in bytes */
+    uint32_t *starts; /* offset of each name in `bytes` */
     size_t count, capacity;
 };
 
@@ -123,7 +121,7 @@ take(struct snapshot *self, const char *name)
     if (name_is_temporary(name) || strcmp(name, KEEPS_NAME) == 0 || strlen(name) > NAME_BYTES_MAX)
         return;
     if (self->bytes_used + self->count * sizeof *self->starts > SNAPSHOT_MAX / 2)
-        halve(self); /* half of the bound: buffers double */
+        halve(self); /* half of the limit, because buffers double */
     if (strcmp(name, self->from) > 0 && (!self->upto[0] || strcmp(name, self->upto) < 0))
         append(self, name);
 }
@@ -150,7 +148,7 @@ nanoseconds(const struct timespec *time)
     return (uint64_t) time->tv_sec * UINT64_C(1000000000) + (uint64_t) time->tv_nsec;
 }
 
-/* NULL with errno. */
+/* Returns NULL with errno on failure. */
 static struct snapshot *
 snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, const char *after)
 {
@@ -187,7 +185,7 @@ snapshot_serves(const struct snapshot *self, const struct stat *directory, const
         clock_ns() - self->read_ns < STALE_FACTOR * self->cost_ns;
 }
 
-/* The first name that sorts behind `after`. */
+/* The index of the first name greater than `after`. */
 static size_t
 first_after(const struct snapshot *self, const char *after)
 {
@@ -204,14 +202,14 @@ first_after(const struct snapshot *self, const char *after)
     return low;
 }
 
-/* A page being told. */
+/* A page in progress. */
 struct page {
     struct listing *listing;
     size_t told;
-    char reached[NAME_BYTES_MAX + 1]; /* names up to this one are dealt with */
+    char reached[NAME_BYTES_MAX + 1]; /* the last name handled */
 };
 
-/* Tell names, leaving out those that are gone by now; -1 with errno. */
+/* Report names to the caller, and skip names that no longer exist. Returns 0, or -1 with errno. */
 static int
 tell(const struct backend *backend, int dir, struct page *page)
 {
@@ -239,7 +237,7 @@ tell(const struct backend *backend, int dir, struct page *page)
     return 0;
 }
 
-/* Make sure that the snapshot kept serves this directory behind this name. */
+/* Make sure that the cached snapshot is valid for this directory and the names after `after`. */
 static int
 snapshot_ready(struct backend *self, int dir, const char *after)
 {

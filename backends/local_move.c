@@ -1,8 +1,8 @@
 /*
  * RENAME and LINK.
  *
- * Two names of one inode are where rename(2) surprises: it does nothing and
- * leaves both.  LINK makes such pairs, so both changes look for them.
+ * If source and target are two names of one inode, rename(2) succeeds and leaves both names. LINK
+ * creates such pairs of names, so RENAME and LINK first compare the inodes.
  */
 #include "backends/local_internal.h"
 
@@ -20,7 +20,7 @@ is_same(const struct stat *source, int dir, const char *name)
         found.st_dev == source->st_dev;
 }
 
-/* What is in the way was met by rename(2): is it a thing that we may remove? */
+/* Did rename(2) fail because of a removable file or directory at the target? */
 static bool
 is_occupied(int error)
 {
@@ -62,7 +62,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
             aside_discard(self, &aside);
             return DONE;
         }
-        if (errno == EACCES && tries == 1) { /* a directory that goes elsewhere is written to */
+        if (errno == EACCES && tries == 1) { /* a moved directory needs write permission */
             directory_at(from_dir, from, directory_lend);
             is_lent = true;
             continue;
@@ -127,7 +127,7 @@ local_rename(struct backend *self, struct change *change, struct report *report)
     else if (strcmp(change->path, change->to) != 0)
         outcome = rename_to(self, from->fd, &source, change, report);
     parent_release(&from);
-    /* What was open below the old name is elsewhere now; or what was open misled us. */
+    /* Cached directories below the old name have moved, or a stale entry caused the failure. */
     if (outcome != DONE || S_ISDIR(source.st_mode))
         parents_forget(self);
     return outcome;
@@ -165,7 +165,7 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
         if (is_done)
             return DONE;
     }
-    /* A hard link may be impossible for many reasons; a copy then says what is wrong. */
+    /* A hard link can fail for many reasons. The copy then reports any real problem. */
     if (temporary_link(self, &temporary, change->to, change->seq, from, name_of(change->path),
             report) == DONE)
         return temporary_place(self, &temporary, change->to, report);

@@ -1,14 +1,13 @@
 /*
- * Names where several lead to one file: exFAT, FAT, SMB and macOS do not tell `Notes` from
- * `notes`, and some file systems not é from e with an accent.
+ * File systems where several names lead to one file. exFAT, FAT, SMB and macOS do not distinguish
+ * `Notes` from `notes`. Some file systems do not distinguish é from e with a combining accent.
  *
- * There a path that leads somewhere may be another file's.  So before something is done at a
- * path, each name on the way is compared with what its directory has.  A file whose name is
- * taken that way is refused with a sentence; the file that is there is neither replaced nor
- * removed nor read for it.
+ * On such a file system, a path may lead to a different file. So before a path is used, each part
+ * is compared with the listing of the parent directory. A file whose name collides is refused with
+ * an explanation. The existing file is not replaced, removed or read under the wrong name.
  *
- * To look through a directory for each name would take long.  So all names that are met are
- * remembered for KNOWN_MS, by their hashes; what is removed or moved is forgotten at once.
+ * Listing a directory for each name would be slow. So the hashes of all listed names are cached for
+ * KNOWN_MS. A removed or moved name leaves the cache at once.
  */
 #include "backends/local_internal.h"
 
@@ -26,7 +25,7 @@ enum { KNOWN_MAX = 1 << 16, KNOWN_MS = 1000 };
 
 struct names {
     uint64_t since_ns;
-    uint64_t known[KNOWN_MAX]; /* hashes of whole paths, each at its place */
+    uint64_t known[KNOWN_MAX]; /* hashes of whole paths, indexed by hash */
 };
 
 static uint64_t
@@ -69,7 +68,7 @@ names_of(struct backend *self)
     return self->names;
 }
 
-/* True if the directory has exactly this name; else `other` is the one that leads there, or "". */
+/* True if the directory has exactly this name. Else `other` is the colliding name, or "". */
 static bool
 is_listed(struct names *names, int dir, struct view directory, const char *wanted,
     char other[NAME_BYTES_MAX + 1])
@@ -90,7 +89,7 @@ is_listed(struct names *names, int dir, struct view directory, const char *wante
     return is_found;
 }
 
-/* Look at one name in a directory that is open. */
+/* Does the name lead to a file with another name in this open directory? */
 static bool
 is_taken(struct backend *self, int dir, struct view directory, const char *name,
     char other[NAME_BYTES_MAX + 1])
@@ -145,7 +144,7 @@ refuse(const struct backend *self, const char *path, const char *other, struct r
         path_excerpt(path).text, path_excerpt(other).text, self->place);
 }
 
-/* The end of a name that the place would drop. */
+/* Does a part of the path end with a dot or a space, which the place would drop? */
 static bool
 has_loose_end(const char *path)
 {
@@ -164,7 +163,7 @@ names_allow(struct backend *self, const char *path, const char *from, struct rep
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: cannot keep %s: %.150s has no names that end with a dot or a space", self->name,
             path_excerpt(path).text, self->place);
-    /* A file may well change its own name to one that leads to it. */
+    /* A file may be renamed to another spelling of its own name. */
     if (!names_differ(self, path, other) || (from && strcmp(other, from) == 0))
         return DONE;
     return refuse(self, path, other, report);
@@ -176,7 +175,7 @@ is_name_error(int error)
     return error == ENOENT || error == EINVAL || error == EILSEQ || error == ENAMETOOLONG;
 }
 
-/* It is asked for a file of that name where that harms nothing. */
+/* Test the name by creating a file in the probe directory, where the file is harmless. */
 static bool
 takes_name(int keeps, const char *name)
 {

@@ -1,15 +1,13 @@
 /*
- * The directory that a change happens in.
+ * Opens the parent directory of a change.
  *
- * It is reached part by part from the root, each part opened below the one
- * before it and never through a link, so no path leads out, and a link that
- * somebody put on the way is seen for what it is.  That would cost a system call
- * per part and write, so the last few directories stay open.
+ * The walk starts at the root and opens each part relative to the previous part, never through a
+ * link. So no path leads out of the root, and a link in the path is detected. The walk costs a
+ * system call per part and write, so the last few directories stay open.
  *
- * A directory kept open is still the right one while nobody moved or removed
- * one.  What this handle does itself it knows (the generation); what others do
- * is noticed after PARENT_TRUST_MS, the time a child inherits from the parent
- * it was reached through.
+ * A cached directory is valid until a directory is moved or removed. The handle tracks its own
+ * changes with `generation`. Changes by other processes are noticed after PARENT_TRUST_MS. A child
+ * inherits the verification time of the parent through which the child was opened.
  */
 #include "backends/local_internal.h"
 
@@ -52,7 +50,7 @@ parents_forget(struct backend *self)
         parent_release(&self->parents[i]);
 }
 
-/* Keep it as the latest used: at the front, where `slot` was or the oldest goes. */
+/* Put `parent` at the front of the cache. `slot` is the old position, or the evicted slot. */
 static void
 keep(struct backend *self, struct parent *parent, size_t slot)
 {
@@ -60,7 +58,7 @@ keep(struct backend *self, struct parent *parent, size_t slot)
     self->parents[0] = parent;
 }
 
-/* The deepest open directory that is the wanted one or above it, latest used now. */
+/* The deepest cached directory at or above the wanted directory; becomes most recently used. */
 static struct parent *
 nearest(struct backend *self, const char *path, size_t length)
 {
@@ -139,7 +137,7 @@ open_part(struct backend *self, struct parent *above, const char *name, bool mak
     }
 }
 
-/* The directory that the next part of the path names, below one that is open. */
+/* Open the next part of the path, below an open directory. */
 static enum outcome
 step(struct backend *self, struct parent *above, const char *path, bool make, struct parent **below,
     struct report *report)
@@ -208,7 +206,7 @@ parent_open(struct backend *self, const char *path, bool make, struct parent **f
 {
     enum outcome outcome = walk(self, path, make, found, report);
 
-    /* What was made or is open is gone again: somebody else is at work here. */
+    /* A new or cached directory has disappeared: another process is changing the place. */
     for (int tries = 1; make && outcome == REFUSED && is_disturbed(report); tries++) {
         if (tries == TRIES_MAX) {
             outcome = local_explain(self, path, report);

@@ -1,10 +1,9 @@
 /*
- * PUT: bytes go to a temporary file as they come, and after the last one it is
- * put in place.  For a small file in a directory that is open already that is
- * openat, pwrite, close, renameat.
+ * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file is
+ * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat.
  *
- * A flush may come between any two pieces and covers what was there by then; so
- * every piece and the end make the place dirty anew.
+ * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
+ * and the end, marks the place dirty again.
  */
 #include "backends/local_internal.h"
 
@@ -18,13 +17,12 @@
 enum {
     NS_PER_S = 1000000000,
     /*
-     * A file that is read in pieces needs a time of its own: the kernel's clock
-     * for files ticks so slowly that two versions of one size could get the
-     * same one, and the same inode.
+     * A file that is read in pieces needs a unique time. The kernel's clock for files is so coarse
+     * that two versions of equal size could get the same time and the same inode.
      */
     OWN_TIME_MIN = 64 << 10,
-    STEP_BYTES = 8 << 20,   /* of a large file that are sent to the disk at once */
-    AHEAD_BYTES = 32 << 20, /* that may be on the way there */
+    STEP_BYTES = 8 << 20,   /* of a large file, sent to the disk at once */
+    AHEAD_BYTES = 32 << 20, /* that may be on the way to the disk */
 };
 
 struct upload {
@@ -67,7 +65,7 @@ complete(struct backend *self, struct change *change)
 {
     struct upload *upload = change->of_backend;
     struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome = names_allow(self, change->path, NULL, &report); /* as it is by now */
+    enum outcome outcome = names_allow(self, change->path, NULL, &report); /* check again */
 
     if (outcome != DONE) {
         abandon(self, change, outcome, &report);
@@ -84,7 +82,7 @@ complete(struct backend *self, struct change *change)
     end(self, change, outcome, &report);
 }
 
-/* Room for a large file is taken at once: in one piece, and refused before the work. */
+/* Reserve space for a large file: the space is contiguous, and a full disk is noticed early. */
 static int
 preallocate(int fd, uint64_t size)
 {
@@ -123,8 +121,8 @@ put_begin(struct backend *self, struct change *change)
 }
 
 /*
- * A flush waits for all that is not on the disk yet, and the place with it.  So
- * a large file goes there as it comes, and the flush has little left to do.
+ * A flush waits for all unwritten data and blocks the place meanwhile. So a large file goes to the
+ * disk as the bytes arrive, and the flush has little left to do.
  */
 static int
 write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
@@ -189,7 +187,7 @@ local_cancel(struct backend *self, struct change *change)
     change->of_backend = NULL;
 }
 
-/* All in the first sector, which a disk writes whole. */
+/* All bytes are in the first sector, which a disk writes atomically. */
 enum outcome
 local_patch(struct backend *self, const char *path, uint64_t version, const void *bytes,
     size_t length, struct report *report)

@@ -1,6 +1,6 @@
 /*
- * lookup and read: one open below the root each, never through a link at the
- * end of the path, and whatever is found is judged by what was opened.
+ * lookup and read. Each request opens the path once, relative to the root, and never follows a link
+ * at the end of the path. All checks use the opened fd.
  */
 #include "backends/local_internal.h"
 
@@ -21,10 +21,10 @@ nanoseconds(const struct timespec *time)
 struct entry
 entry_of(const struct backend *self, const struct stat *found)
 {
-    /* Not when it was last touched: a mode or the end of a stage makes no other version. */
+    /* Without ctime: a new mode or the rename of a stage must not change the version. */
     const uint64_t identity[] = { found->st_ino, (uint64_t) found->st_size,
         nanoseconds(&found->st_mtim) };
-    /* A directory is the same one whatever is put into it and wherever it is moved. */
+    /* A directory keeps its version when the content changes or the directory moves. */
     const size_t bytes = S_ISDIR(found->st_mode) ? sizeof *identity : sizeof identity;
     const uint64_t version = XXH3_64bits(identity, bytes);
     struct entry entry = {
@@ -39,7 +39,7 @@ entry_of(const struct backend *self, const struct stat *found)
     return entry;
 }
 
-/* A path below the root as openat wants it. */
+/* The path relative to the root, for openat. */
 static const char *
 below_root(const char *path)
 {
@@ -113,7 +113,7 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     if (reading->offset >= reading->entry.size)
         return DONE;
     if (length > reading->entry.size - reading->offset)
-        length = reading->entry.size - reading->offset; /* or one more read would find the end */
+        length = reading->entry.size - reading->offset; /* saves a read at the end */
     got = disk_read_all(fd, reading->into, (size_t) length, (off_t) reading->offset);
     if (got < 0)
         return local_failed(self, errno, "read", reading->path, report);

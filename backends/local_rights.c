@@ -1,13 +1,13 @@
 /*
- * Directories that their owner may not write to, such as those of a module cache (mode 0555).
+ * Directories without write permission for the owner, as in a module cache (mode 0555).
  *
- * A server that is not root is their owner, and has to write there all the same.  So for as
- * long as it does, the directory has the owner's right to write, and the set-user-id bit,
- * which means nothing on a directory, says that the right is only lent:
+ * A server that is not root owns these directories and must still write to them. So the server adds
+ * the owner's write permission while writing. The set-user-id bit has no meaning on a directory;
+ * here the bit marks the permission as "lent":
  *
  *     dr-xr-xr-x ── directory_lend ──▶ drwsr-xr-x ── directory_restore ──▶ dr-xr-xr-x
  *
- * Whoever asks for the mode hears 0555 all the time (mode_of), also after a crash in between.
+ * mode_of reports 0555 the whole time, also after a crash in between.
  */
 #include "backends/local_internal.h"
 
@@ -21,7 +21,7 @@ mode_of(const struct stat *found)
     return found->st_mode & MODE_MASK & ~(is_lent ? (mode_t) S_IWUSR : 0);
 }
 
-/* Where it is somebody else's directory, nothing changes, and the rights there decide. */
+/* Has no effect on a directory of another user; the existing permissions then apply. */
 void
 directory_lend(int fd)
 {

@@ -1,15 +1,15 @@
 /*
- * A file that appears whole.
+ * A temporary file makes the target appear complete or not at all.
  *
- *     create ──▶ written by its owner ──▶ place     renamed over whatever is there
- *                                 └─────▶ drop      nothing is left
+ *     create ──▶ written by the owner ──▶ place     renamed over anything at the target
+ *                                 └─────▶ drop      removed
  *
- * The name is made of the change's seq.  A file of that name that is already
- * there was left by an attempt that a crash ended, and goes.
+ * The name contains the change's seq. An existing file with this name is the leftover of a crashed
+ * attempt, and is removed.
  *
- * While a file is being written its directory may be moved.  The temporary moves
- * along; so before it is placed, a parent that is no longer certain is looked
- * up again, and the file is renamed from where it is to where it belongs.
+ * The directory may be moved while the file is written, and the temporary moves along. So if the
+ * cached parent is no longer certain, the parent is looked up again. The file is then renamed from
+ * the current directory to the correct directory.
  */
 #include "backends/local_internal.h"
 
@@ -47,7 +47,7 @@ temporary_forget(int dir, uint64_t seq)
     disk->unlinkat(dir, name, 0);
 }
 
-/* Create the temporary by `make` (0 or -1 with errno) in the directory of `path`. */
+/* Create the temporary in the directory of `path`. `make` returns 0, or -1 with errno. */
 static enum outcome
 create(struct backend *self, struct temporary *temporary, const char *path, uint64_t seq,
     int (*make)(struct temporary *, void *context), void *context, struct report *report)
@@ -80,8 +80,8 @@ make_file(struct temporary *temporary, void *mode)
 }
 
 /*
- * The umask or a default ACL may have taken bits away.  What happens to a mode
- * in a directory is looked at once and remembered with the open directory.
+ * The umask or a default ACL may have removed bits. The effect on a mode is checked once and cached
+ * with the open directory.
  */
 static int
 correct_mode(const struct backend *self, struct temporary *temporary, mode_t mode)
@@ -144,14 +144,14 @@ temporary_drop(struct temporary *temporary)
         disk->close(temporary->fd);
     temporary->fd = -1;
     if (disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 && errno == EACCES) {
-        directory_lend(temporary->parent->fd); /* it got another mode meanwhile */
+        directory_lend(temporary->parent->fd); /* the mode has changed meanwhile */
         disk->unlinkat(temporary->parent->fd, temporary->name, 0);
         temporary->parent->is_lent = true;
     }
     parent_release(&temporary->parent);
 }
 
-/* Rename it over what is at the name in `target`; a directory there goes first. */
+/* Rename the temporary over the name in `target`. A directory at the name is set aside first. */
 static enum outcome
 rename_over(struct backend *self, const struct temporary *temporary, const struct parent *target,
     const char *path, struct report *report)
@@ -218,7 +218,7 @@ temporary_place(struct backend *self, struct temporary *temporary, const char *p
     enum outcome outcome;
 
     temporary->fd = -1;
-    /* Some file systems only say at close that the bytes did not fit. */
+    /* Some file systems report a full disk only at close. */
     if (fd >= 0 && disk->close(fd) != 0) {
         outcome = local_failed(self, errno, "write", path, report);
         temporary_drop(temporary);
@@ -259,7 +259,7 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
     if (outcome != DONE)
         return outcome;
     if (disk->stat(from, &source) == 0 && copy_all(from, temporary.fd) == 0) {
-        /* Nobody writes its bytes again after a power cut: what is done again sets only a mode. */
+        /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
         if (local_set_time(temporary.fd, &source.st_mtim) == 0 && disk->datasync(temporary.fd) == 0)
             return temporary_place(self, &temporary, path, report);
     }

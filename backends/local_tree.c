@@ -1,12 +1,11 @@
 /*
- * Removing what is at a name, whatever it is.
+ * Removes a file or a tree.
  *
- * A tree is emptied depth first with one open directory per level, down to
- * DEPTH_MAX levels.  What lies deeper is first moved up, under a temporary
- * name, into the top of the tree that is being removed, and found there in the
- * next round.  So neither the stack nor the open files grow with the depth.
- * Everything can be done again after a crash in the middle.  Nobody sees that
- * middle: a tree is set aside (local_aside.c) before it is removed.
+ * A tree is emptied depth first, with one open directory per level, down to DEPTH_MAX levels. A
+ * deeper directory is moved to the top of the tree under a temporary name, and removed in the next
+ * round. So neither the stack nor the number of open files grows with the depth. The removal can be
+ * repeated after a crash in the middle. No reader sees a partial tree, because a tree is set aside
+ * (local_aside.c) before the removal.
  */
 #include "backends/local_internal.h"
 
@@ -25,11 +24,11 @@ struct removal {
     struct backend *backend;
     int top;
     bool has_hoisted;
-    uint64_t hoisted;  /* how many; numbers their names */
+    uint64_t hoisted;  /* count of moved directories; gives the next name */
     uint64_t until_ns; /* clock_ns() at which to stop; 0: never */
 };
 
-/* What is to be emptied may be closed to its owner. */
+/* The owner may lack the permissions to empty the directory. */
 static void
 unlock(int fd)
 {
@@ -51,7 +50,7 @@ open_directory(int dir, const char *name)
     return disk->openat(dir, name, flags, 0);
 }
 
-/* 0: what is in the directory may be removed; else -1 with errno. */
+/* Returns 0 if the directory may be emptied, else -1 with errno. */
 static int
 prepare(const struct backend *self, int dir)
 {
@@ -87,14 +86,14 @@ hoist(struct removal *removal, int dir, const char *name)
 
 static int remove_name(struct removal *, int dir, const char *name, unsigned char type, int depth);
 
-/* Somebody else removed or replaced what was listed; another round will see. */
+/* Another process removed or replaced a listed name. The next round handles the name. */
 static bool
 is_moving(int error)
 {
     return error == ENOENT || error == ENOTDIR || error == ELOOP;
 }
 
-/* Once through an open directory; -1 with errno. */
+/* One pass through an open directory. Returns 0, or -1 with errno. */
 static int
 remove_names(struct removal *removal, int dir, int depth)
 {
@@ -128,7 +127,7 @@ remove_directory(struct removal *removal, int dir, const char *name, int depth)
     if (below < 0)
         return -1;
     result = prepare(removal->backend, below);
-    /* A name may be missed by the first round when others change the directory. */
+    /* The first round may miss a name if other processes change the directory. */
     for (int tries = 1; result == 0 && tries <= TRIES_MAX; tries++) {
         result = remove_names(removal, below, depth + 1);
         if (result == 0 && disk->unlinkat(dir, name, AT_REMOVEDIR) == 0)
@@ -215,7 +214,7 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
     }
 }
 
-/* The names of what was mounted must stay where it was mounted. */
+/* A tree that contains a mount point gets the old name back, so that the mount does not move. */
 static enum outcome
 remove_aside(struct backend *self, int dir, const char *name, const char *path,
     struct report *report)
@@ -230,7 +229,7 @@ remove_aside(struct backend *self, int dir, const char *name, const char *path,
         aside_bring_back(self, &aside, dir, name);
         return outcome;
     }
-    aside_discard(self, &aside); /* for the caller it is gone, whatever is left of it */
+    aside_discard(self, &aside); /* the name is gone, even if leftovers remain */
     return DONE;
 }
 
@@ -252,7 +251,7 @@ local_remove_at(struct backend *self, int dir, const char *name, const char *pat
     return remove_aside(self, dir, name, path, report);
 }
 
-/* Remove the temporaries in a directory; whether nothing else was there. */
+/* If the directory contains only temporaries, remove the temporaries and return true. */
 static bool
 sweep(struct backend *self, int dir)
 {

@@ -1,11 +1,11 @@
 /*
  * memory - files in this process, for tests, caches and dry runs.
  *
- * Stores live by their name as long as a handle is open on them, and are shared
- * by all handles of that name.  Nothing is left after the last one closes.
+ * A store is identified by its name and shared by all handles with that name. The store and its
+ * files disappear when the last handle closes.
  *
- * With max_bytes, files leave when they must, the least recently read or written
- * first; an owner that wants one back is told NOT_FOUND, and puts it again.
+ * With max_bytes, the store evicts files when necessary, the least recently read or written first.
+ * A read of an evicted file gets NOT_FOUND, and the owner writes the file again.
  */
 #include "backends/memory_internal.h"
 

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
-/* Half of the nodes are one link high, a quarter two, ...: xorshift64 decides. */
+/* Half of the nodes have height 1, a quarter height 2, and so on. The generator is xorshift64. */
 static int
 random_height(struct store *store)
 {
@@ -41,7 +41,7 @@ compare(const char *name, struct view with)
     return order ? order : name[with.length] != '\0';
 }
 
-/* For each level, the link that leads to the first name not before this one. */
+/* For each level, find the link to the first name that is not less than `name`. */
 static void
 seek(const struct node *directory, struct view name, struct node **links[HEIGHT_MAX])
 {
@@ -117,7 +117,7 @@ unlist(struct store *store, struct node *file)
 void
 node_used(struct store *store, struct node *file)
 {
-    if (strcmp(file->name, INTERNAL_PREFIX "-place") == 0) /* what marks the place stays */
+    if (strcmp(file->name, INTERNAL_PREFIX "-place") == 0) /* never evict the marker */
         return;
     unlist(store, file);
     file->older = store->newest;
@@ -157,7 +157,7 @@ node_remove(struct store *store, struct node *top)
         if (at == top)
             break;
         for (int level = 0; level < at->height; level++)
-            above->children[level] = at->next[level]; /* it is the first */
+            above->children[level] = at->next[level]; /* `at` is the first child */
         node_free(store, at);
         at = above;
     }

@@ -42,7 +42,7 @@ store_take(const char *name, uint64_t max_bytes)
         stores = store;
     }
     store->handles++;
-    store->max_bytes = max_bytes; /* as who came last has it; what is too much goes later */
+    store->max_bytes = max_bytes; /* the last handle sets the limit; eviction happens later */
     pthread_mutex_unlock(&stores_lock);
     return store;
 }
@@ -113,7 +113,7 @@ store_set_file(struct store *store, const char *path, struct content *take_conte
     return file;
 }
 
-/* Files leave until what is left fits, or only what is being written is left. */
+/* Evict files until the rest fits, or until only unfinished writes remain. */
 static bool
 fits(struct store *store)
 {

@@ -1,5 +1,5 @@
 /*
- * null - accepts everything and keeps nothing, for measuring what the rest costs.
+ * null - accepts every change and stores no data, to measure the cost of the other layers.
  */
 #include "backends/request.h"
 #include "base/memory.h"
@@ -9,7 +9,7 @@ struct backend {
 };
 
 struct upload {
-    uint64_t left; /* bytes that have not come */
+    uint64_t left; /* bytes still expected */
 };
 
 static const struct report fine = { .cause = CAUSE_NONE };

@@ -2,21 +2,20 @@
 #define BACKENDS_REQUEST_H
 
 /*
- * request - what every kind of backend refuses alike, before it touches
- * anything.
+ * request - checks that every kind of backend makes before touching a file.
  *
- * The callers have normalised their paths.  Checking again costs nanoseconds,
- * and it is the last line in front of somebody's files.
+ * The callers have normalised their paths. A second check costs nanoseconds, and is the last
+ * protection for the user's files.
  */
 
 #include "backends/backend.h"
 
-/* INVALID_PATH unless the path is legal and has no temporary's name in it. */
+/* INVALID_PATH unless the path is legal and contains no temporary name. */
 enum outcome path_check(const char *backend_name, const char *path, struct report *);
 
 /*
- * The same for both paths of a change.  The root can only be made and emptied
- * (MKDIR), and nothing is moved or linked into or around itself.
+ * Check both paths of a change. The root can only be created and emptied (MKDIR). In a RENAME or
+ * LINK, neither path may be inside the other.
  */
 enum outcome change_check(const char *backend_name, const struct change *, struct report *);
 
@@ -26,7 +25,7 @@ name_is_temporary(const char *name)
     return strncmp(name, BACKEND_TEMPORARY, sizeof BACKEND_TEMPORARY - 1) == 0;
 }
 
-/* As much of a path as fits into a sentence beside its reason: printf("%s", ...). */
+/* A path, shortened to fit into a report beside the reason: printf("%s", ...). */
 struct excerpt {
     char text[208];
 };

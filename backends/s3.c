@@ -1,9 +1,9 @@
 /*
  * s3 - files as objects of an S3-compatible service, in the layout of OpenViking's buckets.
  *
- * libcurl drives any number of requests on few connections; see s3_internal.h for who does what.
- * An object that was answered for is durable, so a flush has nothing to do.  The writer's handle
- * believes that nobody else writes there.
+ * libcurl runs any number of requests on few connections; s3_internal.h lists the files. An
+ * acknowledged object is durable, so a flush does no work. The writer's handle assumes that no
+ * other process writes to the place.
  */
 #include "backends/s3_internal.h"
 
@@ -29,7 +29,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
 {
     struct backend *self = memory_new(sizeof *self);
 
-    (void) report; /* whether it can be reached is seen by the first request */
+    (void) report; /* the first request shows whether the service is reachable */
     assert(args->bucket);
     self->name = memory_copy(args->name, strlen(args->name));
     self->bucket = bucket_hold(args->bucket);

@@ -2,32 +2,33 @@
 #define BACKENDS_S3_H
 
 /*
- * s3 - what a service for objects can do, tried with an object of its own, and what was left there: for
- * whoever wants to know before it is used.
+ * s3 - checks an object store before use: tests the features with a probe object, and counts
+ * leftover uploads.
  */
 
 #include "backends/backend.h"
 
 struct s3_traits {
-    bool has_conditions; /* refuses a PUT that would replace what it should not */
-    bool checks_content; /* refuses what came damaged */
-    int64_t skew_s;      /* its clock is ahead of ours; seconds */
+    bool has_conditions; /* refuses a PUT whose condition fails */
+    bool checks_content; /* refuses damaged content */
+    int64_t skew_s;      /* seconds that the service's clock is ahead */
 };
 
-/* Not DONE: it can not do what is needed, and the report says what. */
+/* Not DONE: the service lacks a required feature, and the report names the feature. */
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
-/* Uploads in parts that were begun below the prefix, and not ended. */
+/* Unfinished multipart uploads below the prefix. */
 struct s3_uploads {
-    size_t noted;   /* knarr's: it goes on with them, or ends them */
-    size_t unnoted; /* others began them, or knarr right before it was killed */
+    size_t noted;   /* begun by knarr, which will resume or abort them */
+    size_t unnoted; /* begun by other programs, or by knarr just before a crash */
 };
 
 enum outcome s3_count_uploads(const struct backend_args *, struct s3_uploads *, struct report *);
 
 /*
- * Which version a lookup tells of an object that we put there with these bytes: so nobody has to read it to
- * compare it.  If it tells another one, that proves nothing: the object may have come in other parts.
+ * Computes the version that a lookup reports for an object that knarr uploaded with these bytes. So
+ * a comparison needs no download. A different version is no proof of different content: the object
+ * may have different part sizes.
  */
 struct s3_etag;
 struct s3_etag *s3_etag_new(const struct bucket *, uint64_t size);

@@ -1,5 +1,5 @@
 /*
- * What the answer to a request means that is no success.
+ * Interprets error responses.
  */
 #include "backends/s3_internal.h"
 
@@ -10,7 +10,7 @@
 
 enum { SKEW_MAX_S = 240 }; /* services allow 15 minutes */
 
-/* The first row that fits: by the service's word for it, or else by the status. */
+/* The first matching row applies: by the service's error code, or else by the status. */
 static const struct meaning {
     const char *code;
     int status;
@@ -52,8 +52,8 @@ static const struct meaning {
 };
 
 /*
- * Who says without a word that something is not there is not the service; but to a HEAD.  What that is
- * answered 400 for is who asks, or where: there is nothing else in it.
+ * A 404 without an error code does not come from the service, except for a HEAD. A HEAD consists
+ * only of credentials and an address, so a 400 for a HEAD means that one of these is wrong.
  */
 static int
 status_of(const struct ask *ask, const char *code)
@@ -101,8 +101,8 @@ on_element(void *context, const char *path, char *text)
 }
 
 /*
- * What is in front of the service, and answers instead of it, has neither a tag nor a number for the request.
- * Some services have no tag for an object that was copied there.
+ * A proxy that responds instead of the service sends neither an ETag nor a request id. The ETag
+ * alone is not enough: some services have no ETag for a copied object.
  */
 static bool
 is_no_object(const struct ask *ask)
@@ -149,7 +149,7 @@ refusal_sets_clock(struct backend *self, const struct ask *ask)
     const int64_t skew = there - here;
 
     if (ask->skew_s != self->skew_s)
-        return true; /* the answer to another one has, since this one was signed */
+        return true; /* another response has corrected the clock since the signing */
     if (there < 0 || (skew < SKEW_MAX_S && skew > -SKEW_MAX_S))
         return false;
     self->skew_s += skew;

@@ -1,12 +1,12 @@
 /*
- * Requests that nobody waits for: what they do is of use, and no more.
+ * Background requests: useful but not required, so no caller waits for the result.
  */
 #include "backends/s3_internal.h"
 
 #include <utlist.h>
 
 struct aside {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct aside *prev, *next;
     struct bytes body;
 };

@@ -1,17 +1,17 @@
 /*
- * One request, until there is an answer that counts.
+ * An ask is one request, repeated until the result is final.
  *
  *     WAITING ──room in the window──▶ RUNNING ──▶ heard
  *        ▲                               │
- *        └── RESTING ◀── may help another time
+ *        └── RESTING ◀── a retry may help
  *
- * The window is how many run at once: one more for each success until the service says for the first
- * time that it is too much, then one more for each window of them; and half as many whenever it says
- * so (slow start, additive increase, multiplicative decrease, as in TCP).
+ * The window limits the number of running requests. Until the service first reports overload, the
+ * window grows by one per success; afterwards by one per full window of successes. Every overload
+ * halves the window (slow start, additive increase, multiplicative decrease, as in TCP).
  *
- * A repeat waits for about twice as long as the one before, with jitter.  It costs patience, which
- * successes bring back: so a service that is down gets few repeats, not several for each request.  All
- * handles of a bucket in this process have one patience, whatever thread they are in.
+ * Each retry waits about twice as long as the previous retry, with jitter. A retry costs
+ * "patience", a budget that successes refill. So a service that is down gets few retries, not
+ * several per request. All handles of a bucket in this process share the budget, across threads.
  * Source: "Retry behavior", AWS SDKs and Tools Reference Guide, standard mode.
  */
 #include "backends/s3_internal.h"
@@ -29,15 +29,15 @@
 enum {
     TRIES_MAX = 5,
     BACKOFF_MS = 50,
-    LATER_MAX_S = 300, /* whatever the service asks for */
+    LATER_MAX_S = 300, /* limit for Retry-After */
     ANSWER_MAX = 16 << 20,
     NOT_OURS_MS = 1000,          /* by then whoever knows it has closed this handle */
-    WORK_BYTES_PER_MS = 8 << 10, /* a slow service */
+    WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
 };
 
 enum { PATIENCE = 500, COST_OF_REPEAT = 5, COST_OF_SILENCE = 10 };
 
-/* ---- what it says ------------------------------------------------------------------------ */
+/* ---- building the request ------------------------------------------------------------------- */
 
 void
 ask_header(struct ask *ask, const char *name, const char *format, ...)
@@ -104,7 +104,7 @@ path_of(const struct backend *self, const struct ask *ask)
     return path.at;
 }
 
-/* A signature of the headers is good for some minutes. */
+/* A signature in the headers is valid for some minutes. */
 static void
 sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing)
 {
@@ -125,7 +125,7 @@ sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *sig
     free(authorization);
 }
 
-/* One of the query does not cover the body. */
+/* A signature in the query does not cover the body. */
 static char *
 sign_query(struct ask *ask, struct s3_signing *signing)
 {
@@ -141,7 +141,7 @@ sign_query(struct ask *ask, struct s3_signing *signing)
     return fence_sign(ask, signing);
 }
 
-/* Signed anew for each try. */
+/* Every attempt is signed again. */
 static void
 write_request(struct backend *self, struct ask *ask)
 {
@@ -175,7 +175,7 @@ write_request(struct backend *self, struct ask *ask)
     free(path);
 }
 
-/* ---- again ------------------------------------------------------------------------------------ */
+/* ---- retries -------------------------------------------------------------------------------- */
 
 static double
 random_part(struct backend *self)
@@ -186,7 +186,7 @@ random_part(struct backend *self)
     return 0.5 + (double) (self->random % 1024) / 2048;
 }
 
-/* What the service asks for: seconds, or a date by its own clock. */
+/* The Retry-After header: seconds, or a date by the service's clock. */
 static uint64_t
 asked_ms(const struct backend *self, const struct ask *ask)
 {
@@ -211,7 +211,7 @@ wait_ms(struct backend *self, const struct ask *ask)
     return asked > wait ? asked : wait;
 }
 
-/* Once for all that were begun before it. */
+/* Halve the window, but only once for all requests that started before the last halving. */
 static void
 narrow(struct backend *self, const struct ask *ask)
 {
@@ -271,10 +271,10 @@ tell(struct ask *ask, enum outcome outcome, const struct report *report)
     ask->state = ASK_IDLE;
     if (outcome != DONE)
         doubt_given_up(ask->place, ask);
-    ask->heard(ask, outcome, report); /* it may be gone, or asked anew */
+    ask->heard(ask, outcome, report); /* may free or restart the ask */
 }
 
-/* True if it is tried again. */
+/* True if a retry was scheduled. */
 static bool
 repeats(struct backend *self, struct ask *ask, const struct refusal *refusal)
 {
@@ -311,7 +311,7 @@ on_ended(struct http_call *call, enum outcome outcome, const struct report *repo
         rest(self, ask, wait_ms(self, ask));
         return;
     }
-    if (outcome != DONE) { /* whatever it is, no file is to blame */
+    if (outcome != DONE) { /* a transport error is never the fault of a file */
         report_set(&told, RETRY, report->cause, "%s: %.400s", self->name, report->text);
         tell(ask, RETRY, &told);
     } else if (refusal_read(ask, &refusal)) {
@@ -328,7 +328,7 @@ on_ended(struct http_call *call, enum outcome outcome, const struct report *repo
     }
 }
 
-/* ---- in turn ------------------------------------------------------------------------------------ */
+/* ---- scheduling ----------------------------------------------------------------------------- */
 
 static void
 run(struct backend *self, struct ask *ask)
@@ -442,7 +442,7 @@ ask_answer(const struct ask *ask)
     return (struct view){ ask->http.answer.at, ask->http.answer.length };
 }
 
-/* Without keys nothing can be asked: who waits is told so. */
+/* No request can be sent without credentials, so fail the waiting requests. */
 static void
 refuse_waiting(struct backend *self)
 {
@@ -464,7 +464,7 @@ asks_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
     const struct ask *ask;
     int count;
 
-    /* Who runs no more may have been ended, and then nobody has told those that wait. */
+    /* ask_end() may have freed room in the window without starting the waiting requests. */
     if (may_run_more(self) ||
         (self->waiting && !identity_is_known(self) && !identity_is_sought(self)))
         *timeout_ms = 0;

@@ -1,14 +1,15 @@
 /*
- * The hashes of a large object's blocks (s3_blocks.c) are in an object beside it:
+ * The block hashes of a large object (s3_blocks.c) are in a separate object "beside" the large
+ * object:
  *
  *     .knarr-uploads/HASH OF THE KEY-blocks      "blocks", ETag, key: a line each; then all digits
  *
- * It is put when the large one is there, whose ETag says what is in it.  So what is beside another version
- * counts as nothing, as does what is missing: knarr may have been killed in between.  A copy gets a copy.  What is
- * beside an object that is gone goes with s3_tidy.c.
+ * The hash object is uploaded after the large object, whose ETag identifies the content. knarr may
+ * be killed in between. So hashes for another version are ignored, and missing hashes are no error.
+ * A copied object gets a copy of the hashes. s3_tidy.c removes the hashes of deleted objects.
  *
- * Who reads first of an object waits until this one was read; it stays for a while.  What was put stays,
- * too: a file that is staged is soon renamed, and until then has nothing beside it.
+ * The first read of an object waits for the hashes, which then stay cached for a while. Written
+ * hashes are cached, too: a staged file is soon renamed, and has no hash object until then.
  */
 #include "backends/s3_internal.h"
 
@@ -20,22 +21,22 @@
 enum {
     KEPT_MAX = 64,
     KEPT_BYTES_MAX = 4 << 20,
-    AGAIN_MS = 60000 /* if nobody had them: they may have been on their way */
+    AGAIN_MS = 60000 /* retry for missing hashes: the upload may have been in progress */
 };
 
 struct beside {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct beside *prev, *next;
-    char *key; /* of the large one */
+    char *key; /* of the large object */
     uint64_t version;
-    char *start;  /* of what is beside it */
-    char *hashes; /* NULL: nobody has them */
+    char *start;  /* first lines of the hash object */
+    char *hashes; /* NULL: not available */
     size_t length;
     bool is_coming;
-    uint64_t until_ms; /* nobody had them; or 0 */
-    /* While it is read. */
-    char *content, *wanted; /* it has to begin so */
-    bool is_copy;           /* it is beside another object, and to be put beside this one, too */
+    uint64_t until_ms; /* if the hashes were missing: when to retry; else 0 */
+    /* Used during the download. */
+    char *content, *wanted; /* `content` must begin with `wanted` */
+    bool is_copy;           /* the hashes belong to a copy's source; store them for the copy, too */
 };
 
 static void
@@ -58,7 +59,7 @@ besides_free(struct backend *self)
         forget(self, self->besides);
 }
 
-/* The most recently used is the last. */
+/* The most recently used entry is last. */
 static void
 make_room(struct backend *self, size_t length)
 {
@@ -82,7 +83,7 @@ make_room(struct backend *self, size_t length)
     }
 }
 
-/* Or NULL, and it may be asked for. */
+/* NULL: not cached, and the caller may fetch the hashes. */
 static struct beside *
 find(struct backend *self, const char *key, const char *tag)
 {
@@ -122,7 +123,7 @@ add(struct backend *self, const char *key, const char *tag, size_t length)
     return beside;
 }
 
-/* ---- written -------------------------------------------------------------------------------------- */
+/* ---- writing -------------------------------------------------------------------------------- */
 
 static void
 put(struct backend *self, const struct beside *beside)
@@ -147,7 +148,7 @@ is_stage(const struct backend *self, const char *key)
     return is_internal;
 }
 
-/* And put it there, unless this is a stage. */
+/* Cache the hashes. Also upload the hashes, unless the object is a stage. */
 static void
 keep(struct backend *self, const char *key, const char *tag, struct view hashes)
 {
@@ -155,8 +156,8 @@ keep(struct backend *self, const char *key, const char *tag, struct view hashes)
     char *kept;
 
     if (beside && beside->is_coming)
-        return;                                   /* a reader was quicker, and will look again */
-    kept = memory_copy(hashes.at, hashes.length); /* they may be of one that has to go now */
+        return;                                   /* a reader was faster, and will retry */
+    kept = memory_copy(hashes.at, hashes.length); /* the owner may be evicted below */
     if (beside)
         forget(self, beside);
     beside = add(self, key, tag, hashes.length);
@@ -175,7 +176,7 @@ beside_write(struct backend *self, const char *key, const char *tag, struct bloc
     blocks_free(take);
 }
 
-/* ---- read ----------------------------------------------------------------------------------------- */
+/* ---- reading -------------------------------------------------------------------------------- */
 
 static bool
 is_known(const struct beside *beside)
@@ -215,7 +216,7 @@ length_of(uint64_t size)
     return blocks <= S3_BLOCKS_MAX ? (size_t) blocks * S3_BLOCK_DIGITS : 0;
 }
 
-/* From what is beside `from`, which is the same object, or the one that it was copied from. */
+/* Fetch the hashes of `from`: the object itself, or the source of a copy. */
 static void
 read_from(struct beside *beside, struct backend *self, const char *from, const char *tag)
 {

@@ -1,13 +1,14 @@
 /*
- * Whether a piece that is read is what was put there.  No service tells the hash of a piece; so an
- * object has those of its blocks in its metadata, and each answer brings them:
+ * Verifies a piece of an object. No service reports the hash of a piece. So an object has the
+ * hashes of its blocks in the metadata, and every response includes the hashes:
  *
  *     x-amz-meta-knarr-blocks: 0123abcd4567cdef...     eight digits for each 256 KiB
- *                              beside                  they are in another object (s3_beside.c)
+ *                              beside                  hashes in another object (s3_beside.c)
  *
- * They are the first ones of a block's XXH3 (64 bits), and the last block may be shorter.  Who wants some
- * bytes of a block reads all of it.  An object of one block needs none, as whoever reads of it has it
- * whole, and its ETag tells.  32 are as many as Swift takes in one line.
+ * A hash is the first eight digits of the block's XXH3 (64 bits). The last block may be shorter. A
+ * read of some bytes of a block fetches the whole block. An object of one block needs no hashes:
+ * every read fetches the whole object, and the ETag verifies the bytes. Swift accepts at most 32
+ * hashes in a header line.
  */
 #include "backends/s3_internal.h"
 
@@ -15,11 +16,11 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-/* ---- of what is put ----------------------------------------------------------------------------- */
+/* ---- hashing uploads ------------------------------------------------------------------------ */
 
 struct blocks {
     XXH3_state_t *last;
-    size_t at; /* that it has */
+    size_t at; /* bytes in the last block */
     struct bytes hashes;
 };
 
@@ -54,7 +55,7 @@ blocks_free(struct blocks **blocks)
     free(self);
 }
 
-/* One more than there may be says that there are too many. */
+/* One hash beyond the limit marks an object with too many blocks. */
 static void
 end_block(struct blocks *self)
 {
@@ -111,7 +112,7 @@ blocks_describe(struct ask *ask)
     }
 }
 
-/* ---- of what comes ------------------------------------------------------------------------------ */
+/* ---- verifying downloads -------------------------------------------------------------------- */
 
 static bool
 is_border(uint64_t offset, uint64_t size)

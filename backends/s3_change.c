@@ -1,12 +1,12 @@
 /*
- * All changes but PUT.  S3 can put, copy and delete objects.  A change of more than one of them
- * is made so that doing it again, after a crash at any point, ends where it was to end:
+ * All changes except PUT. S3 can put, copy and delete objects. A change of several objects is
+ * ordered so that a repeat after a crash at any point reaches the intended state:
  *
- *     RENAME     what is at the target goes; the object is copied, and deleted; of a directory see s3_move.c
- *     MKDIR      a marker; and if it is to be clear, all below it goes
- *     CHMOD      an object is copied onto itself, with another mode
+ *     RENAME     remove the target, copy the object, delete the source; directories: s3_move.c
+ *     MKDIR      write a marker; with `clear`, delete all objects below
+ *     CHMOD      copy the object onto itself, with the new mode
  *
- * A directory stays when the last thing in it goes: if only that said that it is there, it gets a
+ * A directory must survive the removal of its last object. So a directory without a marker gets a
  * marker first.
  */
 #include "backends/s3_internal.h"
@@ -32,7 +32,7 @@ refuse_missing(struct task *task)
     refuse(task, CAUSE_NOT_FOUND, "there is nothing");
 }
 
-/* ---- what is there ------------------------------------------------------------------------- */
+/* ---- files and markers ---------------------------------------------------------------------- */
 
 static void
 ask_of_file(struct task *task, void (*step)(struct task *))
@@ -52,7 +52,7 @@ mark(struct task *task, const char *key, uint32_t mode, uint64_t id, void (*step
     free(marker);
 }
 
-/* ---- the directory above stays ----------------------------------------------------------------- */
+/* ---- keeping the parent directory ----------------------------------------------------------- */
 
 static void
 on_above_listed(struct task *task)
@@ -72,7 +72,7 @@ on_above_listed(struct task *task)
     free(above);
 }
 
-/* Then something in it may go.  What is kept about a directory does not make it be there. */
+/* Make sure that the parent survives a removal. Internal files do not make a directory exist. */
 static void
 keep_above(struct task *task, void (*then)(struct task *))
 {
@@ -88,7 +88,7 @@ keep_above(struct task *task, void (*then)(struct task *))
     free(above);
 }
 
-/* ---- REMOVE, REMOVE_TREE ------------------------------------------------------------------------- */
+/* ---- REMOVE, REMOVE_TREE -------------------------------------------------------------------- */
 
 static void
 finish_removal(struct task *task)
@@ -155,7 +155,7 @@ begin_remove_tree(struct task *task)
     keep_above(task, remove_all);
 }
 
-/* ---- MKDIR, CHMOD ---------------------------------------------------------------------------------- */
+/* ---- MKDIR, CHMOD --------------------------------------------------------------------------- */
 
 static void
 on_marker(struct task *task)
@@ -163,7 +163,7 @@ on_marker(struct task *task)
     const uint64_t id = task->is_missing ? 0 : folder_id(&task->ask);
 
     if (id && folder_mode(&task->ask) == task->change->mode)
-        task_finish(task); /* it is so already */
+        task_finish(task); /* the mode is already set */
     else
         mark(task, task->key, task->change->mode, id, task_finish);
 }
@@ -201,7 +201,7 @@ begin_mkdir(struct task *task)
 {
     char *marker = key_below(task->key), *inside = memory_print("%sx", marker);
 
-    task_enter(task, inside, clear); /* as if something were to be put there */
+    task_enter(task, inside, clear); /* as if a file were put inside */
     free(inside);
     free(marker);
 }
@@ -220,7 +220,7 @@ on_directory_listed(struct task *task)
         refuse_missing(task);
 }
 
-/* What was answered of the file that is to be copied. */
+/* Record the HEAD response of the source file. */
 static void
 note_source(struct task *task)
 {
@@ -247,7 +247,7 @@ on_relabelled(struct copy *copy, enum outcome outcome, const struct report *repo
     task_end(task_of_copy(copy), outcome, report);
 }
 
-/* An object is copied onto itself. */
+/* Copy the object onto itself. */
 static void
 on_file_for_mode(struct task *task)
 {
@@ -272,7 +272,7 @@ begin_chmod(struct task *task)
         task_finish(task);
 }
 
-/* ---- RENAME, LINK ----------------------------------------------------------------------------------- */
+/* ---- RENAME, LINK --------------------------------------------------------------------------- */
 
 static void
 delete_source(struct task *task)
@@ -306,7 +306,7 @@ on_target_cleared(struct task *task)
     copy_file(task);
 }
 
-/* A directory in its place goes. */
+/* Remove a directory at the target. */
 static void
 clear_target(struct task *task)
 {
@@ -354,7 +354,7 @@ begin_copying(struct task *task)
     ask_of_file(task, on_source_looked);
 }
 
-/* ---- which it is ---------------------------------------------------------------------------------------- */
+/* ---- dispatch ------------------------------------------------------------------------------- */
 
 static void
 begin(struct task *task)

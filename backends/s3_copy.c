@@ -1,8 +1,8 @@
 /*
- * One object, copied by the service itself, in parts if it is larger than it may copy in one go.
+ * Server-side copy of one object; a multipart copy if the object is too large for one request.
  *
- * A copy is told to be what the other one is, unless it has a label of its own.  In parts it gets
- * none by itself, so there the other one is asked for its label first.
+ * A copy inherits the source's metadata (the label), unless the caller sets a label. A multipart
+ * copy does not inherit metadata, so the source's label is fetched first.
  */
 #include "backends/s3_internal.h"
 
@@ -12,12 +12,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { MIB = 1 << 20, SHORT_BYTES = 16 * MIB /* copied in a moment */ };
+enum { MIB = 1 << 20, SHORT_BYTES = 16 * MIB /* copied quickly */ };
 
 static void copy_next(struct copy *);
 static void copy_whole(struct copy *);
 
-/* ---- what it is told to be ------------------------------------------------------------------- */
+/* ---- metadata ------------------------------------------------------------------------------- */
 
 static const char *const label_names[LABELS] = {
     [LABEL_TYPE] = "content-type",
@@ -56,7 +56,7 @@ add_label(const struct copy *copy, struct ask *ask)
             ask_header(ask, label_names[i], "%s", copy->label[i]);
 }
 
-/* ---- in one go -------------------------------------------------------------------------------- */
+/* ---- single request ------------------------------------------------------------------------- */
 
 static void
 add_source(const struct copy *copy, struct ask *ask)
@@ -102,8 +102,8 @@ on_looked_again(struct ask *ask, enum outcome outcome, const struct report *repo
 }
 
 /*
- * What was to be copied may have been replaced.  Or it was not: Swift compares what came in parts with
- * another tag than the one that it tells.
+ * After a 412, check whether the source was really replaced. For a multipart object, Swift compares
+ * with a different ETag than the reported ETag.
  */
 static void
 end(struct copy *copy, enum outcome outcome, const struct report *report)
@@ -139,14 +139,14 @@ upload_read(const struct ask *ask, struct upload_answer *found)
     xml_read(ask_answer(ask), on_element, found);
 }
 
-/* For a key of about a thousand bytes, Ceph's answer is no XML. */
+/* For a key of about a thousand bytes, Ceph's response is not valid XML. */
 bool
 upload_may_be_there(const struct ask *ask, enum outcome outcome)
 {
     return outcome == RETRY && (ask->http.status == 404 || ask->http.status / 100 == 2);
 }
 
-/* Ceph does not tell the tag of what was copied in parts. */
+/* Ceph does not report the ETag of a multipart copy. */
 static void
 copy_hashes(const struct copy *copy)
 {
@@ -189,7 +189,7 @@ copy_whole(struct copy *copy)
     ask_begin(copy->place, &copy->ask);
 }
 
-/* ---- in parts --------------------------------------------------------------------------------- */
+/* ---- multipart copy ------------------------------------------------------------------------- */
 
 static void
 on_part(struct ask *ask, enum outcome outcome, const struct report *report)
@@ -259,7 +259,7 @@ static void
 complete(struct copy *copy)
 {
     bytes_add(&copy->parts, view_of("</CompleteMultipartUpload>"));
-    copy->is_complete = true; /* or may be, and then Swift would take the bytes from the object */
+    copy->is_complete = true; /* possibly; on Swift an abort would then destroy the object */
     copy->ask.method = HTTP_POST;
     copy->ask.query = query_of("uploadId", copy->upload, (char *) NULL);
     copy->ask.body = (struct view){ copy->parts.at, copy->parts.length };
@@ -303,7 +303,7 @@ on_noted(struct ask *ask, enum outcome outcome, const struct report *report)
         copy->ended(copy, outcome, report);
 }
 
-/* For s3_tidy.c, if nobody else ends this upload. */
+/* The note lets s3_tidy.c abort the upload if the upload is abandoned. */
 static void
 write_note(struct copy *copy)
 {
@@ -361,7 +361,7 @@ on_source(struct ask *ask, enum outcome outcome, const struct report *report)
     copy_parts(copy);
 }
 
-/* ---- beginning and end ------------------------------------------------------------------------ */
+/* ---- beginning and end ---------------------------------------------------------------------- */
 
 /*
  * A worker's copy must not come to its end when others have its paths (s3_fence.c).  So what takes long makes

@@ -1,8 +1,9 @@
 /*
- * What an object says of itself, in its metadata, and whether one says the same.
+ * Writes, reads and compares the metadata of objects.
  *
- * All of it is said before an object in parts begins: so the hash of that one is the one that we were
- * told, and compared with what came before the object appears (s3_put.c).
+ * A multipart upload sends all metadata at the start. So the hash in the metadata is the hash that
+ * the caller announced. s3_put.c compares this hash with the received bytes before the object
+ * appears.
  */
 #include "backends/s3_internal.h"
 
@@ -17,7 +18,7 @@
 
 enum { FILE_MODE = 0644, MODE_BITS = 07777, RESTART_S = 600 };
 
-/* ---- what is said ------------------------------------------------------------------------------- */
+/* ---- writing metadata ----------------------------------------------------------------------- */
 
 static const char *
 type_of(const char *key)
@@ -68,7 +69,7 @@ ask_header_own(const struct backend *self, struct ask *ask)
         ask_header(ask, header[0], "%s", header[1]);
 }
 
-/* Its time and mode, as rclone and s3fs have them, and what others may compare it with. */
+/* Time and mode in the format of rclone and s3fs, and hashes for comparisons by other programs. */
 void
 object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
 {
@@ -86,7 +87,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
         ask_header(ask, METADATA "sha256", "%s", ask->hash);
         if (!task->place->is_sealed)
             blocks_describe(ask);
-    } else { /* its tag is made of those of its parts */
+    } else { /* the ETag is computed from the ETags of the parts */
         ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
         object_hash(change, hash);
         if (*hash)
@@ -118,8 +119,8 @@ object_is_made(const struct task *task, struct view body, const struct ask *head
 }
 
 /*
- * One whose time was told to us is known by it; two may have the same, but not the same hash.  A stage has no time,
- * nor a size, and is known by its tag.
+ * If the caller gave a time, the time identifies the file. Two files may have the same time, but
+ * not the same hash. A stage has neither time nor size, and the ETag identifies the stage.
  */
 bool
 object_in_parts_is_made(const struct task *task, const struct ask *head, bool has_tag)
@@ -147,9 +148,9 @@ object_is_of_last_life(const struct ask *head)
     return before_s >= -1 && before_s <= RESTART_S; /* dates are whole seconds */
 }
 
-/* ---- what was answered -------------------------------------------------------------------------- */
+/* ---- reading metadata ----------------------------------------------------------------------- */
 
-/* With its quotes or without them, as services have it. */
+/* Services send the ETag with or without quotes. */
 uint64_t
 version_of(const char *etag)
 {
@@ -159,7 +160,7 @@ version_of(const char *etag)
     return !*begin ? 0 : version ? version : 1;
 }
 
-/* "1234567890.987654321", by rclone, s3fs and us; else when it was put there. */
+/* "1234567890.987654321", as written by rclone, s3fs and knarr; else the upload time. */
 static uint64_t
 time_of(const struct ask *ask)
 {
@@ -211,7 +212,7 @@ object_is_encrypted(const struct ask *ask)
         http_header(&ask->http, "x-amz-server-side-encryption-customer-algorithm");
 }
 
-/* Where it is one: not of an object in parts either. */
+/* The ETag of a multipart object is not an MD5 either. */
 bool
 object_tag_is_md5(const struct ask *ask)
 {

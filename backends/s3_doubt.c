@@ -1,6 +1,7 @@
 /*
- * A request without an answer may still do what it was to do, after a newer one.  So what was being
- * changed meanwhile is in doubt for some time; also for the next handle, which a reload opens at once.
+ * A request without a response may still be executed, after a newer request. So the keys that were
+ * being changed at that time are "in doubt" for a while. The doubt also applies to the next handle,
+ * which a reload opens at once.
  */
 #include "backends/s3_internal.h"
 
@@ -16,7 +17,7 @@ struct doubt {
     char key[];
 };
 
-/* What is in doubt in a bucket, for all handles of one landlord: also for those that are opened later. */
+/* The doubts of a bucket, shared by all handles of one landlord, including future handles. */
 struct place {
     struct place *next;
     struct bucket *bucket;
@@ -27,7 +28,7 @@ struct place {
 static struct place *places;
 static pthread_mutex_t places_guard = PTHREAD_MUTEX_INITIALIZER;
 
-/* With the guard. */
+/* The caller holds places_guard. */
 static struct place *
 find(const struct bucket *bucket, const struct landlord *landlord)
 {
@@ -83,7 +84,7 @@ doubt_begin(struct backend *self, const char *key)
     add_doubt(self, key, clock_ms() + DOUBT_MS);
 }
 
-/* The service, or what is in front of it, gave up on it or us. */
+/* The service, a proxy or this client gave up on the request, so the result is unknown. */
 static bool
 is_lost(const struct ask *ask, enum outcome outcome)
 {
@@ -94,8 +95,9 @@ is_lost(const struct ask *ask, enum outcome outcome)
 }
 
 /*
- * What is asked for a directory may still come when nobody waits for it any more: its marker, and then it is there
- * again; or the removal of a file in its place, where there may be another one.
+ * A request for a directory may still be executed when no change waits any more. A late PUT of the
+ * marker recreates the directory. A late DELETE of the file at the directory's path may hit a new
+ * file.
  */
 static void
 doubt_folder(struct backend *self, const struct ask *ask)
@@ -104,12 +106,12 @@ doubt_folder(struct backend *self, const struct ask *ask)
 
     if (!ask->is_of_folder)
         return;
-    nameless = memory_print("%s//", ask->key); /* in it, and not what else is in it */
+    nameless = memory_print("%s//", ask->key); /* inside, but overlaps no sibling */
     add_doubt(self, nameless, clock_ms() + DOUBT_MS);
     free(nameless);
 }
 
-/* A copy that goes on may end long after its repeat. */
+/* A lost copy request may continue, and finish long after the retry. */
 void
 doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
 {
@@ -122,7 +124,7 @@ doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
         add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }
 
-/* An upload is completed once; so only if nobody heard of that may it be still to come. */
+/* An upload completes only once. So a completion can be late only if no attempt was confirmed. */
 void
 doubt_given_up(struct backend *self, const struct ask *ask)
 {
@@ -148,7 +150,7 @@ doubts_settle_ms(const struct backend_args *args, const struct landlord *landlor
     return until_ms - now_ms;
 }
 
-/* One is the other, or lies below it. */
+/* The keys are equal, or one key is below the other. */
 static bool
 keys_meet(const char *a, const char *b)
 {
@@ -159,7 +161,7 @@ keys_meet(const char *a, const char *b)
         (!next || next == '/' || (length > 0 && a[length - 1] == '/'));
 }
 
-/* False: nothing is left of it. */
+/* Drop expired doubts. False: no doubts remain, and `place` is freed. */
 static bool
 forget_old(struct place *place)
 {

@@ -1,5 +1,5 @@
 /*
- * The ETag of bytes that are here, as s3_trail.c has it of those that come.
+ * Computes the ETag of local bytes, as s3_trail.c does for downloaded bytes.
  */
 #include "backends/s3.h"
 
@@ -14,10 +14,10 @@ enum { MIB = 1 << 20, PARTS_EXPECTED = 9000 };
 
 struct s3_etag {
     uint64_t part_bytes;
-    uint64_t at;      /* of this part */
-    EVP_MD_CTX *part; /* the bytes of this part so far */
+    uint64_t at;      /* offset in the current part */
+    EVP_MD_CTX *part; /* MD5 of the current part so far */
     EVP_MD_CTX *digest;
-    unsigned parts; /* in it; 0: there is one */
+    unsigned parts; /* parts in `digest`; 0: a single part */
     bool is_in_parts;
 };
 

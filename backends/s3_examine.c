@@ -13,11 +13,11 @@
 enum { DESCRIPTORS = 8 };
 
 struct question {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     bool is_over;
     enum outcome outcome;
     struct report *report;
-    int64_t time_s; /* there; -1: it does not say */
+    int64_t time_s; /* by the service's clock; -1: not reported */
 };
 
 static void
@@ -33,7 +33,7 @@ on_heard(struct ask *ask, enum outcome outcome, const struct report *report)
         *question->report = *report;
 }
 
-/* Its answer can be looked at until ask_end(). */
+/* Send the request and wait. The response is valid until ask_end(). */
 static enum outcome
 hear(struct backend *self, struct question *question, enum http_method method,
     struct report *report)
@@ -54,7 +54,7 @@ hear(struct backend *self, struct question *question, enum http_method method,
     return question->outcome;
 }
 
-/* Of the probe. */
+/* Send a request for the probe object. */
 static enum outcome
 answer_to(struct backend *self, struct question *question, enum http_method method,
     struct report *report)
@@ -75,9 +75,9 @@ put(struct backend *self, const char *text, struct report *report)
     return outcome;
 }
 
-/* ---- what it refuses ------------------------------------------------------------------------ */
+/* ---- conditions and damaged content --------------------------------------------------------- */
 
-/* The probe is there, and is not what the condition says. */
+/* Is a PUT refused? The probe exists and does not match the condition. */
 static bool
 heeds(struct backend *self, const char *condition, const char *value)
 {
@@ -105,7 +105,7 @@ refuses_damage(struct backend *self)
     return is_refused;
 }
 
-/* ---- an upload in parts ------------------------------------------------------------------------ */
+/* ---- multipart upload ----------------------------------------------------------------------- */
 
 static void
 on_element(void *context, const char *path, char *text)
@@ -142,7 +142,7 @@ of_upload(struct backend *self, enum http_method method, const char *id, struct 
     return outcome;
 }
 
-/* A part is sent and found again, and all of it is given up. */
+/* Upload a part, list the parts, and abort the upload. */
 static enum outcome
 try_upload(struct backend *self, struct report *report)
 {
@@ -160,9 +160,9 @@ try_upload(struct backend *self, struct report *report)
     return outcome == DONE ? ended : outcome;
 }
 
-/* ---- all of it ------------------------------------------------------------------------------------ */
+/* ---- the whole test ------------------------------------------------------------------------- */
 
-/* And the service's clock is seen. */
+/* Also measures the clock skew. */
 static enum outcome
 remove_probe(struct backend *self, struct s3_traits *traits, struct report *report)
 {
@@ -203,7 +203,7 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     return outcome;
 }
 
-/* ---- uploads without an end -------------------------------------------------------------------- */
+/* ---- unfinished uploads --------------------------------------------------------------------- */
 
 struct count {
     const struct backend *place;
@@ -214,7 +214,7 @@ struct count {
     bool has_more;
 };
 
-/* The service does not tell who began an upload.  Whose object has a note is ours (s3_upload.c). */
+/* The service does not report who began an upload. knarr's uploads have a note (s3_upload.c). */
 static bool
 has_note(const struct count *count, const char *what)
 {

@@ -1,10 +1,11 @@
 /*
- * A change that has failed, until nothing of it can come any more.
+ * Holds back the result of a failed change until no late request can take effect.
  *
- * One that had a request without an answer may still be done, for some seconds, or as long as a copy takes.
- * A backup is told anew what it shall have, and that comes behind.  But backups are made as the primary is
- * when a change fails there, and of a bucket with several workers the path may be another one's next; so
- * that is told only when it is certain.
+ * A change with an unanswered request may still be executed, for some seconds or for the duration
+ * of a copy. On a backup this is harmless: the wanted state is sent again and arrives later. But
+ * after a failed change on the primary, the backups copy the primary's current state. And in a
+ * bucket with several workers, another worker may get the path next. So in these cases the failure
+ * is reported only when the state is certain.
  */
 #include "backends/s3_internal.h"
 
@@ -13,7 +14,7 @@
 #include <utlist.h>
 
 struct failed {
-    struct failed *prev, *next; /* in the order in which they are due */
+    struct failed *prev, *next; /* sorted by due_ms */
     struct change *change;
     uint64_t due_ms;
     enum outcome outcome;
@@ -69,7 +70,10 @@ failed_watch(const struct backend *self, int *timeout_ms)
         *timeout_ms = (int) left;
 }
 
-/* What it did late was not noted: it may be a file or a directory now, and that above may have lost its marker. */
+/*
+ * Late effects are not in the cache: the path may now be a file or a directory, and the parent may
+ * have lost the marker.
+ */
 static void
 doubt(struct backend *self, const char *path)
 {

@@ -1,15 +1,15 @@
 /*
- * Directories, which S3 has none of.
+ * Emulates directories, which S3 does not have. A folder is the cached state of a directory.
  *
- *     default/            an empty object: the directory is there, also with nothing in it
- *     default/a.txt       and so it would be because of this one
+ *     default/            the marker, an empty object: the directory exists, even if empty
+ *     default/a.txt       this object alone would also make the directory exist
  *
- * A PUT must find a directory above it, and none in its place.  To ask that each time would
- * double the requests.  So a directory is looked at once, before the first change in it, and what
- * it has of directories is remembered: nobody else writes here.
+ * A PUT needs a parent directory, and no directory at the file's own path. A check for every PUT
+ * would double the requests. So a directory is listed once, before the first change inside, and the
+ * names of the subdirectories are cached. The cache assumes that no other process writes here.
  *
- *     the one above is known ──▶ LIST ──▶ nothing there ──▶ HEAD: a file? it goes ──▶ PUT marker
- *                                  └──▶ there ──▶ PUT marker, if there is none
+ *     the parent is known ──▶ LIST ──▶ empty ──▶ HEAD: delete a file in the way ──▶ PUT marker
+ *                               └──▶ exists ──▶ PUT marker, if missing
  */
 #include "backends/s3_internal.h"
 
@@ -18,7 +18,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum { FOLDERS_MAX = 4096, NAMES_MAX = 65536 /* in one */, PAGES_MAX = 32 };
+enum { FOLDERS_MAX = 4096, NAMES_MAX = 65536 /* per folder */, PAGES_MAX = 32 };
 
 struct name {
     UT_hash_handle hh;
@@ -26,13 +26,13 @@ struct name {
 };
 
 struct folder {
-    struct ask ask;           /* first */
-    struct folder_wait above; /* for the one that it is in */
+    struct ask ask;           /* must be first */
+    struct folder_wait above; /* this folder's wait for the parent */
     UT_hash_handle hh;        /* by key */
     struct backend *place;
-    struct folder_wait *waits; /* for this one */
+    struct folder_wait *waits; /* waiting for this folder */
     bool is_ready;
-    bool knows_all; /* directories in it; else each PUT has to ask whether it is one */
+    bool knows_all; /* `names` has all subdirectories; else every PUT must check */
     bool is_there, is_marked, was_moved, is_new;
     unsigned pages; /* listed */
     struct name *names;
@@ -62,7 +62,7 @@ file_key(const struct folder *folder)
     return memory_copy(folder->key, strlen(folder->key) - 1);
 }
 
-/* ---- what it has ------------------------------------------------------------------------- */
+/* ---- subdirectories ------------------------------------------------------------------------- */
 
 static void
 forget_names(struct folder *folder)
@@ -123,7 +123,7 @@ folder_may_have(const struct backend *self, const char *key)
     return name != NULL;
 }
 
-/* ---- forgetting -------------------------------------------------------------------------------- */
+/* ---- forgetting ----------------------------------------------------------------------------- */
 
 static void
 folder_free(struct folder *folder)
@@ -232,7 +232,7 @@ folders_free(struct backend *self)
         folder_free(self->folders);
 }
 
-/* The oldest that nobody waits for. */
+/* Evict the oldest folder without waiters. */
 static void
 make_room(struct backend *self)
 {
@@ -244,9 +244,9 @@ make_room(struct backend *self)
         folder_free(folder);
 }
 
-/* ---- looking at one ------------------------------------------------------------------------------ */
+/* ---- examining a directory ------------------------------------------------------------------ */
 
-/* They may change what is known, and want others. */
+/* The callbacks may change the cache and request other folders. */
 static void
 tell_waits(struct folder *folder, enum outcome outcome, const struct report *report)
 {
@@ -353,7 +353,10 @@ on_file_looked(struct ask *ask, enum outcome outcome, const struct report *repor
         on_removed(ask, outcome, report);
 }
 
-/* There may be both, if the file was put and nobody heard of it: what is above has it in its listing. */
+/*
+ * After an unconfirmed PUT, a file and a directory may both exist. The parent's listing shows the
+ * file.
+ */
 static bool
 may_be_file(const struct folder *folder)
 {
@@ -364,7 +367,10 @@ may_be_file(const struct folder *folder)
     return is_there || !folder->is_there;
 }
 
-/* It is known what is in it.  If it was moved, it has a new life: later, that might hit what the next RENAME says. */
+/*
+ * Continue after the listing. A directory that was moved away is now reused, so delete the MOVED
+ * object now. A later DELETE might hit the MOVED object of the next RENAME.
+ */
 static void
 look_on(struct folder *folder)
 {
@@ -382,7 +388,7 @@ look_on(struct folder *folder)
 
 static void ask_page(struct folder *, const char *token);
 
-/* What it has of directories, its marker, and whether there is anything at all. */
+/* Record the subdirectories, the marker, and whether the directory exists. */
 static void
 take_page(struct folder *folder, const struct listed_page *page)
 {

@@ -1,16 +1,16 @@
 /*
- * Who we are to the service: as the bucket says; or as a credentials file does, which is read every few
- * seconds, because others renew what is in it; or else the role of the machine that this runs on, whose keys
- * are good for some hours.
+ * Finds the credentials. The first source is the bucket's configuration. The second is a
+ * credentials file, which is read every few seconds because other programs renew the keys. The
+ * third is the role of this machine, whose keys are valid for some hours.
  *
- *     PUT  /latest/api/token                                     ──▶ a token for what follows
+ *     PUT  /latest/api/token                                     ──▶ a token for the next requests
  *     GET  /latest/meta-data/iam/security-credentials/           ──▶ the role
- *     GET  /latest/meta-data/iam/security-credentials/ROLE       ──▶ its keys, and until when
+ *     GET  /latest/meta-data/iam/security-credentials/ROLE       ──▶ the keys and their expiry
  *
- * They are asked for some minutes before they end.  Until they do, or the service says so, they are used:
- * who gives new ones may be away for a while.
+ * New keys are requested some minutes before the expiry. The old keys stay in use until they expire
+ * or the service refuses them, because the metadata service may be down for a while.
  *
- * Source: "Use IMDSv2", Amazon EC2 User Guide.  $AWS_EC2_METADATA_SERVICE_ENDPOINT is heeded.
+ * Source: "Use IMDSv2", Amazon EC2 User Guide. $AWS_EC2_METADATA_SERVICE_ENDPOINT is respected.
  */
 #include "backends/s3_internal.h"
 
@@ -26,9 +26,9 @@
 
 enum { PATIENCE_MS = 1000, ANSWER_MAX = 64 << 10, EARLY_S = 300, AGAIN_MS = 2000 };
 
-/* What is asked of the machine; it goes on while requests are signed with the keys that are there. */
+/* A request to the machine's metadata service. Meanwhile, S3 requests use the current keys. */
 struct machine {
-    struct http_call call; /* first */
+    struct http_call call; /* must be first */
     struct backend *place;
     struct http *http;
     char *url, *token;      /* the token as a header */
@@ -69,7 +69,7 @@ wall_s(void)
     return clock_wall_ns() / 1000000000;
 }
 
-/* ---- the machine's ------------------------------------------------------------------------- */
+/* ---- the machine's role --------------------------------------------------------------------- */
 
 static char *
 copy_of(const json_t *keys, const char *name)
@@ -94,7 +94,7 @@ read_keys(const char *answer)
     return found;
 }
 
-/* With or without others: those that are there are tried again. */
+/* If no new keys were found, the current keys are tried again. */
 static void
 end_search(struct backend *self, struct identity found)
 {
@@ -110,7 +110,7 @@ end_search(struct backend *self, struct identity found)
     self->is_identity_refused = false;
 }
 
-/* What it answered, or NULL, and then that was all; free it. */
+/* The response body, which the caller frees. NULL: the request failed, and the search has ended. */
 static char *
 take_answer(struct machine *machine, enum outcome outcome)
 {
@@ -201,7 +201,7 @@ ask_machine(struct backend *self)
         "X-aws-ec2-metadata-token-ttl-seconds: 300", on_token);
 }
 
-/* ---- a file's ------------------------------------------------------------------------------------ */
+/* ---- a credentials file --------------------------------------------------------------------- */
 
 static bool
 read_file(struct backend *self)
@@ -216,7 +216,7 @@ read_file(struct backend *self)
     return true;
 }
 
-/* ---- for each request --------------------------------------------------------------------------- */
+/* ---- for each request ----------------------------------------------------------------------- */
 
 bool
 identity_is_known(const struct backend *self)
@@ -234,7 +234,7 @@ identity_is_sought(const struct backend *self)
     return self->machine && self->machine->is_asked;
 }
 
-/* As long as anything is asked of the service. */
+/* Keys are renewed only while S3 requests are waiting or running. */
 static bool
 is_due(const struct backend *self)
 {
@@ -285,7 +285,7 @@ is_about_keys(const struct ask *ask, const struct refusal *refusal)
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(refusal->code, codes[i]) == 0)
             return true;
-    /* A HEAD is refused without a word. */
+    /* A refused HEAD has no error code. */
     return (refusal->how & EXPIRED) || (!*refusal->code && (status == 400 || status == 403));
 }
 

@@ -1,11 +1,12 @@
 /*
- * Paths, and the keys of objects, as OpenViking maps them (compatible with its buckets):
+ * Maps paths to object keys, compatible with OpenViking's buckets:
  *
- *     /default/a?b   ──▶  PREFIX/default/a!3Fb      characters that a service may stumble over
+ *     /default/a?b   ──▶  PREFIX/default/a!3Fb      escapes characters that a service may reject
  *
- * It writes '!' as it is, and reads "!41" as "A".  So that every name comes back, '!' is escaped
- * here where two hexadecimal digits follow; and so is what XML or S3 cannot have: control characters,
- * and bytes that are no UTF-8.  OpenViking has control characters as they are: such files are found, too.
+ * OpenViking writes '!' unescaped, but reads "!41" as "A". To make every name reversible, knarr
+ * escapes '!' before two hexadecimal digits. knarr also escapes bytes that XML or S3 cannot store:
+ * control characters and invalid UTF-8. OpenViking leaves control characters unescaped; knarr finds
+ * such files, too.
  */
 #include "backends/s3_internal.h"
 
@@ -22,7 +23,7 @@ is_escape(const char *at)
     return at[0] == '!' && isxdigit((unsigned char) at[1]) && isxdigit((unsigned char) at[2]);
 }
 
-/* XML has no U+FFFE and U+FFFF either. */
+/* XML also forbids U+FFFE and U+FFFF. */
 static bool
 is_unfit(const char *at, size_t length)
 {
@@ -40,7 +41,7 @@ key_fits_xml(const char *key)
     return !*key;
 }
 
-/* How many bytes of it belong together; `escapes` if they cannot stand as they are. */
+/* The length of the next character in bytes. Sets `escapes` if the character must be escaped. */
 static size_t
 next(const struct bucket *bucket, const char *at, bool *escapes)
 {
@@ -175,7 +176,7 @@ key_decode(char *key)
         char digits[3] = "";
 
         if (*key == '%' && isxdigit((unsigned char) key[1]) && isxdigit((unsigned char) key[2]) &&
-            memcmp(key + 1, "00", 2) != 0) { /* would be the end */
+            memcmp(key + 1, "00", 2) != 0) { /* NUL would end the string */
             memcpy(digits, key + 1, 2);
             *to++ = (char) strtoul(digits, NULL, 16);
             key += 2;

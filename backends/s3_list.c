@@ -1,8 +1,8 @@
 /*
- * list.  S3 lists keys in the order of their bytes, and there a directory is "a/", behind "a-b"; and
- * what is escaped in a key is elsewhere, too.  So all of a directory is listed at once and sorted,
- * and its pages are taken from that, until something else changes in it.  Whoever asks for the first
- * page has it listed anew, side by side with others.
+ * list. S3 lists keys in byte order, which differs from the order of names: the directory "a/"
+ * sorts after "a-b", and escapes change the order, too. So the whole directory is listed and sorted
+ * into a "shelf". Pages come from the shelf until the next change. A request for the first page
+ * always lists the directory again; several listings may run concurrently.
  */
 #include "backends/s3_internal.h"
 
@@ -19,12 +19,12 @@
 
 enum {
     SHELF_MS = 60000,
-    IDLE_SHELVES = 4, /* that nobody waits for: the next page may be asked of them */
+    IDLE_SHELVES = 4, /* shelves without a waiter, kept for a possible next page */
     NAMES_MAX = 10000000,
-    PAGES_MAX = 1000 /* with nothing in them, one after the other */
+    PAGES_MAX = 1000 /* consecutive empty pages */
 };
 
-/* ---- what a listing says --------------------------------------------------------------------- */
+/* ---- parsing a listing ---------------------------------------------------------------------- */
 
 uint64_t
 listed_time(const char *text)
@@ -93,7 +93,7 @@ listed_read(const struct ask *ask, const char *prefix, struct listed_page *page,
         "%s: what the service answers to a LIST is no listing of %.200s", ask->place->name, prefix);
 }
 
-/* The same listing, behind this page. */
+/* The query for the next page of the same listing. */
 static char *
 query_behind(const char *query, const char *token)
 {
@@ -135,7 +135,10 @@ listed_free(struct listed_page *page)
     *page = (struct listed_page){ .at = NULL };
 }
 
-/* Kept about a directory that is so long, or one below: it may be late, and makes neither be there. */
+/*
+ * Is the key an internal file at or below a directory whose key has `above` bytes? Such a file may
+ * arrive late, and does not make a directory exist.
+ */
 static bool
 is_about(const char *key, size_t above)
 {
@@ -156,7 +159,7 @@ listed_count(const struct listed_page *page, const char *marker, bool *is_marked
     return count;
 }
 
-/* ---- a directory, sorted ------------------------------------------------------------------------- */
+/* ---- a directory, sorted -------------------------------------------------------------------- */
 
 struct item {
     char *name;
@@ -164,10 +167,10 @@ struct item {
 };
 
 struct shelf {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct backend *place;
     struct shelf *prev, *next;
-    struct listing *listing; /* who waits; or NULL */
+    struct listing *listing; /* the waiting request; or NULL */
     char *path, *key;        /* of the directory, with a slash */
     struct item *items;
     size_t count, room;
@@ -196,7 +199,7 @@ shelves_free(struct backend *self)
         shelf_free(self->shelves);
 }
 
-/* But the youngest that nobody waits for, as many as there may be. */
+/* Free the oldest idle shelves, down to IDLE_SHELVES. */
 static void
 shelves_tidy(struct backend *self)
 {
@@ -232,7 +235,7 @@ tell(struct shelf *shelf, enum outcome outcome, const struct report *report)
     listing->ended(listing, outcome, &told);
 }
 
-/* One page, from behind `after`. */
+/* Report one page, starting after `after`. */
 static void
 tell_page(struct shelf *shelf)
 {
@@ -262,13 +265,13 @@ add_item(struct shelf *shelf, const struct listed *listed)
     char name[NAME_BYTES_MAX + 1];
 
     if (strcmp(listed->key + above, MOVED) == 0 || strcmp(listed->key + above, NOTES "/") == 0)
-        return; /* our own */
+        return; /* knarr's own objects */
     shelf->is_there = shelf->is_there || !is_about(listed->key, above);
     if (length <= above || (listed->is_prefix && !key_fits_xml(listed->key)) ||
         !key_name(shelf->place,
             (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
         name_is_temporary(name))
-        return; /* its marker, or what no path leads to */
+        return; /* the marker, or a key without a legal path */
     if (shelf->count == shelf->room) {
         shelf->room = shelf->room ? 2 * shelf->room : LIST_MAX;
         shelf->items = memory_resize(shelf->items, shelf->room * sizeof *shelf->items);
@@ -282,7 +285,7 @@ add_item(struct shelf *shelf, const struct listed *listed)
             .version = listed->is_prefix ? 1 : version_of(listed->tag) } };
 }
 
-/* A file hides what lies below it. */
+/* A file hides a directory with the same name. */
 static void
 sort(struct shelf *shelf)
 {
@@ -304,7 +307,7 @@ sort(struct shelf *shelf)
     shelf->count = kept;
 }
 
-/* ---- listing it ---------------------------------------------------------------------------------------- */
+/* ---- fetching the listing ------------------------------------------------------------------- */
 
 static void ask_page(struct shelf *, const char *token);
 
@@ -323,7 +326,7 @@ on_file_looked(struct ask *ask, enum outcome outcome, const struct report *repor
     tell(shelf, outcome, &told);
 }
 
-/* Nothing is below it: is it a file? */
+/* No objects are below the key. Check whether the key is a file. */
 static void
 ask_of_file(struct shelf *shelf)
 {
@@ -365,7 +368,10 @@ on_page(struct ask *ask, enum outcome outcome, const struct report *report)
     listed_free(&page);
 }
 
-/* Whoever changes something here compares: what may still come would be missed, and stay. */
+/*
+ * Wait until any doubt ends. A writer lists in order to compare; the comparison would miss a late
+ * object, and the object would stay.
+ */
 static void
 ask_page(struct shelf *shelf, const char *token)
 {
@@ -378,7 +384,7 @@ ask_page(struct shelf *shelf, const char *token)
     ask_begin(shelf->place, &shelf->ask);
 }
 
-/* One that has the next page, or NULL. */
+/* A shelf that has the next page, or NULL. */
 static struct shelf *
 shelf_find(const struct backend *self, const struct listing *listing)
 {

@@ -1,15 +1,15 @@
 #ifndef BACKENDS_S3_LISTED_H
 #define BACKENDS_S3_LISTED_H
 
-/* s3_listed - what a LIST was answered (s3_list.c). */
+/* s3_listed - the response to a LIST (s3_list.c). */
 
 #include "backends/s3_internal.h"
 
-/* One object of a listing, and what is behind the last one. */
+/* An object in a listing. */
 struct listed {
-    char *key; /* or the prefix that some have in common */
+    char *key; /* or a common prefix */
     bool is_prefix;
-    bool is_recent; /* it was not listed, see below */
+    bool is_recent; /* not listed, but added by recents_add() */
     uint64_t size, mtime_ns;
     char tag[S3_TAG_BYTES];
 };
@@ -17,29 +17,30 @@ struct listed_page {
     struct listed *at;
     size_t count;
     bool has_more;
-    char token[2048]; /* asks for what is behind it */
-    /* while it is read */
+    char token[2048]; /* continuation token for the next page */
+    /* used during parsing */
     struct listed now;
     char key[3 * KEY_MAX + 1];
     bool is_listing, is_encoded;
 };
-uint64_t listed_time(const char *text); /* as a listing has it; since the epoch; ns */
+uint64_t listed_time(const char *text); /* parses a listing's time to ns since the epoch */
 /*
- * A page may have nothing in it, and more behind it.  Who only looks whether there is anything has to
- * look there, too: true, if so, and the next page will be heard in the place of this one.
+ * An empty page may be followed by more pages, so a check for existence must continue. Returns true
+ * in this case: the next page is requested, and `heard` is called again.
  */
 bool listed_goes_on(struct ask *);
-/* What a LIST was answered; RETRY if it is none of what begins with that prefix. */
+/* Parse the response to a LIST. RETRY if the response is not a listing of this prefix. */
 enum outcome listed_read(const struct ask *, const char *prefix, struct listed_page *,
     struct report *);
 void listed_free(struct listed_page *);
-/* How many are below a directory, but for its marker and what is kept about it, which may be late. */
+/* Count the objects below a directory, except the marker and internal files, which may be late. */
 size_t listed_count(const struct listed_page *, const char *marker, bool *is_marked);
-#define KEYS_TO_COUNT "8" /* enough for one that counts to be among them */
+#define KEYS_TO_COUNT "8" /* enough to include a key that counts */
 
 /*
- * s3_recent.c: what this handle put within the last minute, and a service may list late.  Who wants all that is
- * below a prefix tells each page, and adds to the last one what was in none.
+ * s3_recent.c: objects that this handle uploaded in the last minute, and that a service may list
+ * late. To get all objects below a prefix, pass every page to recents_listed(). Then recents_add()
+ * adds the unlisted objects to the last page.
  */
 void recents_begin(struct backend *, const char *prefix);
 void recents_listed(struct backend *, const struct listed_page *);

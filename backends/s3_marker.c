@@ -1,5 +1,5 @@
 /*
- * What says that a directory is there, and what it says.
+ * The marker object of a directory, and the metadata in the marker.
  */
 #include "backends/s3_internal.h"
 

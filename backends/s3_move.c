@@ -1,11 +1,12 @@
 /*
  * RENAME of a directory:
  *
- *     what is at the target goes ──▶ all is copied ──▶ an object in it says so ──▶ what was copied goes
+ *     clear the target ──▶ copy all objects ──▶ PUT MOVED in the source ──▶ delete copied objects
  *
- * From then on all of it is at the target: so what is left of it after a crash does not take the place of
- * the whole.  If the service fails then, the primary's change does not: a client that heard so would find a
- * part of its files under the old name, and could neither repeat the RENAME nor tell what to remove.
+ * The MOVED object records that the target is complete. So after a crash, the rest of the source
+ * does not replace the complete target. If the service fails after this point, a change on the
+ * primary keeps trying. After an error, a client would find some files under the old name, and
+ * could neither repeat the RENAME nor know which files to remove.
  */
 #include "backends/s3_internal.h"
 
@@ -33,7 +34,7 @@ delete_moved(struct task *task)
     free(moved);
 }
 
-/* What had no answer may come again, to what is next. */
+/* Wait for requests without a response, which could still interfere with the next step. */
 static void
 outlast_losses(struct task *task, void (*step)(struct task *))
 {
@@ -46,14 +47,14 @@ outlast_losses(struct task *task, void (*step)(struct task *))
     task_ask(task, HTTP_HEAD, task->key, step);
 }
 
-/* Else it may be put behind that, and the directory with it. */
+/* Wait first: a late PUT could recreate MOVED, and so the directory, after the DELETE. */
 static void
 delete_moved_for_good(struct task *task)
 {
     outlast_losses(task, delete_moved);
 }
 
-/* Until then it is the directory that is to be moved; and after that, nothing. */
+/* The marker identifies the source directory until the end, and is deleted last. */
 static void copy_tree(struct task *);
 
 static void
@@ -62,7 +63,7 @@ delete_marker(struct task *task)
     char *marker;
 
     if (task->haul->sweep.left > 0) {
-        copy_tree(task); /* what was listed only now */
+        copy_tree(task); /* some objects were listed late */
         return;
     }
     marker = key_below(task->key);
@@ -88,7 +89,7 @@ say_moved(struct task *task)
 {
     char *moved = moved_key(task);
 
-    /* Who has this directory next is to look what is there: that finds this object. */
+    /* Make the next user of the directory list the directory, and so find the MOVED object. */
     folder_forget(task->place, task->key);
     folder_note(task->place, task->key);
     task_next(task)->body = view_of(task->to);
@@ -110,7 +111,7 @@ copy_tree(struct task *task)
     task_clear(task, task->key, say_moved);
 }
 
-/* Else copies may go with what was there before. */
+/* Wait first: a late DELETE of the old target could delete the copies. */
 static void
 copy_for_good(struct task *task)
 {
@@ -123,7 +124,7 @@ clear_target_tree(struct task *task)
     task_clear(task, task->to, copy_for_good);
 }
 
-/* What is left here is at the target already, with all that is not left. */
+/* If MOVED names the target, the target already has all files, also the files deleted here. */
 static void
 on_moved_read(struct task *task)
 {

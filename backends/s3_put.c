@@ -1,11 +1,11 @@
 /*
- * PUT.  An object appears whole or not at all:
+ * PUT. An object appears complete or not at all:
  *
- *     up to part_bytes:   all of it is here ──▶ claim ──▶ directory ──▶ PUT (or s3_stage.c)
- *     more:               part after part, some at once (s3_upload.c)
- *                             all are there ──▶ claim ──▶ directory ──▶ complete (likewise)
+ *     up to part_bytes:   all bytes received ──▶ claim ──▶ directory ──▶ PUT (or s3_stage.c)
+ *     more:               multipart upload, several parts at once (s3_upload.c)
+ *                             all parts uploaded ──▶ claim ──▶ directory ──▶ complete (likewise)
  *
- * What was a directory at its path goes when the object is there.
+ * A directory at the path is removed after the object exists.
  */
 #include "backends/s3_internal.h"
 
@@ -20,30 +20,30 @@
 
 enum { TRIES_MAX = 8, UPLOADS_BYTES = 256 << 20 };
 
-static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes, of S3 */
+static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes; limit of S3 */
 
-/* What the caller gave, and has not been told as consumed. */
+/* Bytes from the caller that are not yet reported as consumed. */
 struct given {
     const char *at;
     size_t length;
 };
 
 struct put {
-    struct multipart upload; /* first */
+    struct multipart upload; /* must be first */
     struct task *task;
     uint64_t part_bytes, came;
     struct given *given;
     size_t given_count;
-    bool is_over; /* no more comes */
+    bool is_over; /* no more bytes will arrive */
     bool is_committing, is_working;
     bool is_staged; /* s3_stage.c */
     unsigned tries;
-    XXH3_state_t *hash;  /* of what came, if it was told which it should have; else NULL */
-    struct view whole;   /* the caller's own bytes, if they are all */
-    struct bytes buffer; /* what is not sent yet */
+    XXH3_state_t *hash;  /* of the received bytes, if a hash was announced; else NULL */
+    struct view whole;   /* the caller's bytes, if one write() had the whole file */
+    struct bytes buffer; /* bytes not sent yet */
 };
 
-/* ---- the object is there ---------------------------------------------------------------------- */
+/* ---- creating the object -------------------------------------------------------------------- */
 
 static void
 on_cleared(struct task *task)
@@ -69,14 +69,14 @@ on_there(struct task *task, const char *tag)
 
 static void put_object(struct task *);
 
-/* All that we send at once: with that in it, the object needs no parts. */
+/* The body of a PUT without parts. */
 static struct view
 body_of(const struct put *put)
 {
     return put->whole.length > 0 ? put->whole : (struct view){ put->buffer.at, put->buffer.length };
 }
 
-/* What its metadata has no room for. */
+/* Store block hashes that do not fit into the metadata. */
 static void
 write_beside(const struct task *task, const char *tag)
 {
@@ -175,7 +175,7 @@ commit(struct task *task)
     task_claim(task, enter);
 }
 
-/* ---- in parts ------------------------------------------------------------------------------------ */
+/* ---- multipart upload ----------------------------------------------------------------------- */
 
 static void advance(struct task *);
 
@@ -209,7 +209,7 @@ on_compare(const struct multipart *upload, const struct ask *head, bool has_tag)
     return object_in_parts_is_made(((const struct put *) upload)->task, head, has_tag);
 }
 
-/* 0: nobody knows. */
+/* 0: unknown. */
 static uint64_t
 size_of(const struct change *change)
 {
@@ -234,7 +234,7 @@ begin_upload(struct task *task)
     char version[S3_VERSION_BYTES], hash[S3_HASH_TEXT_BYTES], *stage;
 
     object_hash(change, hash);
-    /* Without a time of its own, nobody could tell it from another one. */
+    /* Without a time from the caller, the file cannot be told apart from another version. */
     snprintf(version, sizeof version, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %o %s",
         change->mtime_ns ? change->mtime_ns : clock_wall_ns(), change->size, put->part_bytes,
         change->mode, hash);
@@ -249,7 +249,7 @@ begin_upload(struct task *task)
     free(stage);
 }
 
-/* True if there is room in the buffer, or will be as soon as a part was taken. */
+/* Send the buffer as a part. False if the upload cannot accept a part now. */
 static bool
 send_part(struct task *task)
 {
@@ -263,7 +263,7 @@ send_part(struct task *task)
     return true;
 }
 
-/* For all that comes, or a part of it: once, not as it grows. */
+/* Allocate the buffer once, for the whole file or for one part. */
 static void
 make_room(struct put *put)
 {
@@ -276,13 +276,13 @@ make_room(struct put *put)
         return;
     if (size > 0 || put->upload.state != UPLOAD_NONE)
         put->buffer = (struct bytes){ memory_large(room), 0, room };
-    else /* it may be little */
+    else /* the file may be small */
         bytes_more(&put->buffer, room);
 }
 
 /*
- * May it have another part in memory?  All uploads together have UPLOADS_BYTES, and each of them one part: what
- * does not fit is not consumed, and so the client waits.
+ * May this upload hold another part in memory? All uploads share UPLOADS_BYTES, but every upload
+ * may hold one part. Bytes that do not fit are not consumed, so the client waits.
  */
 static bool
 may_have_more(const struct task *task)
@@ -300,7 +300,7 @@ may_have_more(const struct task *task)
     return (task->put->upload.sending + 1) * bytes <= UPLOADS_BYTES;
 }
 
-/* As much of what was given as there is room for; how much that was. */
+/* Copy as many given bytes as fit into the buffer. Returns the number of bytes copied. */
 static size_t
 gather(struct task *task)
 {
@@ -333,7 +333,7 @@ gather(struct task *task)
     return taken;
 }
 
-/* It was replaced while it was read; or what was told is wrong. */
+/* The file was replaced while being read, or the announced hash is wrong. */
 static bool
 is_misnamed(const struct put *put)
 {
@@ -352,7 +352,7 @@ refuse_misnamed(struct task *task)
         &report);
 }
 
-/* All that came is in the buffer, or on its way. */
+/* Finish the PUT once all bytes are in the buffer or being sent. */
 static void
 conclude(struct task *task)
 {
@@ -382,7 +382,7 @@ advance(struct task *task)
     size_t taken;
 
     if (put->is_working)
-        return; /* and goes on there */
+        return; /* the outer call continues */
     put->is_working = true;
     taken = gather(task);
     if (taken > 0 && change->consumed)
@@ -391,7 +391,7 @@ advance(struct task *task)
     conclude(task);
 }
 
-/* ---- as it comes ------------------------------------------------------------------------------------- */
+/* ---- receiving content ---------------------------------------------------------------------- */
 
 static uint64_t
 part_bytes_of(const struct task *task)
@@ -440,7 +440,7 @@ object_write(struct task *task, const void *bytes, size_t length)
         refuse(task, CAUSE_INVALID_ARGUMENT, "came", "were announced");
         return;
     }
-    if (length > S3_PARTS_MAX * put->part_bytes - put->came) { /* nobody said how many would */
+    if (length > S3_PARTS_MAX * put->part_bytes - put->came) { /* the size was not announced */
         multipart_drop(&put->upload);
         refuse(task, CAUSE_TOO_LARGE, "came", "10000 parts have room for: part_bytes is too small");
         return;

@@ -1,11 +1,11 @@
 /*
- * lookup and read.
+ * lookup and read. A "look" is a lookup or a read in progress.
  *
- *     HEAD, or GET of some bytes ──▶ it is a file
- *                  └──404──▶ LIST one key below ──▶ a directory, or nothing
+ *     HEAD, or GET of a range ──▶ a file
+ *                  └──404──▶ LIST a few keys below ──▶ a directory, or not found
  *
- * Only whole blocks of a file can be compared with what was put there (s3_blocks.c).  So a piece that
- * begins or ends within one is asked for up to its borders, into memory of the look's own.
+ * Only whole blocks of a file can be verified (s3_blocks.c). So a piece that begins or ends inside
+ * a block is extended to the block boundaries, and read into the look's own buffer.
  */
 #include "backends/s3_internal.h"
 
@@ -21,19 +21,19 @@ enum { RANGES_AFTER_MORE = 64 };
 /* ---- one look ------------------------------------------------------------------------------- */
 
 struct look {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct look *prev, *next;
     struct backend *place;
-    struct lookup *lookup; /* one of these two */
+    struct lookup *lookup; /* either `lookup` or `reading` is set */
     struct reading *reading;
     const char *path;
     char *key;
-    /* What is asked for: the piece, or more. */
+    /* The requested range: the piece, or more. */
     uint64_t from;
     size_t room;
-    char *wide;       /* it comes here; NULL: to whoever reads */
-    bool is_early;    /* it waits for the piece before it */
-    bool is_unproven; /* or for hashes */
+    char *wide;       /* buffer for an extended range; NULL: the caller's buffer */
+    bool is_early;    /* waits for the previous piece */
+    bool is_unproven; /* waits for the block hashes */
 };
 
 static struct look *
@@ -172,7 +172,7 @@ look_below(struct look *look)
 {
     char *prefix;
 
-    if (!key_fits_xml(look->key)) { /* nor would the answer be XML */
+    if (!key_fits_xml(look->key)) { /* the response would not be valid XML */
         tell_missing(look);
         return;
     }
@@ -228,7 +228,7 @@ s3_lookup(struct backend *self, struct lookup *lookup)
         tell_directory(look, 0, 0);
 }
 
-/* ---- read -------------------------------------------------------------------------------------- */
+/* ---- read ----------------------------------------------------------------------------------- */
 
 static struct view
 came(const struct look *look)
@@ -236,14 +236,14 @@ came(const struct look *look)
     return (struct view){ look->wide ? look->wide : look->reading->into, look->ask.http.got };
 }
 
-/* What came at once is all of it. */
+/* Did the response contain the whole object? */
 static bool
 is_whole(const struct look *look)
 {
     return look->from == 0 && came(look).length == look->reading->entry.size;
 }
 
-/* Is anybody asked for the bytes right before these? */
+/* Is a read of the directly preceding bytes in progress? */
 static bool
 has_one_before(const struct look *look)
 {
@@ -267,7 +267,7 @@ end_piece(struct look *look, enum outcome outcome, const struct report *report)
     tell(look, outcome, report);
 }
 
-/* Itself it proves nothing, but all of them may. */
+/* The piece alone cannot be verified, but all pieces together may be (s3_trail.c). */
 static void
 follow(struct look *look)
 {
@@ -276,7 +276,7 @@ follow(struct look *look)
     end_piece(look, trail_follow(look->place, look->key, look->reading, &report), &report);
 }
 
-/* Pieces are looked at in their order: one has ended, and another may have waited for it. */
+/* Pieces are verified in order. A piece has ended, so release a piece that waited. */
 static void
 release_early(struct backend *self)
 {
@@ -290,10 +290,10 @@ release_early(struct backend *self)
     if (!look)
         return;
     look->is_early = false;
-    follow(look); /* and so on */
+    follow(look); /* releases the next piece in turn */
 }
 
-/* Of what came, what was wanted. */
+/* Give the caller the wanted part of the received bytes. */
 static void
 hand_over(const struct look *look)
 {
@@ -324,7 +324,7 @@ settle(struct look *look, enum proof proof)
         follow(look);
 }
 
-/* It is compared before anybody sees it, if that can be. */
+/* Verify the piece, if possible, before the caller sees the bytes. */
 static void
 on_piece(struct look *look)
 {
@@ -368,9 +368,9 @@ looks_go_on(struct backend *self, const char *key, uint64_t version, const char 
 }
 
 /*
- * Ceph looks twice for some of an object, and once for all of it.  So a first piece is asked for as
- * if it were all.  If there was more, that has cost a connection, and for some time first pieces are
- * asked for as what they are.
+ * Ceph needs two lookups for a range of an object, and one lookup for the whole object. So a first
+ * piece is requested without a range. If the object is larger, the connection is lost, and the next
+ * RANGES_AFTER_MORE first pieces are requested with a range.
  */
 static bool
 needs_range(struct look *look)
@@ -399,7 +399,7 @@ on_bytes(struct ask *ask, enum outcome outcome, const struct report *report)
     struct report nonsense;
 
     if (outcome != DONE && ask->http.status == 416) {
-        ask_head(look); /* behind its end */
+        ask_head(look); /* the offset is past the end */
         return;
     }
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
@@ -424,8 +424,8 @@ on_bytes(struct ask *ask, enum outcome outcome, const struct report *report)
 }
 
 /*
- * A sealed file proves itself.  Where only somebody else knows that files are sealed, their headers are
- * known by their length: they are read of each file that is listed.
+ * An encrypted file verifies itself. If only a higher layer knows about the encryption, a read of
+ * the header is recognised by the length. The header of every listed file is read.
  */
 static bool
 is_for_blocks(const struct look *look)

@@ -1,9 +1,10 @@
 /*
- * What this handle put lately.  A service may list an object only some time after it is there, as Swift does where a
- * part of it was busy.  So whoever removes a tree, or moves it, looks here for what the listing has not.
+ * Objects that this handle uploaded recently. A service may list an object only some time after the
+ * upload, as Swift does when a part of the service was busy. So the removal or move of a tree looks
+ * here for objects that the listing omits.
  *
- * Each PUT into a large directory does, lest something lies below the file.  There hardly ever is anything, so
- * how many there are below each directory is counted, and nobody goes through all of them for nothing.
+ * Every PUT into a large directory also looks here, because objects may exist below the file's key.
+ * Such objects are very rare. So a count per directory avoids a useless scan of all recent objects.
  */
 #include "backends/s3_listed.h"
 #include "base/clock.h"
@@ -14,17 +15,17 @@
 enum { RECENT_MS = 60000, RECENTS_MAX = 1 << 14 };
 
 struct recent {
-    UT_hash_handle hh; /* by key; the oldest is the first */
+    UT_hash_handle hh; /* by key; oldest first */
     uint64_t until_ms, size;
     char tag[S3_TAG_BYTES];
-    bool is_listed; /* to whoever is at work there */
+    bool is_listed; /* seen by the current sweep of the directory */
     char key[];
 };
 
 struct above {
     UT_hash_handle hh; /* by prefix */
-    size_t count;      /* of those whose keys begin so */
-    char prefix[];     /* with the slash at its end */
+    size_t count;      /* recent objects with this prefix */
+    char prefix[];     /* with the final slash */
 };
 
 static struct above *
@@ -116,7 +117,7 @@ recent_note(struct backend *self, const char *key, const char *tag, uint64_t siz
     drop_old(self);
 }
 
-/* The first of all, if there are any below the prefix, which is that of a directory. */
+/* The head of the whole list, or NULL if no recent object is below this directory prefix. */
 static struct recent *
 first_for(const struct backend *self, const char *prefix)
 {

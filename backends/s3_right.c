@@ -1,5 +1,6 @@
 /*
- * Which right a refused request needs: the service says only that the keys have it not.
+ * Names the permission that a refused request needs. The service only reports that access is
+ * denied.
  *
  * Source: "Actions, resources, and condition keys for Amazon S3", Service Authorization Reference.
  */
@@ -7,7 +8,7 @@
 
 #include <stdio.h>
 
-/* The first row that fits; `part` is one of the request's query. */
+/* The first matching row applies; `part` is a substring of the request's query. */
 static const struct right {
     enum http_method method;
     const char *part, *name;
@@ -30,7 +31,7 @@ right_tell(const struct ask *ask, const struct refusal *refusal, struct report *
     const size_t length = strlen(report->text);
     const struct right *row = rights;
 
-    /* A HEAD is refused without a word. */
+    /* A refused HEAD has no error code. */
     if (ask->http.status != 403 || (*refusal->code && strcmp(refusal->code, "AccessDenied") != 0))
         return;
     while (row->method != ask->method || !strstr(ask->query ? ask->query : "", row->part))

@@ -57,7 +57,7 @@ authenticate(const void *key, size_t length, const char *text, uint8_t mac[MAC_B
         memory_exhausted();
 }
 
-/* Good for one day, one region and this service. */
+/* The signing key is valid for one day, one region and the service "s3". */
 static void
 derive_key(const struct s3_signing *s, const char *date, uint8_t key[MAC_BYTES])
 {
@@ -77,7 +77,7 @@ add(struct bytes *to, const char *text)
     bytes_add(to, view_of(text));
 }
 
-/* What both sides hash: method, path, query, headers, their names, the body's hash. */
+/* The canonical request: method, path, query, headers, header names, hash of the body. */
 static void
 write_canonical(const struct s3_signing *s, const char *names, struct bytes *out)
 {
@@ -114,7 +114,7 @@ write_names(const struct s3_signing *s, struct bytes *out)
     bytes_add(out, (struct view){ "", 1 });
 }
 
-/* What the key of that day is good for. */
+/* The credential scope: date, region and service. */
 static char *
 scope_of(const struct s3_signing *s, const char *time)
 {
@@ -162,7 +162,7 @@ s3_authorization(const struct s3_signing *s)
     return value;
 }
 
-/* Ours come first in the order of names: all others begin with small letters. */
+/* The X-Amz parameters sort first, because all other names begin with lower-case letters. */
 char *
 s3_signed_query(const struct s3_signing *s, unsigned good_s)
 {

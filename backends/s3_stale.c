@@ -1,11 +1,12 @@
 /*
- * Uploads that were begun long ago (s3_tidy.c finds them), or for another version of a file: is one given up?
+ * Aborts abandoned multipart uploads. Candidates are old uploads (found by s3_tidy.c) and uploads
+ * for another version of a file.
  *
- *     LIST its parts ──▶ one is of today: somebody goes on with it
- *             └──▶ HEAD its object ──▶ that is made of these parts, and Swift would take them away from it
- *                          └──▶ abort it, delete its note
+ *     LIST the parts ──▶ a part is less than a day old: the upload is in use
+ *             └──▶ HEAD the object ──▶ made of these parts: on Swift an abort would destroy it
+ *                          └──▶ abort the upload, delete the note
  *
- * One after the other, as nobody waits for that.
+ * Uploads are checked one at a time, because no caller waits for the result.
  */
 #include "backends/s3_internal.h"
 
@@ -20,14 +21,14 @@
 enum { OLD_HOURS = 24 };
 
 struct stale {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct stale *prev, *next;
     char *key, *id, *note_key; /* or NULL */
     bool is_given_up;
-    char (*tags)[S3_TAG_BYTES]; /* of its parts */
+    char (*tags)[S3_TAG_BYTES]; /* ETags of the parts */
     unsigned part_count;
-    char last[16];      /* the number of the last part that was told */
-    uint64_t newest_ns; /* when a part came last */
+    char last[16];      /* number of the last listed part */
+    uint64_t newest_ns; /* upload time of the newest part */
     bool is_list, has_more;
 };
 
@@ -58,7 +59,7 @@ stale_is_old(const struct backend *self, uint64_t time_ns)
     return time_ns > 0 && (int64_t) (time_ns / 1000000000) + OLD_HOURS * 3600 <= now_s;
 }
 
-/* ---- one of them ------------------------------------------------------------------------------ */
+/* ---- checking an upload --------------------------------------------------------------------- */
 
 static void list_parts(struct stale *);
 
@@ -143,7 +144,7 @@ on_parts(struct ask *ask, enum outcome outcome, const struct report *report)
         stale->is_list = xml_read(ask_answer(ask), on_element, stale) && stale->is_list;
     if (outcome != DONE)
         end(stale, ask->http.status != 404);
-    else if (!stale->is_list) /* whoever goes on with it may have sent a part just now */
+    else if (!stale->is_list) /* the upload may be in use, with a new part */
         end(stale, true);
     else if (stale->has_more && stale->part_count > before && stale->part_count < S3_PARTS_MAX)
         list_parts(stale);

@@ -1,16 +1,16 @@
 #ifndef BACKENDS_S3_STALE_H
 #define BACKENDS_S3_STALE_H
 
-/* s3_stale - uploads that may have been given up (s3_stale.c). */
+/* s3_stale - uploads that may be abandoned (s3_stale.c). */
 
 #include "backends/s3_internal.h"
 
 struct stale_upload {
-    const char *key, *id, *note_key; /* NULL: that stays */
-    bool is_given_up;                /* nobody goes on with it, however young it is */
+    const char *key, *id, *note_key; /* note_key NULL: delete no note */
+    bool is_given_up;                /* known to be abandoned, whatever the age */
 };
 
-/* It goes, unless it is complete, or somebody goes on with it. */
+/* Abort the upload, unless the upload is complete or still in use. */
 void stale_add(struct backend *, const struct stale_upload *);
 bool stale_is_old(const struct backend *, uint64_t time_ns);
 void stales_free(struct backend *);

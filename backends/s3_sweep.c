@@ -1,5 +1,5 @@
 /*
- * The objects of a whole tree, page by page: deleted, or copied.
+ * A sweep deletes or copies the objects of a whole tree, page by page.
  */
 #include "backends/s3_internal.h"
 
@@ -12,12 +12,12 @@
 
 enum { EMPTY_PAGES_MAX = 1000, BATCH_BYTES = LIST_MAX * KEY_MAX };
 
-/* A page, and what is asked for its objects. */
+/* A page of the listing, and the requests for the listed objects. */
 struct sweep_page {
     struct listed_page keys;
     struct sweep_one {
         union {
-            struct copy copy; /* first */
+            struct copy copy; /* must be first */
             struct ask ask;
         };
         struct sweep *sweep;
@@ -72,13 +72,13 @@ tell(struct sweep *sweep, enum outcome outcome, const struct report *report)
     sweep->ended(sweep, outcome, &told);
 }
 
-/* The first failure is told when all of the page have ended. */
+/* The first failure is reported after all requests of the page have ended. */
 static void
 one_ended(struct sweep *sweep, enum outcome outcome, const struct report *report)
 {
     struct sweep_page *page = sweep->page;
 
-    /* What is to be deleted may be gone; what is to be copied was there. */
+    /* A missing object is acceptable for a delete, but an error for a copy. */
     if (outcome != DONE && (sweep->to || report->cause != CAUSE_NOT_FOUND) &&
         page->outcome == DONE) {
         page->outcome = sweep->to ? RETRY : outcome;
@@ -112,7 +112,7 @@ on_one_copied(struct copy *copy, enum outcome outcome, const struct report *repo
     const struct sweep_one *one = (struct sweep_one *) copy;
 
     if (one->is_recent && outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
-        recent_forget(copy->place, copy->from); /* it has gone since */
+        recent_forget(copy->place, copy->from); /* deleted since the upload */
         outcome = DONE;
     }
     one_ended(one->sweep, outcome, report);
@@ -196,7 +196,7 @@ add_escaped(struct bytes *out, const char *text)
         }
 }
 
-/* Services want an MD5 of this body, whatever else they check. */
+/* Services require an MD5 of this body, even with other checksums. */
 static void
 add_md5(struct ask *ask)
 {
@@ -275,7 +275,7 @@ was_copied(const struct sweep *sweep, const char *key)
         by_number);
 }
 
-/* Those that are not spared stay in the page. */
+/* Remove the spared keys from the page. */
 static void
 forget_spared(struct sweep *sweep, struct listed_page *keys)
 {
@@ -327,7 +327,7 @@ work(struct sweep *sweep)
             ask_begin(sweep->place, &page->at[i].ask);
 }
 
-/* Where the next page begins; false if there seems to be no end. */
+/* Record where the next page begins. False if the listing seems endless. */
 static bool
 note_place(struct sweep *sweep, const struct listed_page *keys)
 {

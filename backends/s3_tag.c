@@ -1,15 +1,16 @@
 /*
- * What is believed to be at a key.  Each PUT says what it replaces, and a DELETE of a file what it removes:
+ * The expected ETag of each key. Every PUT, and every DELETE of a file, names the expected object:
  *
- *     If-None-Match: *        nothing; a DELETE says nothing then
- *     If-Match: TAG           what this handle put there last
+ *     If-None-Match: *        no object; a DELETE has no condition in this case
+ *     If-Match: TAG           the last object that this handle uploaded
  *
- * So an attempt that comes late, behind a newer one, finds something else there, and the service
- * refuses it, however late it is.  Who guessed wrong looks what is there, and does it again.
+ * So a late attempt that arrives after a newer request finds a different object, and the service
+ * refuses the attempt, however late. After a wrong guess, the caller looks up the object and tries
+ * again.
  *
- * The table never grows: what does not fit is forgotten, and believed to be nothing.  A service that
- * does not know such conditions says so, or does as if they were not there; what s3_task.c does
- * against late requests is done there, too.
+ * The table never grows: an evicted key is assumed to have no object. A service without conditional
+ * requests either refuses or ignores the conditions. The protection of s3_task.c against late
+ * requests also works with such a service.
  */
 #include "backends/s3_internal.h"
 
@@ -19,10 +20,10 @@
 enum { TAGS = 1 << 16 };
 
 struct tag {
-    uint64_t key;     /* its hash */
-    char text[40];    /* as services have it: an MD5, and the number of parts */
-    bool was_refused; /* this text, by a service that was asked to compare it */
-    bool is_doubtful; /* something may be there, whatever it is */
+    uint64_t key;     /* hash of the key */
+    char text[40];    /* the usual form: an MD5 and the number of parts */
+    bool was_refused; /* the service refused a condition with this ETag */
+    bool is_doubtful; /* an unknown object may exist */
 };
 
 static struct tag *
@@ -55,7 +56,7 @@ tag_note(struct backend *self, const char *key, const char *etag)
     tag = slot_of(self, key, &hash);
     if (length == 0 && tag->key != hash)
         return;
-    /* As Swift does of an upload: it compares with another tag than it tells. */
+    /* For a multipart object, Swift compares with a different ETag than the reported ETag. */
     if (tag->key == hash && tag->was_refused && length == strlen(tag->text) &&
         strncmp(tag->text, begin, length) == 0)
         self->is_unconditional = true;

@@ -1,17 +1,18 @@
 /*
- * A change: what it waits for, and its end.
+ * A task is a change in progress. This file has the waits and the end of a task.
  *
  *     task_claim ──▶ task_enter ──▶ task_ask, task_clear ... ──▶ task_end
  *
- * Two changes that meet, because one's path is the other's or lies above it, work one after the
- * other.  All others work side by side.
+ * Two changes run in sequence if the paths are equal or one path is above the other. All other
+ * changes run concurrently.
  *
- * What was being changed while a request had no answer is in doubt for some time (s3_doubt.c).  A PUT there
- * looks again when that time is over, and if something else is there, it is to be done again; all other
- * changes wait until then.
+ * If a request has no response, the keys being changed are in doubt for a while (s3_doubt.c). A PUT
+ * of such a key checks the object again after the doubt ends, and must be repeated if the object
+ * differs. All other changes wait until the doubt ends.
  *
- * Other workers for the same bucket know nothing of that.  So where there may be some, a change that
- * had a request without an answer ends when nothing of it can come any more, however it ends (s3_failed.c).
+ * Other workers for the same bucket know nothing of that.  So where there may be some, a change
+ * that had a request without an answer ends when nothing of it can come any more, however it ends
+ * (s3_failed.c).
  */
 #include "backends/s3_internal.h"
 
@@ -23,7 +24,7 @@
 
 enum { ONWARD_MS = 1000, ONWARD_MAX_MS = 600000 };
 
-/* ---- beginning and end ------------------------------------------------------------------------ */
+/* ---- beginning and end ---------------------------------------------------------------------- */
 
 static void
 refuse(struct change *change, const struct report *report)
@@ -113,7 +114,7 @@ task_free(struct task *task)
         doubt_begin(self, task->to);
     if (self->losses > task->losses && may_be_put) {
         tag_doubt(self, task->key);
-        folder_doubt(self, task->key, true); /* which that file may hide */
+        folder_doubt(self, task->key, true); /* the file may hide a directory */
     }
     if (task->claim.places)
         claim_drop(self->claims, &task->claim);
@@ -128,7 +129,7 @@ task_finish(struct task *task)
     task_end(task, DONE, NULL);
 }
 
-/* What OpenViking wrote there may have another key, and would be found again. */
+/* OpenViking may have stored the file under another key, and lookups would find that object. */
 static bool
 removes_theirs(struct task *task)
 {
@@ -149,7 +150,7 @@ removes_theirs(struct task *task)
 
 static void on_looked_again(struct task *);
 
-/* Nothing of it can come any more. */
+/* No late request of the task can take effect any more. */
 static void
 on_sure(struct task *task)
 {
@@ -160,7 +161,7 @@ on_sure(struct task *task)
         task_end(task, DONE, NULL);
 }
 
-/* When nothing can come any more to what it changes; 0: nothing can. */
+/* When the doubt about the task's keys ends; 0: no doubt. */
 static uint64_t
 doubt_of_task(const struct task *task)
 {
@@ -170,7 +171,7 @@ doubt_of_task(const struct task *task)
     return until_ms > to_until_ms ? until_ms : to_until_ms;
 }
 
-/* It had a request without an answer. */
+/* When the state is certain again, after a request without a response. */
 static uint64_t
 when_sure_ms(const struct task *task)
 {
@@ -202,7 +203,7 @@ task_go_onward(struct task *task, void (*step)(struct task *))
     task->onward = step;
 }
 
-/* Half of it would be worse than to wait; but not for ever. */
+/* Waiting is better than a half-done change, but only up to a deadline. */
 static bool
 goes_onward(struct task *task)
 {
@@ -230,7 +231,7 @@ task_end(struct task *task, enum outcome outcome, const struct report *report)
             path_excerpt(change->path).text, path_excerpt(change->to).text, report->text);
     may_come = outcome != DONE && (self->is_primary || self->is_shared) &&
         self->losses > task->losses &&
-        !path_is_internal(view_of(change->to ? change->to : change->path)); /* backups have none */
+        !path_is_internal(view_of(change->to ? change->to : change->path)); /* not on backups */
     due_ms = may_come ? when_sure_ms(task) : 0;
     task_free(task);
     if (may_come)
@@ -247,8 +248,8 @@ tasks_free(struct backend *self)
 }
 
 /*
- * Is what it made still there, now that nothing older can come?  The directory may have lost its marker, and
- * would go with the last thing in it.
+ * No older request can arrive now, so check that the PUT's object still exists. The parent
+ * directory may have lost the marker, and would then disappear with the last object.
  */
 static void
 on_looked_again(struct task *task)
@@ -296,7 +297,7 @@ task_when_sure(struct task *task, void (*step)(struct task *))
     task_ask(task, HTTP_HEAD, task->key, step);
 }
 
-/* ---- what it waits for --------------------------------------------------------------------------- */
+/* ---- waits ---------------------------------------------------------------------------------- */
 
 static void
 on_granted(struct claim *claim)

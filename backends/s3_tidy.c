@@ -1,13 +1,15 @@
 /*
- * Uploads that nobody went on with: most services charge for their parts until somebody ends them.
- * A writer's handle does that with its first change, and with one every some hours: with those whose note
- * (s3_upload.c) is older than a day, and then those that a crash left before they had one.
+ * Cleans up abandoned multipart uploads, because most services charge for the parts until the
+ * upload ends. A writer's handle starts a cleanup with the first change, and then with a change
+ * every few hours. The cleanup first handles uploads whose note (s3_upload.c) is older than a day,
+ * and then uploads that a crash left without a note.
  *
- *     LIST the notes ──▶ GET an old one ──▶ end its upload (s3_stale.c) ──▶ the next
- *             │         └──▶ it is no note, but hashes (s3_beside.c): HEAD their object ──▶ or is that gone?
- *             └──▶ LIST the uploads ──▶ end the old ones
+ *     LIST the notes ──▶ GET an old note ──▶ end the upload (s3_stale.c) ──▶ next note
+ *             │         └──▶ block hashes (s3_beside.c): HEAD the object ──▶ delete if obsolete
+ *             └──▶ LIST the uploads ──▶ end the old uploads
  *
- * Each list page by page.  For hashes somebody looks once a week, as most are of objects that are there.
+ * Both lists are read page by page. Block hashes are checked only once a week, because most belong
+ * to existing objects.
  */
 #include "backends/s3_internal.h"
 
@@ -24,20 +26,20 @@ enum {
     ID_BYTES = 512,
     AGAIN_HOURS = 6,
     WEEK = 7 * 24 / AGAIN_HOURS,
-    START_BYTES = 2048, /* of a note, or of hashes: who they are of */
+    START_BYTES = 2048, /* start of a note or hash object, enough to include the key */
     PAGES_MAX = 1000
 };
 
 struct tidy {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct backend *place;
     char *prefix; /* of the notes */
     struct listed_page notes;
     size_t next;
-    uint64_t version;                              /* that hashes are of */
+    uint64_t version;                              /* the version that the hashes belong to */
     char next_key[KEY_MAX + 1], next_id[ID_BYTES]; /* where the next page of uploads begins */
     bool has_more;
-    unsigned pages; /* of both, until now: a list may have no end */
+    unsigned pages; /* of both lists so far: a list may be endless */
 };
 
 void
@@ -76,7 +78,7 @@ note_read(struct view note, char **key)
     return id;
 }
 
-/* ---- without a note --------------------------------------------------------------------------- */
+/* ---- without a note ------------------------------------------------------------------------- */
 
 struct upload {
     struct tidy *tidy;
@@ -143,7 +145,7 @@ list_uploads(struct tidy *tidy)
     free(below);
 }
 
-/* ---- with a note ------------------------------------------------------------------------------ */
+/* ---- with a note ---------------------------------------------------------------------------- */
 
 static void list_notes(struct tidy *);
 static void read_next(struct tidy *);
@@ -201,7 +203,7 @@ on_note(struct ask *ask, enum outcome outcome, const struct report *report)
 
     (void) report;
     if (id && is_hashes(note_now(tidy))) {
-        tidy->version = version_of(id); /* that is in their second line */
+        tidy->version = version_of(id); /* the ETag is in the second line */
         ask_next(tidy, HTTP_HEAD, key, on_owner);
     } else if (id) {
         stale_add(tidy->place,
@@ -214,7 +216,7 @@ on_note(struct ask *ask, enum outcome outcome, const struct report *report)
     free(id);
 }
 
-/* Names of hashes begin with random digits. */
+/* Names of hash objects begin with random digits, which spread the checks over the week. */
 static bool
 is_wanted(const struct tidy *tidy, const struct listed *note)
 {
@@ -225,7 +227,7 @@ is_wanted(const struct tidy *tidy, const struct listed *note)
         (!is_hashes(name) || (turn + (uint64_t) name[0] * 16 + (uint64_t) name[1]) % WEEK == 0);
 }
 
-/* What was staged (s3_stage.c) is of a file, and no note. */
+/* A staged object (s3_stage.c) has file content and is not a note. */
 static void
 read_next(struct tidy *tidy)
 {

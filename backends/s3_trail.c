@@ -1,14 +1,14 @@
 /*
- * Whether what is read in pieces is what was put there.  An ETag is
+ * Verifies an object that is read in pieces. An ETag is
  *
- *     the MD5 of all bytes                       of an object that was put in one go
- *     the MD5 of the MD5s of its parts, "-N"     of one in N parts; its label says how large they are
+ *     the MD5 of all bytes                       for an object from a single PUT
+ *     the MD5 of the MD5s of the parts, "-N"     for N parts; the metadata has the part size
  *
- * unless the service encrypted it with a key, and then nobody can tell.
+ * unless the service encrypted the object with a key. Such an object cannot be verified.
  *
- * So whoever reads all of it, piece after piece, leaves a trail of MD5s, and the last piece tells:
- * it ends like one of a file that was replaced meanwhile, and whoever has the others begins anew.
- * Pieces that are asked for at once are answered in their order (s3_read.c).
+ * A "trail" is the running MD5 of a reader that reads the whole object in order. The last piece
+ * completes the check. After a mismatch, the last piece fails as if the file had been replaced, and
+ * the reader starts again. Concurrent reads of pieces end in order (s3_read.c).
  */
 #include "backends/s3_internal.h"
 
@@ -24,9 +24,9 @@ enum { TRAILS_MAX = 64 };
 struct trail {
     struct trail *prev, *next;
     uint64_t version, size, part_bytes;
-    uint64_t at;        /* the next piece begins there */
-    EVP_MD_CTX *part;   /* the bytes of this part so far */
-    EVP_MD_CTX *digest; /* the MD5s of the parts before; NULL: it is in one */
+    uint64_t at;        /* offset of the next piece */
+    EVP_MD_CTX *part;   /* MD5 of the current part so far */
+    EVP_MD_CTX *digest; /* MD5 of the MD5s of earlier parts; NULL: not multipart */
     char tag[S3_TAG_BYTES];
     char key[];
 };
@@ -71,7 +71,7 @@ md5_take(EVP_MD_CTX *md5, uint8_t hash[MD5_BYTES])
         memory_exhausted();
 }
 
-/* None if nobody could tell in the end. */
+/* Creates no trail if the ETag cannot be verified. */
 static void
 trail_new(struct backend *self, const char *key, const struct ask *ask, const struct entry *entry)
 {
@@ -110,7 +110,7 @@ find(const struct backend *self, const char *key, const struct reading *reading)
     return trail;
 }
 
-/* The most recently used is the last. */
+/* The most recently used trail is last. */
 static void
 make_room(struct backend *self)
 {

@@ -1,17 +1,17 @@
 /*
- * An object in parts.  What failed, or was cut by a crash, goes on from the parts that are there.
+ * Multipart uploads. After a failure or a crash, an upload resumes from the existing parts.
  *
- *     read the note ──▶ it fits: list its parts ──▶ TAKING, some parts at once ──▶ complete
- *          │                         └──▶ there is no such upload: was it completed?
- *          └──▶ another one, or none: create ──▶ write a note ──▶ TAKING
+ *     read the note ──▶ matches: list the parts ──▶ TAKING, several parts at once ──▶ complete
+ *          │                         └──▶ the upload is gone: check whether it was completed
+ *          └──▶ different or missing: create ──▶ write a note ──▶ TAKING
  *
- * The note goes when the object is there.  Who was killed after that, and does it again, has no note; so a
- * file that is older than this handle may be there already, too, if it was put shortly before.  A sealed one is sent
- * again.
+ * S3 does not report for which version of a file an upload was begun. So a separate object, the
+ * note, records the version. The note .knarr-uploads/HASH OF THE KEY has the upload id and the data
+ * needed to resume: the file's time and size, the part size, and the key.
  *
- * S3 does not tell for which version of a file an upload was begun.  So that is in an object
- * beside it, its note: .knarr-uploads/HASH OF THE KEY has the upload's name and, for whoever
- * comes to go on, the file's time and size, the size of its parts, and the key.
+ * The note is deleted when the object exists. A process that is killed afterwards repeats the PUT
+ * without a note. So a file older than this handle may already exist, if the object was uploaded
+ * shortly before the handle was opened. An encrypted file is always sent again.
  */
 #include "backends/s3_internal.h"
 
@@ -25,7 +25,7 @@
 enum { PARTS_SENT = 4 /* at once */, TRIES_MAX = 8 };
 
 struct part {
-    struct ask ask; /* first */
+    struct ask ask; /* must be first */
     struct part *prev, *next;
     struct multipart *upload;
     struct bytes bytes;
@@ -59,7 +59,7 @@ multipart_end(struct multipart *upload)
     memset(upload, 0, sizeof *upload);
 }
 
-/* One that may be complete is left alone: Swift would take the bytes away from the object. */
+/* Never abort an upload that may be complete: Swift would delete the object's bytes. */
 void
 multipart_drop(struct multipart *upload)
 {
@@ -78,7 +78,7 @@ tell(struct multipart *upload, enum outcome outcome, const struct report *report
     upload->told(upload, outcome, &told);
 }
 
-/* ---- parts ----------------------------------------------------------------------------------- */
+/* ---- parts ---------------------------------------------------------------------------------- */
 
 static void
 set_tag(struct multipart *upload, unsigned number, const char *tag)
@@ -106,7 +106,7 @@ on_part(struct ask *ask, enum outcome outcome, const struct report *report)
     tell(upload, outcome, &told);
 }
 
-/* The tag of a part is its MD5, wherever the service does not encrypt. */
+/* The ETag of a part is the part's MD5, unless the service encrypts. */
 static bool
 is_there(const struct multipart *upload, unsigned number, struct view bytes)
 {
@@ -155,7 +155,7 @@ multipart_add(struct multipart *upload, struct bytes *take)
     ask_begin(upload->place, &part->ask);
 }
 
-/* ---- completing --------------------------------------------------------------------------------- */
+/* ---- completing ----------------------------------------------------------------------------- */
 
 struct found {
     struct multipart *upload;
@@ -191,7 +191,7 @@ conclude(struct multipart *upload, const char *tag)
     tag_note(upload->place, upload->key, tag);
     snprintf(upload->tag, sizeof upload->tag, "%s", tag);
     upload->state = UPLOAD_COMPLETE;
-    if (!upload->is_there) /* else it may be of other bytes: the same file, sealed anew */
+    if (!upload->is_there) /* else the object may differ: the same file, encrypted again */
         beside_write(upload->place, upload->key, tag, &upload->blocks);
     ask_aside(upload->place, HTTP_DELETE, upload->note_key, NULL);
     tell(upload, DONE, &none);
@@ -207,7 +207,7 @@ on_completed(struct ask *ask, enum outcome outcome, const struct report *report)
 
     if (outcome == DONE) {
         xml_read(ask_answer(ask), on_element, &found);
-        if (!*found.tag) /* Ceph has an element for it, and nothing in it */
+        if (!*found.tag) /* Ceph sends an empty ETag element */
             s3_whole_tag(upload->tags, upload->part_count, found.tag);
         conclude(upload, found.tag);
     } else if (ask->http.status == 404 || ask->http.status / 100 == 2 ||
@@ -261,7 +261,7 @@ multipart_complete(struct multipart *upload)
     send_completion(upload);
 }
 
-/* ---- beginning -------------------------------------------------------------------------------------- */
+/* ---- beginning ------------------------------------------------------------------------------ */
 
 static void
 take(struct multipart *upload)
@@ -318,7 +318,7 @@ create(struct multipart *upload)
     ask_next(upload, HTTP_POST, query_of("uploads", "", (char *) NULL), on_created);
 }
 
-/* ---- was it completed? ------------------------------------------------------------------------------ */
+/* ---- checking for an earlier completion ----------------------------------------------------- */
 
 static void
 go_on(struct multipart *upload)
@@ -342,8 +342,8 @@ go_on(struct multipart *upload)
 }
 
 /*
- * Of an upload that is gone, what is known of the file must do.  One that is not may be of the same
- * file, sealed anew: that is there only if its tag says so.
+ * If the upload is gone, the file's metadata must decide. If the upload still exists, the object
+ * may be another encryption of the same file, so the ETag must match, too.
  */
 static bool
 was_made(const struct multipart *upload, const struct ask *ask)
@@ -353,7 +353,7 @@ was_made(const struct multipart *upload, const struct ask *ask)
                is_same = is_known && version_of(http_header(&ask->http, "ETag")) == version_of(tag);
 
     if (upload->is_sealed && upload->state == UPLOAD_PREPARING)
-        return false; /* with another root key all that is known is the same */
+        return false; /* another root key would give the same metadata */
     if (upload->may_be_made && upload->state == UPLOAD_PREPARING && !object_is_of_last_life(ask))
         return false;
     if (upload->is_refused && is_known && !is_same)
@@ -378,7 +378,7 @@ on_looked(struct ask *ask, enum outcome outcome, const struct report *report)
     go_on(upload);
 }
 
-/* Its answer may have been lost, and then what was to be made is there. */
+/* The response to the completion may have been lost, so check whether the object exists. */
 static void
 look(struct multipart *upload)
 {
@@ -410,7 +410,7 @@ on_parts_listed(struct ask *ask, enum outcome outcome, const struct report *repo
     }
 }
 
-/* Those behind the ones that are known: an answer has a thousand at most. */
+/* List the parts after the known parts. A response has at most a thousand parts. */
 static void
 list_parts(struct multipart *upload)
 {
@@ -424,7 +424,7 @@ list_parts(struct multipart *upload)
         on_parts_listed);
 }
 
-/* It ends with a hash, which a repeat may not know any more; parts are compared anyway. */
+/* The version ends with a hash, which a repeated PUT may lack. The parts are compared anyway. */
 static bool
 is_of_version(const struct multipart *upload, struct view note)
 {
@@ -446,7 +446,7 @@ on_note_read(struct ask *ask, enum outcome outcome, const struct report *report)
         tell(upload, outcome, report);
         return;
     }
-    if (id && !is_ours) /* of another version */
+    if (id && !is_ours) /* the note is for another version */
         stale_add(upload->place,
             &(struct stale_upload){ .key = upload->key, .id = id, .is_given_up = true });
     if (!id || !is_ours) {
@@ -458,7 +458,7 @@ on_note_read(struct ask *ask, enum outcome outcome, const struct report *report)
         return;
     }
     upload->id = id;
-    upload->may_be_made = false; /* its note is there */
+    upload->may_be_made = false; /* the note still exists */
     list_parts(upload);
 }
 

@@ -38,7 +38,7 @@ has_old_key(struct backend *self, const char *path, const char *header)
     return is_old;
 }
 
-/* What is not sealed has the size that it has. */
+/* A file without encryption keeps its stored size. */
 static enum outcome
 look_inside(struct backend *self, const char *path, struct entry *entry, struct report *report)
 {
@@ -77,7 +77,7 @@ sealed_resize(struct backend *self, const char *path, bool wants_odd, struct ent
     return DONE;
 }
 
-/* It may be replaced between two looks. */
+/* The file may be replaced between the lookup and the read of its header. */
 static enum outcome
 look(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
     struct report *report)
@@ -107,7 +107,7 @@ struct inner_listing {
     struct listing listing; /* first: the kind hands back a pointer to it */
     struct listing *outer;
     struct backend *place;
-    enum outcome outcome; /* of the first name whose size cannot be told */
+    enum outcome outcome; /* of the first name whose size cannot be determined */
     struct report report;
 };
 
@@ -152,7 +152,7 @@ sealed_list(struct backend *self, struct listing *listing)
     self->reads_kind->list(self->reads, &inner.listing);
 }
 
-/* ---- the rest is the wrapped kind's ------------------------------------------------------ */
+/* ---- calls that go to the wrapped kind --------------------------------------------------- */
 
 static void
 sealed_close(struct backend **backend)

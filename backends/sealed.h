@@ -2,28 +2,31 @@
 #define BACKENDS_SEALED_H
 
 /*
- * sealed - a place whose files are sealed (base/seal.h), and seen as if they were not.
+ * sealed - wraps a place that stores encrypted ("sealed") files (base/seal.h), and presents the
+ * files as plain. To "open" a file means to decrypt the file.
  *
- *     lookup, list    the size is that of the content
- *     read            plain bytes; or, if the reader takes them, those that are stored
- *     PUT             of plain bytes seals them; sealed ones are stored as they come
+ *     lookup, list    the size is the size of the plain content
+ *     read            plain bytes, or the stored bytes if the caller accepts them
+ *     PUT             encrypts plain bytes; stores encrypted bytes unchanged
  *
- * So a file is sealed once, by whoever has it first, and the same bytes go to all
- * places.  One that does not seal, `is_plain`, is wrapped as well: there the sealed ones
- * are opened as they come, and a file whose seal is broken does not appear.
+ * A file is thus encrypted once, by the first component that has the file, and all places get the
+ * same bytes. A place without encryption (`is_plain`) is wrapped, too. There, encrypted bytes are
+ * decrypted on arrival, and a file that fails authentication does not appear.
  *
- * With `allows_other` what is sealed and what is not may be in one place: each file
- * says itself which it is, and `is_odd` if it should be otherwise.
+ * With `allows_other`, a place may contain both encrypted and plain files. The file itself shows
+ * its form, and `is_odd` is set if the file should have the other form.
  *
- * What marks a place (actors/place.h) is left as it is.
+ * The markers of a place (actors/place.h) are never encrypted.
  */
 
 #include "backends/backend.h"
 
-/* Smaller files are always sealed as a whole: so their size need not be looked up. */
+/*
+ * Smaller files are always encrypted as a whole, so their plain size needs no read of the header.
+ */
 enum { SEGMENTS_MIN = 1 << 20 };
 
-/* The kind that wraps this one, with its name and traits. */
+/* The wrapper for a kind, with the same name and traits. */
 const struct backend_kind *sealed_kind(const struct backend_kind *);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * PUT: bytes that are not as they are to be stored are sealed, or opened, on their way.
+ * PUT: encrypts ("seals") or decrypts ("opens") bytes that do not arrive in their stored form.
  *
- * What is sealed as a whole and what in segments depends on the size.  Where nobody
- * knows that beforehand, the first bytes are kept until it is clear.
+ * The size decides whether a file is encrypted as a whole or in segments. If the size is unknown,
+ * the first bytes are buffered until the layout is clear.
  */
 #include "backends/sealed_internal.h"
 
@@ -12,7 +12,7 @@
 #include <openssl/crypto.h>
 #include <utlist.h>
 
-/* Bytes that the wrapped kind has, and still needs. */
+/* Bytes that the wrapped kind has received and still needs. */
 struct sent {
     struct sent *next;
     struct bytes bytes;
@@ -24,14 +24,14 @@ struct task {
     struct change *outer;
     struct backend *place;
     struct task *prev, *next;
-    uint64_t came;           /* bytes of the outer one */
-    size_t untold;           /* of those, not consumed yet as far as it knows */
-    struct sealing *sealing; /* or NULL: it is being opened, or not clear yet how it is sealed */
+    uint64_t came;           /* bytes received for the outer change */
+    size_t untold;           /* part of `came` not yet reported as consumed */
+    struct sealing *sealing; /* NULL: decrypting, or the layout is not clear yet */
     struct opening *opening;
-    struct bytes early; /* plain, and kept until that is clear */
+    struct bytes early; /* plain bytes, buffered until the layout is clear */
     struct bytes out;
     struct sent *sent;
-    bool *has_ended; /* set by its end while the wrapped kind works; else NULL */
+    bool *has_ended; /* set if the task ends during a call of the wrapped kind; else NULL */
 };
 
 static struct task *
@@ -53,7 +53,7 @@ drop_sent(struct task *task)
         OPENSSL_cleanse(sent->bytes.at, sent->bytes.length);
     sent->bytes.length = 0;
     if (!task->out.at)
-        task->out = sent->bytes; /* for what comes next */
+        task->out = sent->bytes; /* reuse the buffer */
     else
         bytes_free(&sent->bytes);
     free(sent);
@@ -88,7 +88,7 @@ on_ended(struct change *change, enum outcome outcome, const struct report *repor
     outer->ended(outer, outcome, report);
 }
 
-/* Once the wrapped kind has taken what became of it: nobody is to send more than it can take. */
+/* Call after the wrapped kind has consumed the output, so the caller never sends too fast. */
 static void
 tell_consumed(struct task *task)
 {
@@ -114,7 +114,7 @@ on_consumed(struct change *change, size_t bytes)
         tell_consumed(task);
 }
 
-/* What is ready goes on; false if that was the end of it. */
+/* Write the ready bytes to the wrapped kind. false: the task has ended. */
 static bool
 pass_on(struct task *task)
 {
@@ -146,7 +146,7 @@ fail(struct task *task, enum outcome outcome, const struct report *report)
     on_ended(&task->inner, outcome, report);
 }
 
-/* ---- sealing --------------------------------------------------------------------------- */
+/* ---- encryption ------------------------------------------------------------------------ */
 
 static enum seal_layout
 layout_of(const struct backend *self, uint64_t size)
@@ -180,7 +180,7 @@ seal(struct task *task, struct view plain)
 
 /* ---- a PUT ------------------------------------------------------------------------------ */
 
-/* Nothing more comes: what is left of it. */
+/* The input is complete: produce the remaining output. */
 static enum outcome
 end_bytes(struct task *task, struct report *report)
 {
@@ -192,7 +192,7 @@ end_bytes(struct task *task, struct report *report)
     return DONE;
 }
 
-/* The wrapped kind ends by itself if it knows how much comes. */
+/* The wrapped kind ends the change by itself if the size is known. */
 static void
 complete(struct task *task)
 {
@@ -225,8 +225,8 @@ begin_task(struct backend *self, struct change *change)
 
     task->inner = *change;
     task->inner.size = inner_size(self, change);
-    task->inner.expected = expected; /* about */
-    task->inner.hash = NULL;         /* it is of other bytes */
+    task->inner.expected = expected; /* an estimate */
+    task->inner.hash = NULL;         /* the hash is for the outer bytes */
     task->inner.ended = on_ended;
     task->inner.consumed = on_consumed;
     task->outer = change;

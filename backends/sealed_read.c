@@ -1,12 +1,11 @@
 /*
- * read: some bytes of the content.
+ * read: a range of the plain content. To "open" means to decrypt.
  *
- *     a small file                 read and opened at once
- *     a larger one, in segments    those that have them
- *     a larger one, as a whole     all of it, which stays until its end was read; beyond
- *                                    WHOLE_MAX it is gone through once, to see that nothing was
- *                                    changed, and after that read in parts as long as it is
- *                                    the same file
+ *     a small file                 read and decrypt at once
+ *     a larger file, in segments   read and decrypt the segments that contain the range
+ *     a larger file, as a whole    decrypt the whole file, and keep the result until its end is
+ *                                    read; above WHOLE_MAX, authenticate the file in one pass,
+ *                                    then read parts as long as the file stays the same
  */
 #include "backends/sealed_internal.h"
 
@@ -36,7 +35,7 @@ sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t of
     return outcome;
 }
 
-/* ---- as it is stored --------------------------------------------------------------------- */
+/* ---- stored bytes ------------------------------------------------------------------------ */
 
 static enum outcome
 not_sealed(const struct backend *self, const struct reading *reading, struct report *report)
@@ -61,15 +60,15 @@ read_stored(struct backend *self, struct reading *reading, struct report *report
     return sealed_resize(self, reading->path, false, &reading->entry, report);
 }
 
-/* ---- its content -------------------------------------------------------------------------- */
+/* ---- plain content ------------------------------------------------------------------------ */
 
-/* A file being read: what of it is in `scratch`, from its first byte on. */
+/* A file being read. `scratch` holds the bytes that were read, at first the start of the file. */
 struct content {
     struct backend *place;
     struct reading *reading;
     struct seal_key key;
-    uint64_t stored;  /* bytes in all */
-    uint64_t version; /* that everything must be read of */
+    uint64_t stored;  /* total stored size */
+    uint64_t version; /* every read must see this version */
 };
 
 static enum outcome
@@ -81,7 +80,7 @@ damaged(const struct content *c, struct report *report)
         path_excerpt(c->reading->path).text, why.text);
 }
 
-/* Bytes from `offset` on into the scratch. */
+/* Read the stored bytes at `offset` into the scratch buffer. */
 static enum outcome
 fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report)
 {
@@ -101,7 +100,7 @@ fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report
     return outcome;
 }
 
-/* Of plain bytes in the scratch, the first of which is the file's `from`th. */
+/* Copy the requested range from plain bytes that begin at file offset `from`. */
 static void
 hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
 {
@@ -114,7 +113,7 @@ hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
     memcpy(reading->into, plain + skipped, reading->got);
 }
 
-/* All of it is in the scratch. */
+/* The whole file is in the scratch buffer. */
 static enum outcome
 open_whole(struct content *c, struct report *report)
 {
@@ -160,7 +159,7 @@ open_segments(struct content *c, struct report *report)
     return outcome;
 }
 
-/* ---- one that is read in pieces ------------------------------------------------------------- */
+/* ---- a file that is read in pieces ---------------------------------------------------------- */
 
 void
 sealed_forget(struct backend *self)
@@ -171,7 +170,7 @@ sealed_forget(struct backend *self)
     self->opened_name = 0;
 }
 
-/* What was opened is good for this path only: versions are what the place says, and it may lie. */
+/* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
 static uint64_t
 name_of(const struct content *c)
 {
@@ -180,7 +179,7 @@ name_of(const struct content *c)
     return XXH3_64bits_withSeed(path, strlen(path), c->version ^ c->stored);
 }
 
-/* From what the piece before has opened; it is kept until the last one. */
+/* Use the content that an earlier piece has decrypted. The content is kept until the last piece. */
 static bool
 hand_over_opened(struct content *c)
 {
@@ -211,7 +210,7 @@ open_for_pieces(struct content *c, struct report *report)
     return DONE;
 }
 
-/* ---- large ones that were sealed as a whole ------------------------------------------------- */
+/* ---- large files that are encrypted as a whole ---------------------------------------------- */
 
 static bool
 is_verified(const struct content *c)
@@ -268,7 +267,7 @@ open_verified(struct content *c, struct report *report)
     return DONE;
 }
 
-/* ---- which it is --------------------------------------------------------------------------- */
+/* ---- choice of the method ------------------------------------------------------------------ */
 
 static enum outcome
 open_content(struct content *c, struct report *report)
@@ -285,7 +284,7 @@ open_content(struct content *c, struct report *report)
         return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: %s is larger than one seal can be",
             c->place->name, path_excerpt(reading->path).text);
     if (c->stored == SEAL_OVERHEAD && got == c->stored && reading->offset == 0)
-        return open_whole(c, report); /* it is empty, and yet there may be damage */
+        return open_whole(c, report); /* even an empty file may be damaged */
     if (reading->offset >= reading->entry.size || reading->length == 0)
         return DONE;
     if (c->key.segment > 0)
@@ -300,7 +299,7 @@ open_content(struct content *c, struct report *report)
     return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);
 }
 
-/* The first bytes say how it is sealed, and are often all. */
+/* The first bytes show the layout, and often contain the whole file. */
 static enum outcome
 read_content(struct backend *self, struct reading *reading, struct report *report)
 {
@@ -329,7 +328,7 @@ read_content(struct backend *self, struct reading *reading, struct report *repor
     return outcome;
 }
 
-/* Half of a header that is just being written looks damaged. */
+/* A header that is being rewritten can look damaged. */
 static bool
 is_being_renewed(const struct backend *self, const struct report *report, int tries)
 {
@@ -350,7 +349,7 @@ sealed_read(struct backend *self, struct reading *reading)
         self->reads_kind->read(self->reads, reading);
         return;
     }
-    /* Without a version in mind, whoever reads wants what is there, and not to know of others. */
+    /* Without if_version, the caller wants the current file: repeat after a CONFLICT. */
     for (int tries = 0; tries < SEALED_TRIES; tries++) {
         outcome = reading->takes_sealed ? read_stored(self, reading, &report)
                                         : read_content(self, reading, &report);

@@ -13,12 +13,12 @@ tiered_know(struct backend *self, const char *path, const struct entry *entry)
     stub_put(self, path, entry);
 }
 
-/* ---- looking and reading ---------------------------------------------------------------- */
+/* ---- lookups and reads ------------------------------------------------------------------ */
 
 /*
- * Another thread may let a file go between two looks here.  Its stub is made
- * before: so what is neither a stub nor on the disk is looked for once more.  And
- * all over again if there was a stub in between: the file has come back.
+ * Another thread may offload a file between two lookups. The stub is created first, so if the path
+ * is neither a stub nor on disk, look for the stub again. If a stub existed in between, the content
+ * has come back: repeat the whole lookup.
  */
 
 static void tiered_lookup(struct backend *, struct lookup *);
@@ -28,7 +28,7 @@ struct look {
     struct lookup lookup; /* first */
     struct backend *place;
     struct lookup *outer;
-    uint64_t returns; /* before it began */
+    uint64_t returns; /* stub_returns() before the lookup */
     struct look *prev, *next;
 };
 
@@ -83,7 +83,7 @@ tiered_lookup(struct backend *self, struct lookup *lookup)
     self->kind->lookup(self->here, &look->lookup);
 }
 
-/* No bytes are wanted of it: so it can be said here what it is. */
+/* A read that needs no bytes can be answered from the stub. */
 static bool
 wants_nothing(const struct reading *reading)
 {
@@ -111,8 +111,8 @@ read_stub(struct backend *self, struct reading *reading)
 }
 
 /*
- * The file is there, and what it was is not: backups may have it still.  A service that only fails
- * to answer has not told what is there.
+ * The file exists, but its content is unreadable; backups may still have the content. A service
+ * that only fails to answer gives no information about the file.
  */
 static bool
 is_unreadable(const struct reading *reading, enum cause cause)
@@ -124,7 +124,7 @@ struct attempt {
     struct reading reading; /* first */
     struct backend *place;
     struct reading *outer;
-    uint64_t returns; /* as of a look */
+    uint64_t returns; /* as in struct look */
     struct attempt *prev, *next;
 };
 
@@ -186,7 +186,7 @@ tiered_read(struct backend *self, struct reading *reading)
     self->kind->read(self->here, &attempt->reading);
 }
 
-/* Of a place that was closed nothing more is heard. */
+/* Requests of a closed place never complete. */
 static void
 forget_looks(struct backend *self)
 {
@@ -203,7 +203,7 @@ forget_looks(struct backend *self)
     }
 }
 
-/* ---- the rest is the wrapped kind's -------------------------------------------------------- */
+/* ---- calls that go to the wrapped kind ----------------------------------------------------- */
 
 static void
 tiered_flush(struct backend *self, struct flush *flush)
@@ -291,7 +291,7 @@ open_at_once(struct backend **backend, const struct backend_args *args, struct r
     return tiered_open(backend, args, report);
 }
 
-/* What a kind promises that keeps files on disks; the courier does not. */
+/* The traits of a kind that keeps files on disk. They do not apply to the courier. */
 #define TIERED(opener, how_it_ends)                                                               \
     {                                                                                             \
         .name = "tiered",                                                                         \

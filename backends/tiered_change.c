@@ -1,25 +1,25 @@
 /*
  * Changes of a tiered place.
  *
- * While there are no stubs, a change is the wrapped kind's alone.  Else it is a
- * task: steps on what is here, then the stubs are made to fit, then what lies
- * below a new stub is removed.
+ * Without stubs, the wrapped kind alone does a change. Otherwise, a change is a task in three
+ * phases: steps in the wrapped kind, an update of the stubs, and the removal of the remainder under
+ * a new stub.
  *
  *                      steps                      stubs                 remainders
- *     PUT, LINK        as it is                   none at the path      -
- *                                                   or in its way
- *     MKDIR            as it is                   likewise              -
- *     REMOVE(_TREE)    as it is                   none there            -
- *     RENAME           as it is                   go with it            -
- *     RENAME of a stub none at the old path,      one at `to`           at `to`
- *                        the parent is made
- *     CHMOD of a stub  none                       has the mode          -
- *     STUB             the parent is made         one at the path       at the path
- *     REMOVE below     none                       as they are           at the path
+ *     PUT, LINK        the change                 removed at the path   -
+ *                                                   and in its way
+ *     MKDIR            the change                 likewise              -
+ *     REMOVE(_TREE)    the change                 removed there         -
+ *     RENAME           the change                 moved along           -
+ *     RENAME of a stub clear the old path,        a stub at `to`        at `to`
+ *                        make the parent
+ *     CHMOD of a stub  none                       gets the mode         -
+ *     STUB             make the parent            a stub at the path    at the path
+ *     REMOVE under     none                       unchanged             at the path
  *       a stub
  *
- * So a change whose steps fail leaves the stubs as they were; and one that made a
- * stub is done, whatever becomes of a remainder, which nobody sees below it; but it says so.
+ * If a step fails, the stubs stay unchanged. A change that has created a stub succeeds even if the
+ * remainder cannot be removed, because the stub hides the remainder. The change then sets has_left.
  */
 #include "backends/tiered_internal.h"
 
@@ -35,12 +35,12 @@ struct task {
     struct change *outer;
     struct backend *place;
     struct task *prev, *next;
-    struct change steps[STEPS_MAX]; /* after this one */
-    struct lookup lookup;           /* between two of them */
-    struct report failure;          /* that it is for, if any */
+    struct change steps[STEPS_MAX]; /* the steps that follow `step` */
+    struct lookup lookup;           /* between two steps */
+    struct report failure;          /* the failure that caused the lookup, if any */
     size_t at, count;
     bool makes_stub;
-    bool is_settled; /* the stubs are as they shall be: only remainders are left */
+    bool is_settled; /* the stubs are updated: only remainders are left */
     char above[PATH_BYTES_MAX + 1];
 };
 
@@ -54,9 +54,9 @@ end(struct task *task, enum outcome outcome, const struct report *report)
     outer->ended(outer, outcome, report);
 }
 
-/* ---- stubs, when what is here has changed -------------------------------------------- */
+/* ---- the update of the stubs --------------------------------------------------------- */
 
-/* A file that stood where a directory is now. */
+/* Remove stubs at parents of the path: the parents are directories now. */
 static void
 clear_way(struct backend *self, const char *path)
 {
@@ -144,7 +144,10 @@ add_remainders(struct task *task)
             .path = outer->kind == RENAME ? outer->to : outer->path });
 }
 
-/* Who lists a directory that moves sees it with its stubs, before or after; if it moves in one step at all. */
+/*
+ * A listing sees a renamed directory together with its stubs, before or after the rename. This
+ * holds only if the rename is atomic.
+ */
 static void
 begin_step(struct task *task)
 {
@@ -153,7 +156,7 @@ begin_step(struct task *task)
 
     if (moves_stubs)
         stubs_hold();
-    place->kind->begin(place->here, &task->step); /* has ended the task, maybe */
+    place->kind->begin(place->here, &task->step); /* may end the task */
     if (moves_stubs)
         stubs_release();
 }
@@ -189,7 +192,7 @@ look_at(struct task *task, const char *path,
     task->place->kind->lookup(task->place->here, &task->lookup);
 }
 
-/* A directory that has moved although that failed takes its stubs along. */
+/* If the directory has moved although the RENAME failed, the stubs move, too. */
 static void
 on_looked_after(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
@@ -224,7 +227,7 @@ on_step(struct change *step, enum outcome outcome, const struct report *report)
         end(task, outcome, report);
 }
 
-/* The parent of a stub, with the usual mode, unless there is one. */
+/* Create the parent of a stub with the default mode, unless the parent exists. */
 static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
@@ -257,7 +260,7 @@ check(struct backend *self, const struct change *change, bool is_stub, struct re
     struct change known = *change;
 
     if (change->kind == STUB)
-        known.kind = CHMOD; /* which takes the same paths */
+        known.kind = CHMOD; /* CHMOD accepts the same paths */
     if (change_check(self->name, &known, report) != DONE)
         return REFUSED;
     if (change->kind == REMOVE && stubs_are_below(self, change->path))
@@ -289,7 +292,7 @@ begin_task(struct backend *self, struct change *change, bool is_stub)
     }
 }
 
-/* What lies below the stub, if it is still the one that is meant. */
+/* Remove the remainder under a stub, if the stub still refers to the expected content. */
 static void
 begin_tidying(struct backend *self, struct change *change)
 {
@@ -326,7 +329,7 @@ tiered_begin(struct backend *self, struct change *change)
 
 /* ---- the bytes of a PUT --------------------------------------------------------------------- */
 
-/* What the wrapped kind knows it as. */
+/* The change as the wrapped kind knows it. */
 static struct change *
 step_of(struct backend *self, struct change *change)
 {

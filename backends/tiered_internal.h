@@ -4,36 +4,35 @@
 /*
  * tiered_internal - shared by
  *
- *     tiered.c         the handle, and what is looked up and read
- *     tiered_change.c  changes, of what is here and of stubs
- *     tiered_list.c    a directory's names, from both
+ *     tiered.c         the handle, lookups and reads
+ *     tiered_change.c  changes of stored files and of stubs
+ *     tiered_list.c    listings that merge stored files and stubs
  *     tiered_stubs.c   the stubs
  *
- * The stubs are the files of a memory store, each with its size and the name of
- * its content as its bytes: so they are found, listed and renamed with their
- * directories by what does that for files.
+ * The stubs are files in a memory store. Each file contains the size and the id of the content. The
+ * code for memory files thus finds and lists stubs, and renames them with their directories.
  */
 
 #include "backends/tiered.h"
 
-struct task; /* a change that takes more than one step, or changes stubs, too */
+struct task; /* a change that takes several steps, or also changes stubs */
 struct look;
 struct attempt;
 struct merging;
 
 struct backend {
     char *name;
-    const struct backend_kind *kind; /* of what is here */
+    const struct backend_kind *kind; /* the wrapped kind */
     struct backend *here;
     struct backend *stubs;
     struct courier *courier;
     struct task *tasks;
-    struct look *looks;       /* under way, as are those below */
-    struct attempt *attempts; /* to read */
+    struct look *looks;       /* in progress, like the next two */
+    struct attempt *attempts; /* reads */
     struct merging *mergings; /* pages of directories */
     /*
-     * Trees are removed and moved piece by piece here, so a failure may leave a stub whose directory
-     * has gone: then what has stubs below it is one.
+     * The wrapped kind removes and moves trees piece by piece, so a failure may leave a stub
+     * without its directory. A path with stubs below then counts as a directory.
      */
     bool is_in_pieces;
 };
@@ -42,27 +41,30 @@ void tiered_begin(struct backend *, struct change *);
 void tiered_write(struct backend *, struct change *, const void *bytes, size_t length);
 void tiered_finish(struct backend *, struct change *);
 void tiered_cancel(struct backend *, struct change *);
-void tasks_forget(struct backend *); /* of a place that was closed */
+void tasks_forget(struct backend *); /* after the place was closed */
 
 /* tiered_list.c */
 void tiered_list(struct backend *, struct listing *);
-void mergings_forget(struct backend *); /* of a place that was closed */
+void mergings_forget(struct backend *); /* after the place was closed */
 
-/* tiered_stubs.c: all of them end at once. */
-void stubs_hold(void); /* none comes, goes or moves until as many releases */
+/* tiered_stubs.c: all functions end at once. */
+void stubs_hold(void); /* freeze the stubs until the matching release; calls may nest */
 void stubs_release(void);
 enum outcome stubs_open(struct backend *, const char *place, struct report *);
 void stubs_close(struct backend *);
 bool stubs_are_none(const struct backend *);
-bool stub_find(const struct backend *, const char *path, struct entry *); /* a file's */
-/* Another number each time that the content of a stub at the path, and now and then of another, came back. */
+bool stub_find(const struct backend *, const char *path, struct entry *); /* finds files only */
+/*
+ * A number that changes whenever the content of a stub at the path comes back. Other paths
+ * sometimes change the number, too.
+ */
 uint64_t stub_returns(const char *path);
 void stub_put(struct backend *, const char *path, const struct entry *);
-/* Any change but PUT and LINK; what is empty after it goes, too. */
+/* Apply any change except PUT and LINK. Directories that become empty are removed. */
 void stubs_change(struct backend *, enum change_kind, const char *path, const char *to,
     uint32_t mode);
 bool stubs_are_below(const struct backend *, const char *path);
-/* Is it a directory because of them? */
+/* Is the path a directory because of the stubs below? */
 bool stubs_make_directory(const struct backend *, const char *path, struct entry *);
 struct names {
     struct name {
@@ -74,7 +76,10 @@ struct names {
 };
 void names_add(struct names *, const char *name, const struct entry *);
 void names_free(struct names *);
-/* Those in a directory, and where they make directories, these, in byte order; at least `limit`, or all. */
+/*
+ * List the stubs in a directory, and the directories that stubs imply, in byte order. Returns at
+ * least `limit` names, or all.
+ */
 void stubs_list(const struct backend *, const char *path, const char *after, size_t limit,
     struct names *);
 

@@ -1,12 +1,12 @@
 /*
- * A page of what is here and of stubs, merged by name.
+ * One page of a listing: the wrapped kind's entries and the stubs, merged by name.
  *
- * Each page of stubs has as many as the whole page may have, or all that there
- * are: so no name of the other list is told before a stub that comes first.
+ * The list of stubs has at least as many names as the page, or all stubs. No name of the wrapped
+ * kind is therefore reported before a stub that sorts earlier.
  *
- * Where what is here ends at once, no stub comes or goes meanwhile.  Else the
- * stubs are looked at before and after: a file that leaves is here or a stub
- * then, one that comes back was a stub before.
+ * If the wrapped kind ends at once, the stubs are frozen during the listing. Otherwise, the stubs
+ * are listed before and after. A file whose content leaves is then stored or a stub, and a file
+ * whose content comes back was a stub before.
  */
 #include "backends/tiered_internal.h"
 
@@ -17,11 +17,11 @@
 #include <string.h>
 #include <utlist.h>
 
-/* As they are asked, each list that has the name of an earlier one adds nothing. */
+/* In order of precedence: for equal names, the earlier list wins. */
 enum source { STUBS_AFTER, HERE, STUBS_BEFORE, SOURCES };
 
 struct merging {
-    struct listing listing; /* first: of what is here */
+    struct listing listing; /* first; lists the wrapped kind */
     struct listing *outer;
     struct backend *place;
     struct names names[SOURCES];
@@ -56,7 +56,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     names_add(&((struct merging *) listing)->names[HERE], name, entry);
 }
 
-/* The first name that any list has from there on; NULL: none has. */
+/* The smallest name at the current positions of the lists. NULL: all lists are exhausted. */
 static const char *
 first_name(const struct merging *merging, const size_t at[SOURCES])
 {
@@ -71,7 +71,7 @@ first_name(const struct merging *merging, const size_t at[SOURCES])
     return first;
 }
 
-/* Passes it in each list.  A directory that is here is that, whatever stubs are in it. */
+/* Skip the name in each list. A stored directory wins over a directory that stubs imply. */
 static const struct entry *
 take(const struct merging *merging, size_t at[SOURCES], const char *name)
 {
@@ -89,7 +89,10 @@ take(const struct merging *merging, size_t at[SOURCES], const char *name)
     return taken;
 }
 
-/* True if some are left.  Behind the last that is told of what is here, more of that may come. */
+/*
+ * Report the names; true if more remain. If the wrapped kind has more pages, stop after its last
+ * name, because its next names are unknown.
+ */
 static bool
 tell(const struct merging *merging)
 {
@@ -129,7 +132,7 @@ on_ended(struct listing *listing, enum outcome outcome, const struct report *rep
     outer->ended(outer, outcome, report);
 }
 
-/* A stub is at the path, or above it. */
+/* Is there a stub at the path or at a parent? */
 static bool
 ends_in_a_stub(const struct backend *self, const char *path)
 {

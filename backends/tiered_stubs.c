@@ -12,10 +12,10 @@ enum { DIRECTORY_MODE = 0755 };
 
 extern const struct backend_kind backend_memory;
 
-/* Of all places: there is one in a server. */
+/* One lock for all places: a server has only one tiered place. */
 static pthread_mutex_t still = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
 
-struct stub { /* what a file of the store has in it */
+struct stub { /* the content of a file in the memory store */
     uint64_t size, kept;
 };
 
@@ -48,7 +48,7 @@ stubs_release(void)
     pthread_mutex_unlock(&still);
 }
 
-/* ---- one -------------------------------------------------------------------------- */
+/* ---- one stub --------------------------------------------------------------------- */
 
 struct finding {
     struct reading reading; /* first: the store hands back a pointer to it */
@@ -111,7 +111,7 @@ stub_put(struct backend *self, const char *path, const struct entry *entry)
     stubs_release();
 }
 
-/* By the hashes of their paths; of all places, too. */
+/* Counters by the hash of the path, also shared by all places. */
 static _Atomic uint64_t returns[256];
 
 static _Atomic uint64_t *
@@ -126,9 +126,9 @@ stub_returns(const char *path)
     return *returns_of(path);
 }
 
-/* ---- many ------------------------------------------------------------------------- */
+/* ---- many stubs ------------------------------------------------------------------- */
 
-/* Directories that have no stubs any more say nothing. */
+/* Remove parent directories that no longer contain stubs. */
 static void
 drop_empty(struct backend *self, const char *path)
 {
@@ -143,7 +143,7 @@ drop_empty(struct backend *self, const char *path)
         directory[above.length] = '\0';
         if (stub_find(self, directory, &entry))
             return;
-        backend_memory.begin(self->stubs, &change); /* refused if something is in it */
+        backend_memory.begin(self->stubs, &change); /* refused if not empty */
     }
 }
 
@@ -197,7 +197,7 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
     ((struct page *) listing)->names->has_more = outcome == DONE && listing->has_more;
 }
 
-/* Directories of the store come, too: they are told by their entries. */
+/* The page includes the store's directories; the entry tells the type. */
 static void
 list_page(const struct backend *self, const char *path, const char *after, size_t limit,
     struct names *names)
@@ -250,7 +250,7 @@ stubs_make_directory(const struct backend *self, const char *path, struct entry 
     return true;
 }
 
-/* What a page has to tell goes from one list to the other. */
+/* Move the page's stubs and implied directories to `names`. */
 static void
 keep_some(const struct backend *self, const char *path, struct names *page, struct names *names)
 {

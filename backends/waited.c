@@ -11,10 +11,10 @@ enum { DESCRIPTORS = 8 };
 struct backend {
     const struct backend_kind *kind;
     struct backend *inner;
-    struct waiting *puts; /* under way */
+    struct waiting *puts; /* in progress */
 };
 
-/* How a request ended, and whether. */
+/* Whether and how a request has ended. */
 struct answer {
     bool has_ended;
     enum outcome outcome;
@@ -119,14 +119,14 @@ waited_write(struct backend *self, struct change *change, const void *bytes, siz
     uint64_t before = waiting->consumed;
 
     waiting->given += length;
-    if (!waiting->answer.has_ended) /* else another request's turn ended it */
+    if (!waiting->answer.has_ended) /* else the change ended during another request */
         self->kind->write(self->inner, &waiting->inner, bytes, length);
     while (!waiting->answer.has_ended &&
         (waiting->consumed < waiting->given || waiting->given == change->size))
         backend_turn(self->kind, self->inner);
     before = waiting->consumed - before;
     if (before > 0 && change->consumed)
-        change->consumed(change, (size_t) before); /* may call finish, which ends it */
+        change->consumed(change, (size_t) before); /* may call finish, which ends the PUT */
     waiting = find(self, change);
     if (waiting && waiting->answer.has_ended)
         tell(self, waiting);
@@ -156,7 +156,7 @@ waited_cancel(struct backend *self, struct change *change)
 /* ---- the rest ------------------------------------------------------------------------------ */
 
 struct flushing {
-    struct flush inner; /* first, as in those below */
+    struct flush inner; /* first, also in the structs below */
     struct answer answer;
 };
 
@@ -295,7 +295,7 @@ open_as(const struct backend_kind *kind, struct backend **backend, const struct 
     return outcome;
 }
 
-/* A kind's open() is not told which kind it is of; so each has one of its own. */
+/* open() has no argument for the kind, so every wrapped kind needs its own function. */
 enum { SLOTS = 8 };
 
 static const struct backend_kind *wrapped[SLOTS];

@@ -2,18 +2,18 @@
 #define BACKENDS_WAITED_H
 
 /*
- * waited - a kind that ends its requests later, for those who want them ended at once.
+ * waited - a blocking wrapper for a kind that ends its requests later.
  *
- * Every call works through what is under way until its own request has ended.  So nothing but one
- * request after the other gets done: good for a look at a place, a probe, a primary; not for a backlog.
+ * Every call drives the backend until its own request has ended. Requests therefore run one after
+ * the other. The wrapper suits a check of a place, a probe or a primary, but not a backlog.
  */
 
 #include "backends/backend.h"
 
-/* The kind itself if it ends at once. */
+/* Returns the kind itself if the kind ends requests at once. */
 const struct backend_kind *waited_kind(const struct backend_kind *);
 
-/* For who has several requests under way: sleep until there is something to do for them, and do it. */
+/* For callers with several requests in progress: sleep until there is work, and do the work. */
 void backend_turn(const struct backend_kind *, struct backend *);
 
 #endif

@@ -49,7 +49,7 @@ on_end(void *context, const char *name)
     struct reading *self = context;
 
     (void) name;
-    if (self->is_stopped) /* the end of an empty element is told all the same */
+    if (self->is_stopped) /* expat still reports the end of an empty element */
         return;
     *bytes_more(&self->text, 1) = '\0';
     self->element(self->context, self->path, self->text.at);
@@ -93,7 +93,7 @@ xml_read(struct view document, void (*element)(void *, const char *, char *), vo
     XML_SetElementHandler(self.parser, on_begin, on_end);
     XML_SetCharacterDataHandler(self.parser, on_text);
     XML_SetStartDoctypeDeclHandler(self.parser, on_doctype);
-    do { /* its lengths are ints */
+    do { /* expat takes the length as an int */
         const size_t part = document.length < STEP ? document.length : STEP;
 
         is_right = XML_Parse(self.parser, document.at, (int) part, part == document.length) ==

@@ -2,19 +2,19 @@
 #define BACKENDS_XML_H
 
 /*
- * xml - what a service answers, element by element.
+ * xml - parses the response of a service, element by element.
  *
  *     <List><Item><Key>a</Key></Item></List>
  *         ──▶ "List/Item/Key" "a"    "List/Item" ""    "List" ""
  *
- * An element is told at its end, with the text that was in itself.  Blanks may be in front, which keep a
- * connection alive while a service works.  A document type, which may
- * define entities, is refused, as is whatever is deeper or longer than a service has reason to be.
+ * The callback runs at the end of an element and gets the element's own text. Leading white space
+ * is allowed: a busy service sends blanks to keep the connection alive. A document type is refused,
+ * because it may define entities. Unreasonably deep or long elements are refused, too.
  */
 
 #include "base/view.h"
 
-/* False if it is no such document; what was told before that was in it. */
+/* False if the document is invalid. Elements before the error have already been reported. */
 bool xml_read(struct view document, void (*element)(void *context, const char *path, char *text),
     void *context);
 
