@@ -21,6 +21,7 @@
 
 #include "actors/recovery_internal.h"
 
+#include "actors/marker.h"
 #include "actors/redirectmap.h"
 #include "backends/waited.h"
 #include "base/log.h"
@@ -92,19 +93,31 @@ is_changed(const struct maps *self, const char *path)
     return json_object_get(self->changed, path_name(view_of(path)).at);
 }
 
+/* An empty mount point says nothing about the files of a backup. */
+static bool
+open_backup(const struct journal_backup *backup, struct backend **backend)
+{
+    const struct backend_kind *kind = waited_kind(backup->kind);
+    struct backend_args args = backup->args;
+    struct report report;
+    struct entry marker;
+
+    args.is_reader = true;
+    return kind->open(backend, &args, &report) == DONE &&
+        (!backup->is_marked ||
+            backend_look(kind, *backend, PLACE_MARKER, &marker, &report) == DONE);
+}
+
 /* If the catalog lists the path as pending, the backup's file does not count. */
 static struct looking
 look_at_backup(struct maps *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     const struct backend_kind *kind = waited_kind(backup->kind);
-    struct backend_args args = backup->args;
     struct catalog_lag lag;
-    struct report report;
 
-    args.is_reader = true;
     if (!self->backups[b] && !self->is_down[b])
-        self->is_down[b] = kind->open(&self->backups[b], &args, &report) != DONE;
+        self->is_down[b] = !open_backup(backup, &self->backups[b]);
     if (self->is_down[b])
         return (struct looking){ .outcome = RETRY };
     if (catalog_lag_get(self->journal->catalog, self->journal->ids[b], path, &lag))

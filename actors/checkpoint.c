@@ -113,6 +113,7 @@ checkpoint_begin(struct journal *self)
     self->pending_seq = self->next_seq - 1;
     self->dirty_ms = 0;
     self->has_maps = false;
+    rollback_note_primary(self);
     journal_flush(self, TICKET_CHECKPOINT);
 }
 
@@ -135,6 +136,8 @@ complete(struct journal *self, struct report *report)
 
     arrange_commits(self);
     maps_commit(self);
+    if (outcome == DONE)
+        outcome = rollback_commit(self, report);
     if (outcome == DONE)
         outcome = catalog_checkpoint(self->catalog, self->pending_seq, report);
     if (outcome != DONE)

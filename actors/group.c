@@ -192,6 +192,7 @@ group_commit(struct journal *self)
     DL_FOREACH_SAFE(self->group, op, next)
     {
         DL_DELETE(self->group, op);
+        self->durable_seq = op->seq;
         apply_promised(self, op);
     }
 }

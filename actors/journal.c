@@ -147,7 +147,7 @@ on_applied(void *arg, struct envelope *envelope)
     const struct message_applied *m = &envelope_message(envelope)->applied;
     struct journal *self = arg;
 
-    if (m->store > self->backup_count || moves_applied(self, m))
+    if (m->store > self->backup_count || rollback_applied(self, m) || moves_applied(self, m))
         return;
     if (m->store > 0)
         backup_applied(self, m);
@@ -369,6 +369,8 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->primary_kind = a->primary_kind;
     self->primary = a->primary;
     self->loan = a->loan;
+    /* With is_careless, a power cut may shorten the journal. */
+    self->rollback.is_on = a->is_marked && !a->primary.is_careless;
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
     self->is_successor = a->is_successor;

@@ -48,10 +48,12 @@ struct journal_args {
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups during recovery */
     struct loan *loan;           /* the handle of the primary's store; or NULL */
+    bool is_marked;              /* the primary has a marker */
     struct journal_backup {
         const char *name;
         const struct backend_kind *kind;
         const char *place_id; /* from the place's marker, or "" */
+        bool is_marked;       /* a place without a marker is not this backup */
         bool receives;
         bool serves_reads;
         bool has_history;         /* gets files that are older than the backup */

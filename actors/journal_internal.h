@@ -8,6 +8,7 @@
  *     group.c           records that are made durable together
  *     promises.c        from a COMMIT to its record, and the primary's answer
  *     checkpoint.c      releasing old records
+ *     rollback.c        older copies of places
  *     recovery_open.c   opening the journal's state at a start
  *     recovery.c        recovery: the cases and their actions
  *     versions.c        the newest change of each path
@@ -145,6 +146,12 @@ struct older {
     uint64_t files, than_seq; /* the files are older than this change; 0: none is omitted */
 };
 
+/* The last write of the primary's highest change. */
+struct rollback {
+    uint64_t attempt, seq;
+    bool is_on, is_written;
+};
+
 struct journal {
     struct host *host;
     const struct conf *conf;
@@ -165,6 +172,7 @@ struct journal {
     struct catalog *catalog;
     struct ledger *ledger;
     uint64_t next_seq;
+    uint64_t durable_seq; /* the highest change that a start would find */
     uint64_t next_own;
     uint64_t epoch; /* new for each start and each reload */
 
@@ -195,6 +203,7 @@ struct journal {
     uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
 
     uint64_t spared; /* backups that are not compared or read in this run; see recovery.c */
+    struct rollback rollback;
     struct moves moves;
     struct arranging arranging;
     struct redo *redo;     /* the recovery in progress, or NULL */
@@ -249,6 +258,12 @@ void version_note(struct journal *, const struct op *);
  * body stays empty if the file is small or the hash is unknown.
  */
 void version_tell_hash(struct journal *, const char *path, uint64_t size, struct body *);
+
+/* rollback.c */
+void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
+bool rollback_applied(struct journal *, const struct message_applied *); /* false: another change */
+enum outcome rollback_commit(struct journal *, struct report *);         /* after that flush */
+void rollback_check_backup(struct journal *, unsigned backup, uint64_t marked_seq);
 
 /* checkpoint.c */
 void on_finish(void *, struct envelope *);

@@ -97,7 +97,7 @@ judge_unmarked(const struct question *q, bool has_others, struct report *report)
 {
     const char *name = q->backup->name;
 
-    if (q->backup->id[0])
+    if (q->backup->id[0] || q->backup->may_be_marked)
         return AWAY("there is nothing of '%s' at %.200s. Is the disk mounted? For a new disk: "
                     "knarr accept %s",
             name, q->where, name);
@@ -114,21 +114,25 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
 {
     const struct marker *found = q->found;
     const char *name = q->backup->name;
-    char time[TIME_BYTES];
+    const struct life *life = marker_last_life(&q->known->primary);
+    const uint64_t since = life ? life->since : 0;
+    char time[TIME_BYTES], ours[2 * COUNT_BYTES] = "has fewer";
 
     switch (compare(&q->known->primary, found)) {
     case SAME_LINE: return verdict;
     case BACKUP_IS_AHEAD:
-        AWAY("'%s' has changes up to %" PRIu64 " (%s), this primary only up to %" PRIu64
-             ": it was set back. Get them: knarr restore %s --newer. Give them up: knarr "
-             "accept %s",
-            name, found->seq, print_time(found->used_s, time),
-            marker_last_life(&q->known->primary)->since, name, name);
+        if (since < found->seq) /* without the journal, the number is unknown */
+            snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
+        AWAY("'%s' has changes up to %" PRIu64 " (%s), this primary %s: it was set back. Get them: "
+             "knarr restore %s --newer. Give them up: knarr accept %s",
+            name, found->seq, print_time(found->used_s, time), ours, name, name);
         return IS_AHEAD;
     case FORKED: break;
     }
-    return AWAY("another server wrote to '%s' since %s. Stop it, then say knarr accept %s", name,
-        print_time(found->used_s, time), name);
+    return AWAY("another server wrote to '%s' since %s. Stop it, then say knarr accept %s. If this "
+                "primary was set back instead, first stop this server and say knarr restore %s "
+                "--newer",
+        name, print_time(found->used_s, time), name, name);
 }
 
 /* The marker is from this workspace, or from an earlier release. */
@@ -219,12 +223,26 @@ is_last(const struct known_primary *known, const struct life *last)
     return !last || last->id == known->life || last->id == known->next_life;
 }
 
+/* Lives tell two runs apart.  Within a run, the highest change tells. */
+static enum primary_verdict
+judge_age(const struct known_primary *known, const struct place *place)
+{
+    if (known->life == 0)
+        return GO_ON;
+    if (!is_last(known, marker_last_life(&place->marker)))
+        return marker_find_life(&place->marker, known->life) ? SET_ASIDE : STOP;
+    if (place->has_seq && place->seq > known->last_seq)
+        return SET_ASIDE;
+    return place->has_seq && place->seq < known->least_seq ? STOP : GO_ON;
+}
+
 enum primary_verdict
 judge_primary(const struct known_primary *known, const char *where, const struct place *place,
     struct report *report)
 {
     const struct marker *found = &place->marker;
     const char *backup = known->backup ? known->backup : "NAME";
+    enum primary_verdict by_age;
 
     if (found->name[0])
         return STOPPED(
@@ -242,10 +260,9 @@ judge_primary(const struct known_primary *known, const char *where, const struct
             "at %.200s are other files than before. Correct the path, or take them: knarr "
             "accept primary",
             where);
-    if (known->life == 0 || is_last(known, marker_last_life(found)))
-        return GO_ON;
-    if (marker_find_life(found, known->life))
-        return SET_ASIDE;
+    by_age = judge_age(known, place);
+    if (by_age != STOP)
+        return by_age;
     return STOPPED("the files at %.200s are older than the journal: was a snapshot restored? Add "
                    "what backups have since: knarr restore %s --newer. Go on as it is: knarr "
                    "accept primary",

@@ -23,6 +23,7 @@ struct known_places {
     struct known_place {
         char name[MARKER_NAME_BYTES];
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
+        bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
     } backups[BACKUPS_MAX];
 };
 
@@ -43,6 +44,8 @@ struct known_primary {
     char id[PLACE_ID_BYTES]; /* "": an earlier release, which did not save the id */
     uint64_t life;           /* of the last run */
     uint64_t next_life;      /* of a start that may have been interrupted; else equal to life */
+    uint64_t last_seq;       /* the end of the journal */
+    uint64_t least_seq;      /* the files had this change at the last checkpoint */
     const char *backup;      /* for messages: a backup that may have the files; or NULL */
 };
 

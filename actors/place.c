@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -119,6 +120,19 @@ on_flushed(struct flush *flush, enum outcome outcome, const struct report *repor
 }
 
 static enum outcome
+read_seq(const struct backend_kind *kind, struct backend *backend, struct place *place,
+    struct report *report)
+{
+    char text[32] = "", *end;
+    size_t got;
+    const enum outcome outcome = get(kind, backend, PLACE_SEQ, text, sizeof text - 1, &got, report);
+
+    place->seq = strtoull(text, &end, 10);
+    place->has_seq = got > 0 && end > text && *end == '\n';
+    return outcome;
+}
+
+static enum outcome
 look(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     struct place *place, struct report *report)
 {
@@ -128,6 +142,8 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
 
     *place = (struct place){ .is_empty = true };
     outcome = marker_read(kind, backend, &place->marker, report);
+    if (outcome == DONE && args->is_primary)
+        outcome = read_seq(kind, backend, place, report);
     if (outcome != DONE)
         return outcome;
     outcome = get(kind, backend, GUARD, guard, sizeof guard, &got, report);

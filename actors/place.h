@@ -5,6 +5,7 @@
  * place - the files that identify a place and its owner.
  *
  *     /.knarr-place        the marker: the owner of the place (actors/marker.h)
+ *     /.knarr-place-seq    only on the primary: its highest change (actors/rollback.c)
  *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
  *
  * Backend kinds that lose their files at a restart have no marker. But a worker may serve such a
@@ -14,12 +15,17 @@
 
 #include "actors/marker.h"
 
+#define PLACE_SEQ PLACE_MARKER "-seq"
+#define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
+
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
 enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_SEALED, SHAPE_MIXED };
 
 struct place {
     struct marker marker;
     bool is_empty; /* has only knarr's own files and the files that systems put on every disk */
+    bool has_seq;  /* a primary with a complete PLACE_SEQ */
+    uint64_t seq;  /* from that file */
     enum shape shape;
     bool has_other_key; /* encrypted with an unknown key */
     bool has_old_guard; /* encrypted with a retired root key */

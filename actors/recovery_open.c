@@ -6,6 +6,7 @@
 
 #include "actors/recovery_internal.h"
 
+#include "actors/place.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -25,8 +26,10 @@ enum { WHOLE_NAME_BYTES = 32 };
 enum outcome
 journal_expect_restored(struct catalog *catalog, struct report *report)
 {
-    const enum outcome outcome = catalog_set_number(catalog, RESTORED, 1, report);
+    enum outcome outcome = catalog_set_number(catalog, RESTORED, 1, report);
 
+    if (outcome == DONE)
+        outcome = catalog_set_number(catalog, PRIMARY_SEQ, 0, report);
     return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
                            : outcome;
 }
@@ -330,8 +333,9 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    self->next_seq =
-        1 + (found.last_seq > self->checkpoint_seq ? found.last_seq : self->checkpoint_seq);
+    self->durable_seq =
+        found.last_seq > self->checkpoint_seq ? found.last_seq : self->checkpoint_seq;
+    self->next_seq = self->durable_seq + 1;
     if (self->next_seq < self->redo->least_seq)
         self->next_seq = self->redo->least_seq;
     LOG(INFO, "journal_read",

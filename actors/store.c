@@ -204,7 +204,6 @@ flush_is_due(const struct store *self)
 void
 store_flush(struct store *self)
 {
-    place_note_highest(self, false);
     self->is_flushing = true;
     self->has_unlogged = false;
     seqs_swap(&self->applied, &self->flushing);
@@ -238,6 +237,8 @@ store_settled(void *arg)
         return;
     if (self->stagings && stagings_work(self->stagings))
         host_wake_at(self->host, clock_ms());
+    if (!self->is_flushing)
+        place_tend_marker(self, false);
     intake_work(self);
     if (!self->is_flushing && flush_is_due(self))
         store_flush(self);
@@ -253,6 +254,8 @@ store_settled(void *arg)
         host_wake_at(self->host, intake_due_ms(self->intake));
     if (self->places && self->backend && !self->is_flushing)
         host_wake_at(self->host, self->watch_ms);
+    if (!self->is_flushing && place_marker_due_ms(self) != UINT64_MAX)
+        host_wake_at(self->host, place_marker_due_ms(self));
 }
 
 /* ---- beginning and end --------------------------------------------------------------- */
@@ -296,7 +299,7 @@ store_close(void *arg)
     if (self->stagings)
         stagings_stop(self->stagings);
     intake_stop(self);
-    place_note_highest(self, true);
+    place_tend_marker(self, true);
     if (self->loan)
         self->loan->backend = NULL;
     self->kind->close(&self->backend);

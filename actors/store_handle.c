@@ -86,7 +86,8 @@ handle_tell_reached(struct store *self)
     host_post(self->host, "journal",
         &(struct message){
             .tag = REACHED,
-            .reached = { view_of(self->opened.name), view_of(self->opened.place), view_of(reason) },
+            .reached = { view_of(self->opened.name), view_of(self->opened.place), view_of(reason),
+                self->marked_seq },
         },
         NULL);
 }

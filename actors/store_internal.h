@@ -74,8 +74,10 @@ struct store {
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups on the primary */
     struct marker *marker;       /* the place's marker, as last written; NULL: not judged yet */
-    struct marking *marking;     /* the write of the marker in progress, or NULL */
+    struct marking *marking;     /* the read or write of the marker in progress, or NULL */
     uint64_t marking_next_ms;    /* the earliest time for the next marker */
+    uint64_t checking_ms;        /* the time to read the marker again, even without a change */
+    uint64_t marked_seq;         /* the highest change, according to the marker at the place */
     uint64_t highest;            /* the highest seq applied at the place */
 
     struct report down; /* why the handle is missing or not trusted */
@@ -175,9 +177,10 @@ void intake_stop(struct store *); /* before the handle is closed */
 enum outcome place_check(struct store *, struct report *);
 /* Does the path still lead to the open directory? If not, `down` has the reason. */
 bool place_is_there(struct store *);
-/* Write the highest applied seq to the marker, periodically and at the end. */
-void place_note_highest(struct store *, bool is_last);
-void place_forget_marking(struct store *); /* when the handle is closed */
+/* Check the marker, and write the highest applied change there: when due, and at the end. */
+void place_tend_marker(struct store *, bool is_last);
+uint64_t place_marker_due_ms(const struct store *); /* in clock_ms(); UINT64_MAX: never */
+void place_forget_marking(struct store *);          /* when the handle is closed */
 
 /* store_handle.c */
 enum outcome handle_open(struct store *, struct report *);

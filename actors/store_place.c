@@ -16,8 +16,9 @@
 #include <string.h>
 
 enum {
-    WATCH_MS = 60000,   /* between two checks of the path of an open directory */
-    MARKING_MS = 10000, /* between two markers that differ in the highest change only */
+    WATCH_MS = 60000,        /* between two checks of an open place */
+    MARKING_MS = 10000,      /* between two markers that differ only in the highest change */
+    MARKING_LOCAL_MS = 1000, /* the same in a directory */
 };
 
 /* Markers and guards bypass encryption. */
@@ -180,7 +181,8 @@ judge(struct store *self, struct report *report)
         return outcome;
     free(self->marker);
     self->marker = memory_copy(&place.marker, sizeof place.marker);
-    self->marking_next_ms = clock_ms() + MARKING_MS;
+    self->marked_seq = place.marker.seq;
+    self->checking_ms = clock_ms() + WATCH_MS;
     memcpy(known->id, place.marker.id, sizeof known->id);
     if (verdict == IS_NEW)
         tell_placed(self, known->id);
@@ -205,11 +207,13 @@ place_check(struct store *self, struct report *report)
     self->is_ahead = false;
     if (!self->places || !(self->kind->traits & KEEPS_OVER_RESTART))
         return DONE;
-    if (self->marker &&
-        place_read_marker(stored_kind(self), &self->opened, &found, report) == DONE &&
-        is_same(self->marker, &found))
-        return DONE;
-    return judge(self, report);
+    if (!self->marker ||
+        place_read_marker(stored_kind(self), &self->opened, &found, report) != DONE ||
+        !is_same(self->marker, &found))
+        return judge(self, report);
+    self->marked_seq = found.seq;
+    self->marking_next_ms = 0;
+    return DONE;
 }
 
 /* ---- an open directory and its path --------------------------------------------------------- */
@@ -247,20 +251,50 @@ place_is_there(struct store *self)
     return false;
 }
 
-/* ---- the highest change ---------------------------------------------------------------------- */
+/* ---- the marker of an open place -------------------------------------------------------------- */
 
+/*
+ * The store reads its marker once a minute, and soon after a change:
+ *
+ *     read ──▶ another marker, or none ──▶ the handle is given up, and the place is judged again
+ *       └────▶ our marker ──▶ write the highest applied change, if the marker lacks that change
+ *
+ * The journal gets every number that the store reads or writes.  A lower number than before shows
+ * that an older copy has replaced the backup.
+ */
 struct marking {
-    struct change change; /* first */
+    struct reading reading; /* first */
+    struct change change;
     struct store *store;
     char text[MARKER_TEXT_BYTES];
 };
 
+void
+place_forget_marking(struct store *self)
+{
+    free(self->marking);
+    self->marking = NULL;
+}
+
+static void
+set_marked_seq(struct store *self, uint64_t seq)
+{
+    if (self->marked_seq == seq)
+        return;
+    self->marked_seq = seq;
+    handle_tell_reached(self);
+}
+
 static void
 on_marked(struct change *change, enum outcome outcome, const struct report *report)
 {
-    (void) outcome; /* the next marker is newer anyway */
-    (void) report;
-    place_forget_marking(((struct marking *) change)->store);
+    struct store *self =
+        ((struct marking *) (void *) ((char *) change - offsetof(struct marking, change)))->store;
+
+    (void) report; /* the next change brings the next attempt */
+    if (outcome == DONE)
+        set_marked_seq(self, self->marker->seq);
+    place_forget_marking(self);
 }
 
 static void
@@ -270,36 +304,21 @@ on_consumed(struct change *change, size_t bytes)
     (void) bytes;
 }
 
-void
-place_forget_marking(struct store *self)
-{
-    free(self->marking);
-    self->marking = NULL;
-}
-
 /*
  * With is_careless, a power cut may shorten the journal, so a seq cannot show which side is ahead.
  */
 static bool
-is_worth_noting(const struct store *self, bool is_last)
+has_news(const struct store *self)
 {
-    return self->backend && !self->is_lost && self->marker && !self->marking &&
-        !place_is_fleeting(self->marker->id) && !self->opened.is_careless &&
-        self->highest > self->marker->seq &&
-        (is_last ? (self->kind->traits & ENDS_AT_ONCE) != 0 : clock_ms() >= self->marking_next_ms);
+    return !self->opened.is_careless && self->highest > self->marker->seq;
 }
 
-void
-place_note_highest(struct store *self, bool is_last)
+static void
+write_highest(struct store *self)
 {
-    struct marking *marking;
+    struct marking *marking = self->marking;
 
-    if (!is_worth_noting(self, is_last))
-        return;
-    self->marking_next_ms = clock_ms() + MARKING_MS;
     self->marker->seq = self->highest;
-    marking = self->marking = memory_new(sizeof *marking);
-    marking->store = self;
     marking->change = (struct change){ .kind = PUT,
         .path = PLACE_MARKER,
         .seq = KEPT_MADE_UP,
@@ -310,4 +329,67 @@ place_note_highest(struct store *self, bool is_last)
     self->kind->begin(self->backend, &marking->change);
     if (self->marking)
         self->kind->write(self->backend, &marking->change, marking->text, marking->change.size);
+}
+
+/* A full disk may have kept the marker of an earlier life. */
+static bool
+is_our_marker(const struct store *self, const struct marker *found)
+{
+    const struct life *last = marker_last_life(found);
+
+    return strcmp(self->marker->id, found->id) == 0 &&
+        (!last || marker_find_life(self->marker, last->id));
+}
+
+static void
+on_marker_read(struct reading *reading, enum outcome outcome, const struct report *report)
+{
+    struct store *self = ((struct marking *) reading)->store;
+    struct marker found;
+    bool is_ours;
+
+    marker_parse(&found, (struct view){ reading->into, outcome == DONE ? reading->got : 0 });
+    is_ours = is_our_marker(self, &found);
+    if (is_ours) {
+        set_marked_seq(self, found.seq);
+    } else if (outcome == DONE || report->cause == CAUSE_NOT_FOUND) {
+        self->is_lost = true;
+        report_set(&self->down, RETRY, CAUSE_IO, "%s: the marker at %.200s is gone or replaced",
+            self->opened.name, self->opened.place);
+    }
+    if (is_ours && has_news(self) && !self->is_lost) {
+        write_highest(self);
+        return;
+    }
+    if (outcome != DONE) /* the place fails, so wait longer than usual */
+        self->marking_next_ms = self->checking_ms;
+    place_forget_marking(self);
+}
+
+uint64_t
+place_marker_due_ms(const struct store *self)
+{
+    if (!self->backend || self->is_lost || !self->marker || self->marking ||
+        place_is_fleeting(self->marker->id))
+        return UINT64_MAX;
+    return has_news(self) ? self->marking_next_ms : self->checking_ms;
+}
+
+void
+place_tend_marker(struct store *self, bool is_last)
+{
+    const uint64_t now = clock_ms(), due_ms = place_marker_due_ms(self);
+    const bool is_local = self->kind->traits & ENDS_AT_ONCE;
+
+    if (is_last ? due_ms == UINT64_MAX || !is_local || !has_news(self) : now < due_ms)
+        return;
+    self->checking_ms = now + WATCH_MS;
+    self->marking_next_ms = now + (is_local ? MARKING_LOCAL_MS : MARKING_MS);
+    self->marking = memory_new(sizeof *self->marking);
+    self->marking->store = self;
+    self->marking->reading = (struct reading){ .path = PLACE_MARKER,
+        .into = self->marking->text,
+        .length = MARKER_TEXT_BYTES,
+        .ended = on_marker_read };
+    self->kind->read(self->backend, &self->marking->reading);
 }

@@ -82,6 +82,8 @@ on_reached(void *arg, struct envelope *envelope)
         return;
     silence_broken(self, backup);
     ledger_reached(self->ledger, backup, m->reason);
+    if (m->reason.length == 0)
+        rollback_check_backup(self, backup, m->seq);
 }
 
 /* ---- status ----------------------------------------------------------------------- */

@@ -24,14 +24,13 @@
 #define LIFE "life"
 #define NEXT_LIFE "life/next"
 
-enum { ASK_MS = 2000, HOST_BYTES = 65 };
+enum { ASK_MS = 2000, HOST_BYTES = 65, OLDER_NAME_BYTES = MARKER_NAME_BYTES + 16 };
 
 struct beginning {
     const struct conf *conf;
     struct workspace *workspace;
     struct known_primary known;
     struct place place;
-    uint64_t last_seq; /* in the journal */
 };
 
 /* ---- the state in the workspace ------------------------------------------------------------- */
@@ -79,7 +78,8 @@ read_catalog(struct beginning *self, struct report *report)
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
     read_lives(catalog, known);
     primary_drop_unused_life(catalog, &self->place.marker);
-    self->last_seq = catalog_checkpoint_seq(catalog);
+    known->last_seq = catalog_checkpoint_seq(catalog);
+    known->least_seq = catalog_number(catalog, PRIMARY_SEQ);
     catalog_close(&catalog);
     return DONE;
 }
@@ -95,8 +95,8 @@ read_journal(struct beginning *self, int workspace, struct report *report)
         return DONE;
     outcome = wal_check(directory, &found, report);
     disk->close(directory);
-    if (found.last_seq > self->last_seq)
-        self->last_seq = found.last_seq;
+    if (found.last_seq > self->known.last_seq)
+        self->known.last_seq = found.last_seq;
     return outcome;
 }
 
@@ -128,7 +128,6 @@ know(struct beginning *self, struct report *report)
     if (workspace < 0)
         return report_errno(report, errno, "cannot open %s", self->workspace->directory);
     self->known = (struct known_primary){ .backup = first_kept(self->conf) };
-    self->last_seq = 0;
     if (disk->statat(workspace, "catalog.db", &found) == 0)
         outcome = read_catalog(self, report);
     if (outcome == DONE)
@@ -266,8 +265,8 @@ last_change(const struct beginning *self)
     const struct life *last = marker_last_life(&self->place.marker);
     const uint64_t since = last ? last->since : 0;
 
-    if (!last || (self->last_seq > 0 && self->last_seq >= since))
-        return self->last_seq;
+    if (!last || (self->known.last_seq > 0 && self->known.last_seq >= since))
+        return self->known.last_seq;
     return ((since >> 32) + 1) << 32;
 }
 
@@ -361,6 +360,37 @@ write_life(struct beginning *self, struct catalog *catalog, struct marker *marke
     return note_primary(catalog, marker, report);
 }
 
+static void
+older_name(const char *backup, char name[OLDER_NAME_BYTES])
+{
+    snprintf(name, OLDER_NAME_BYTES, "unplaced/%s", backup);
+}
+
+bool
+primary_has_older_backup(struct catalog *catalog, const char *backup)
+{
+    char name[OLDER_NAME_BYTES];
+
+    older_name(backup, name);
+    return catalog_number(catalog, name) > 0;
+}
+
+/* A new catalog for marked files does not know the backups.  An empty place may be a mount point. */
+static enum outcome
+note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
+{
+    const bool is_lost = !self->known.is_known && self->known.next_life == 0 &&
+        self->place.marker.id[0] && !self->place.is_empty;
+    char name[OLDER_NAME_BYTES];
+    enum outcome outcome = DONE;
+
+    for (size_t b = 0; is_lost && b < self->conf->backup_count && outcome == DONE; b++) {
+        older_name(self->conf->backups[b].name, name);
+        outcome = catalog_set_number(catalog, name, 1, report);
+    }
+    return outcome;
+}
+
 static enum outcome
 begin_life(struct beginning *self, struct marker *marker, struct report *report)
 {
@@ -368,6 +398,8 @@ begin_life(struct beginning *self, struct marker *marker, struct report *report)
     struct backend_args args;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
 
+    if (outcome == DONE)
+        outcome = note_older_backups(self, catalog, report);
     if (outcome == DONE)
         outcome = new_marker(self, marker, report);
     if (outcome == DONE)

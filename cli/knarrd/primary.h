@@ -38,6 +38,9 @@ void primary_print_user(const struct conf *, char used_by[MARKER_USER_BYTES]);
 enum outcome primary_know(const struct conf *, struct workspace *, struct known_primary *,
     struct report *);
 
+/* True if this backup was configured when the catalog was lost. */
+bool primary_has_older_backup(struct catalog *, const char *backup);
+
 /* Removes the life of a failed start from a marker in memory.  No backup has that life. */
 void primary_drop_unused_life(struct catalog *, struct marker *);
 

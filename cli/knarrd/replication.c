@@ -74,6 +74,8 @@ describe_backup(const struct server *s, size_t b, struct journal_backup *backup)
     backup->name = backend->name;
     backup->kind = kind;
     backup->place_id = s->places.backups[b].id;
+    backup->is_marked = (kind->traits & KEEPS_OVER_RESTART) &&
+        (backup->place_id[0] || s->places.backups[b].may_be_marked);
     backup->receives = backend->receives;
     backup->serves_reads = backend->serves_reads;
     backup->has_history = backend->has_history;
@@ -92,6 +94,7 @@ start_journal(struct server *s, struct report *report)
     args->primary_kind = &backend_tiered;
     args->primary = s->primary;
     args->loan = &s->loan;
+    args->is_marked = s->places.primary.id[0];
     args->backup_count = (unsigned) s->conf->backup_count;
     args->has_scribe = s->scribe != NULL;
     args->is_successor = s->was_replaced;

@@ -4,11 +4,14 @@
 Each sentence is a row of the tables in docs/OPERATIONS.md, chapter "Places".
 """
 
+import json
 import os
 import shutil
 import signal
+import subprocess
 
-from support import PATIENCE_SECONDS, backup, content_of, files_in, has, main, same, tree, until
+from support import (PATIENCE_SECONDS, backup, content_of, files_in, has, main, replace, same, tree,
+                     until)
 
 ROOT = "viking://resources/"
 QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
@@ -40,6 +43,15 @@ def with_one_write(place, *items):
 
 def marker(place, *parts):
     return content_of(place.path(*parts, ".knarr-place")).decode()
+
+
+def write_seq(place, name, content):
+    """The number of a write that the backups have."""
+    return json.loads(place.write(ROOT + name, content, "--wait", "--json"))["seq"]
+
+
+def await_marker(place, seq):
+    until(lambda: "\nseq %d\n" % seq in marker(place, "b"), "the marker of b has change %d" % seq)
 
 
 # ---- the primary ------------------------------------------------------------------------------------
@@ -139,6 +151,51 @@ def old_files(place):
     os.rename(place.path("older"), place.path("data/viking"))
     stops(place, "are older than the journal", "knarr restore b --newer", "knarr accept primary")
     same(tree(place.path("b/default/resources")), {b"a": b"newer"})
+
+
+def put_back(place, copy, path):
+    shutil.rmtree(place.path(path))
+    os.rename(place.path(copy), place.path(path))
+
+
+def with_a_copy_of_the_same_run(place, path):
+    """Copies a directory while the server runs.  Then `a` gets newer, and `r` returns.
+    Gives the number of the last change."""
+    place.configure([backup("b", place.path("b"))], knarr={**QUICK, "checkpoint_interval_ms": 3600000})
+    place.start()
+    place.write(ROOT + "a", "one", "--wait")
+    place.write(ROOT + "r", "one", "--wait")
+    place.knarr("rm", ROOT + "r", "--wait")
+    # Temporary files may vanish during the copy.
+    subprocess.run(["cp", "-a", place.path(path), place.path("copy")], stderr=subprocess.DEVNULL)
+    place.write(ROOT + "a", "newer", "--wait")
+    return write_seq(place, "r", "newer")
+
+
+NEWER = {b"a": b"newer", b"r": b"newer"}
+
+
+def old_journal_of_the_same_run(place):
+    last_seq = with_a_copy_of_the_same_run(place, "data/.knarr")
+    same(place.stop(), 0)
+    put_back(place, "copy", "data/.knarr")
+    place.start()
+    has(place.said(), "older than the files")
+    assert write_seq(place, "a", "newer") > last_seq
+    place.in_sync()
+    same(tree(place.path("data/viking/default/resources")), NEWER)
+    same(tree(place.path("b/default/resources")), NEWER)
+
+
+def old_files_of_the_same_run(place):
+    with_a_copy_of_the_same_run(place, "data/viking")
+    same(place.stop(), 0)
+    put_back(place, "copy", "data/viking")
+    stops(place, "are older than the journal", "knarr restore b --newer")
+    place.knarr("restore", "b", "--newer")
+    place.start()
+    place.in_sync()
+    same(tree(place.path("data/viking/default/resources")), NEWER)
 
 
 def marker_fails(place):
@@ -372,6 +429,64 @@ def set_back_to_the_same_run(place):
     same(tree(place.path("b/default/resources")), {b"a": b"newer"})
 
 
+def set_back_after_a_crash(place):
+    """The marker of the backup gets the last change without a stop, and without a further change."""
+    await_marker(place, with_a_copy_of_the_same_run(place, "data"))
+    place.stop(signal.SIGKILL)
+    put_back(place, "copy", "data")
+    place.start()
+    is_down(place, "b", "it was set back")
+    same(tree(place.path("b/default/resources")), NEWER)
+
+
+def backup_is_set_back(place):
+    with_one_write(place, backup("b", place.path("b")))
+    shutil.copytree(place.path("b"), place.path("copy"))
+    place.start()
+    await_marker(place, write_seq(place, "a", "newer"))
+    place.write(ROOT + "r", "newer", "--wait")
+    same(place.stop(), 0)
+    put_back(place, "copy", "b")
+    place.start()
+    until(lambda: "backup_set_back backup=b" in place.said(), "the log says so")
+    place.in_sync()
+    same(tree(place.path("b/default/resources")), NEWER)
+
+
+def marker_changes_while_it_runs(place):
+    """The directory stays the same, so only the marker shows the other owner."""
+    place.configure([backup("b", place.path("b"))], knarr=QUICK)
+    place.start()
+    await_marker(place, write_seq(place, "a", "one"))
+    foreign = "1" * 36 + "\nworkspace another\nrole backup b\n"
+    replace(place.path("b/.knarr-place"), foreign)
+    place.write(ROOT + "b", "two")
+    is_down(place, "b", "belongs to the workspace at")
+    same(marker(place, "b"), foreign)
+
+
+def backup_is_away_without_a_catalog(place):
+    """An empty mount point is no new backup, and says nothing about redirected files."""
+    redirects = [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]
+    place.configure([backup("b", place.path("b"))], knarr=QUICK, agfs={"redirects": redirects})
+    place.start()
+    place.write(ROOT + "a.pdf", "the only copy", "--wait")
+    until(lambda: "a.pdf" not in place.on_primary(), "the file leaves the primary")
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("data/.knarr"))
+    os.rename(place.path("b"), place.path("away"))
+    os.mkdir(place.path("b"))
+    place.start()
+    is_down(place, "b", "there is nothing of 'b' at")
+    has(place.said(), "redirects_unknown")
+    same(place.stop(), 0)
+    same(os.listdir(place.path("b")), [])
+    put_back(place, "away", "b")
+    place.start()
+    place.in_sync()
+    same(place.knarr("read", ROOT + "a.pdf"), "the only copy")
+
+
 def another_workspace(place):
     with_one_write(place, backup("b", place.path("b")))
     os.rename(place.path("data"), place.path("first"))
@@ -405,6 +520,8 @@ stories = [
     ("the files of a backup are no primary", primary_is_a_backup),
     ("a .knarr that is older than the files is set aside", old_journal),
     ("files that are older than the journal stop the start", old_files),
+    ("a .knarr from earlier in the same run is set aside", old_journal_of_the_same_run),
+    ("files from earlier in the same run stop the start", old_files_of_the_same_run),
     ("a disk that fails at the marker of a start keeps no backup down", marker_fails),
     ("starts that are killed at the marker lose nothing", starts_are_killed),
     ("two servers never serve one primary", one_server_for_a_primary),
@@ -420,6 +537,10 @@ stories = [
     ("two backups that changed places are down", swapped),
     ("a primary that was set back leaves a newer backup alone", set_back),
     ("a snapshot of a running server is told, too", set_back_to_the_same_run),
+    ("a snapshot is noticed after a crash, too", set_back_after_a_crash),
+    ("a backup that was set back is compared", backup_is_set_back),
+    ("a backup that another server took while open is down", marker_changes_while_it_runs),
+    ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),
     ("places of an earlier release go on", earlier_release),
 ]
