@@ -172,13 +172,17 @@ group_commit(struct journal *self)
 {
     struct op *op, *next;
     struct report report;
+    uint64_t began_ns;
 
     if (self->is_broken || (!self->group && clock_ms() < group_due_ms(self)))
         return;
+    began_ns = clock_ns();
     if (wal_commit(self->wal, &report) != DONE) {
         group_failed(self, &report);
         return;
     }
+    self->syncs++;
+    self->sync_ns += clock_ns() - began_ns;
     fault_point("committed");
     self->noted_ms = self->full_until_ms = 0;
     self->has_owed = false;

@@ -400,6 +400,7 @@ static const struct handler handlers[] = {
     { PLACED, on_placed },
     { REARRANGE, on_rearrange },
     { SURVEY, on_survey },
+    { GATHER, on_gather },
     { ROUTE, on_route },
     { SCRIBED, on_scribed },
     { LOCATE, on_locate },

@@ -168,6 +168,7 @@ struct journal {
     struct silence silences[BACKUPS_MAX];
     struct older older[BACKUPS_MAX];
     uint64_t excluded[BACKUPS_MAX]; /* changes that a policy excluded, per backup */
+    uint64_t syncs, sync_ns;        /* group commits, and their total time */
     struct wal *wal;
     struct catalog *catalog;
     struct ledger *ledger;
@@ -404,6 +405,7 @@ void heirs_take(struct journal *, struct envelope *const *told, size_t count);
 
 /* survey.c */
 void on_survey(void *, struct envelope *);
+void on_gather(void *, struct envelope *);
 void on_await(void *, struct envelope *);
 void on_give_up(void *, struct envelope *);
 void on_revive(void *, struct envelope *);

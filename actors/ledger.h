@@ -100,6 +100,7 @@ struct ledger_state {
     const char *reason;      /* of the last failure, while still relevant; or "" */
     uint64_t quarantined, dead;
     uint64_t promised, applied, superseded; /* see "Counters" above */
+    uint64_t applied_bytes;
     uint64_t failures;
     uint64_t probe_ms;
     uint64_t older;         /* filling: number of older files, after the count */

@@ -160,6 +160,7 @@ struct backup {
 
     uint64_t quarantined, dead;
     uint64_t promised, applied, superseded; /* marks and rows; see actors/ledger.h */
+    uint64_t applied_bytes;
     uint64_t failures;
 };
 

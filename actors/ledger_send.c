@@ -225,6 +225,7 @@ static void
 succeed(struct ledger *ledger, struct backup *b, struct mark *mark)
 {
     b->applied++;
+    b->applied_bytes += mark->size;
     ledger_end_cause(ledger, b, mark);
     if (mark->kind != LAG_PRUNE) /* the attempt has brought the newest content */
         wait_release(&mark->links, ledger_index(ledger, b));

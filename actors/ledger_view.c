@@ -186,6 +186,7 @@ ledger_state(struct ledger *ledger, unsigned backup, struct ledger_state *state)
         .dead = b->dead + b->sleepers[true] + probes[true],
         .promised = b->promised + unknown,
         .applied = b->applied,
+        .applied_bytes = b->applied_bytes,
         .superseded = b->superseded,
         .failures = b->failures,
         .probe_ms = b->is_open && b->probe_due_ms > now ? b->probe_due_ms - now : 0,

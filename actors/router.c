@@ -129,10 +129,12 @@ request_end(struct request *request, const struct message *message, struct body 
 {
     struct session *session = request->session;
 
-    if (session && !request->is_cancelled)
+    if (session && !request->is_cancelled) {
+        counters_note(request, message);
         session_say(request->router, session, message, take_body);
-    else if (take_body)
+    } else if (take_body) {
         body_clear(take_body);
+    }
     request_free(request);
 }
 
@@ -316,6 +318,7 @@ static const struct handler handlers[] = {
     { GLOB, on_glob },
     { GREP, on_grep },
     { STATUS, on_status },
+    { MEASURE, on_measure },
     { EXPLAIN, on_explain },
     { RETRY_SYNC, on_retry_sync },
     { EXTRAS, on_extras },

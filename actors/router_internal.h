@@ -175,9 +175,11 @@ struct router {
     uint64_t targets;
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
-    struct request *consulting; /* the request with the earliest deadline first */
-    struct request *naming;     /* likewise, for requests that name a backup */
-    struct message_tally tally; /* counts of finished READs */
+    struct request *consulting;                   /* the request with the earliest deadline first */
+    struct request *naming;                       /* likewise, for requests that name a backup */
+    struct message_tally tally;                   /* counts of finished READs */
+    uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
+    uint64_t quorum_missed;
     uint64_t check_ms;
     struct kept *kept; /* messages to send to the journal after the pause */
     bool is_paused;
@@ -200,6 +202,10 @@ bool session_is_late(const struct session *);
 void answers_offer(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
 void answers_woken(struct router *);
+
+/* counters.c */
+void counters_note(const struct request *, const struct message *answer);
+void on_measure(void *, struct envelope *);
 
 /* wording.c */
 /* Write the error message for a cause, with a URI or with an internal path. Returns REFUSED. */

@@ -319,6 +319,46 @@ pack_targets(struct packing *p, const struct message_survey *m)
     return has_more && p->last[0];
 }
 
+static void
+pack_counter(struct packing *p, const char *name, const char *subject, uint64_t value)
+{
+    pack(p,
+        &(struct message){
+            .tag = COUNTER,
+            .counter = { view_of(name), view_of(subject), view_of(""), value },
+        });
+}
+
+void
+on_gather(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
+    struct view counters = body_view(envelope_body(envelope));
+    struct ledger_state state;
+    struct message counter;
+    struct body body;
+
+    while (message_next(&counters, &counter))
+        pack(&p, &counter);
+    pack_counter(&p, "journal_syncs", "", self->syncs);
+    pack_counter(&p, "journal_sync_ns", "", self->sync_ns);
+    pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
+    pack_counter(&p, "journal_seq", "", self->next_seq - 1);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        ledger_state(self->ledger, b, &state);
+        pack_counter(&p, "sent_bytes", self->backups[b].name, state.applied_bytes);
+    }
+    body_copy(&body, (struct view){ p.at, p.used });
+    free(p.at);
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = SURVEYED,
+            .surveyed = { .request = envelope_message(envelope)->gather.request, .count = p.count },
+        },
+        &body);
+}
+
 void
 on_survey(void *arg, struct envelope *envelope)
 {

@@ -243,6 +243,16 @@ enum knarr_outcome knarr_status(struct knarr *, const char *uri,
     bool (*target)(void *context, const struct knarr_target *), void *context,
     struct knarr_result *);
 
+/* A number for monitoring. docs/PROTOCOL.md lists the names under COUNTER. */
+struct knarr_counter {
+    const char *name, *subject, *outcome; /* valid until the callback returns */
+    uint64_t value;
+};
+
+enum knarr_outcome knarr_counters(struct knarr *,
+    bool (*found)(void *context, const struct knarr_counter *), void *context,
+    struct knarr_result *);
+
 /* The policies for a path. Texts are valid until the callback returns. */
 struct knarr_explained {
     const char *uri, *path;

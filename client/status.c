@@ -125,6 +125,46 @@ knarr_status(struct knarr *session, const char *uri,
     return pages_read(&pages, result);
 }
 
+struct counting {
+    bool (*found)(void *context, const struct knarr_counter *);
+    void *context;
+};
+
+static enum reading
+on_counter(void *context, const struct message *message)
+{
+    const struct counting *counting = context;
+    struct texts texts = { .count = 0 };
+    struct knarr_counter counter;
+    bool is_wanted;
+
+    if (message->tag != COUNTER)
+        return READ_GARBLED;
+    counter.name = texts_add(&texts, message->counter.name);
+    counter.subject = texts_add(&texts, message->counter.subject);
+    counter.outcome = texts_add(&texts, message->counter.outcome);
+    counter.value = message->counter.value;
+    is_wanted = counting->found(counting->context, &counter);
+    texts_free(&texts);
+    return is_wanted ? READ_ON : READ_NO_MORE;
+}
+
+enum knarr_outcome
+knarr_counters(struct knarr *session, bool (*found)(void *context, const struct knarr_counter *),
+    void *context, struct knarr_result *result)
+{
+    struct counting counting = { found, context };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = MEASURE },
+        .id = &pages.request.measure.id,
+        .each = on_counter,
+        .context = &counting,
+    };
+
+    return pages_read(&pages, result);
+}
+
 enum knarr_outcome
 knarr_extras(struct knarr *session, const char *backup,
     bool (*found)(void *context, const struct knarr_target *), void *context,

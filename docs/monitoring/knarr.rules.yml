@@ -34,6 +34,20 @@ groups:
           summary: "Backup {{ $labels.backup }} refuses {{ $value }} files"
           description: "`knarr sync status URI` names each file and the reason."
 
+      - alert: KnarrQuorumMissed
+        expr: increase(knarr_quorum_missed_total[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes fail on {{ $labels.instance }}: too few backups acknowledge them"
+          description: "The primary has the changes. `knarr sync status` names the backups that lack them."
+
+      - alert: KnarrJournalSlow
+        expr: rate(knarr_journal_fsync_seconds_sum[5m]) / rate(knarr_journal_fsync_seconds_count[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A sync of the journal takes more than 100 ms on {{ $labels.instance }}"
+
       - alert: KnarrPlaceAlmostFull
         expr: knarr_place_free_bytes / knarr_place_size_bytes < 0.1
         for: 10m

@@ -12,6 +12,7 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/routes.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define OF(member) offsetof(struct knarr_lag, member)
@@ -64,6 +65,28 @@ static const struct {
     { "rested", OF(read_rested) },
 };
 
+/* Metrics from the counters of the server.  The samples of a summary are in adjacent rows. */
+static const struct {
+    const char *counter, *name, *suffix, *type;
+    double unit;
+    const char *label; /* for the counter's subject, or NULL */
+    const char *help;  /* NULL: the row continues the previous metric */
+} counted[] = {
+    { "requests", "knarr_requests_total", "", "counter", 1, "operation",
+        "Answered requests of all clients." },
+    { "quorum_missed", "knarr_quorum_missed_total", "", "counter", 1, NULL,
+        "Changes that too few backups have acknowledged in time." },
+    { "clients", "knarr_clients", "", "gauge", 1, NULL, "Sessions of clients." },
+    { "sent_bytes", "knarr_backup_sent_bytes_total", "", "counter", 1, "backup",
+        "Bytes of the changes that the backup has." },
+    { "journal_sync_ns", "knarr_journal_fsync_seconds", "_sum", "summary", 1e-9, NULL,
+        "Time to write and sync a group of changes." },
+    { "journal_syncs", "knarr_journal_fsync_seconds", "_count", "summary", 1, NULL, NULL },
+    { "journal_bytes", "knarr_journal_bytes", "", "gauge", 1, NULL,
+        "Size of the journal's files." },
+    { "journal_seq", "knarr_journal_seq", "", "gauge", 1, NULL, "Number of the newest change." },
+};
+
 static const char *const states[] = { "idle", "filling", "syncing", "behind", "stalled", "down",
     "paused" };
 
@@ -82,6 +105,26 @@ print_numbers(struct bytes *out, const struct watch_view *view)
             exposition_sample(out, numbers[n].name,
                 number_at(&view->backups[b]->lag, numbers[n].at) * numbers[n].unit,
                 numbers[n].label, view->backups[b]->lag.backup, NULL);
+    }
+}
+
+static void
+print_counters(struct bytes *out, const struct counters *counters)
+{
+    char name[64];
+
+    for (size_t n = 0; n < sizeof counted / sizeof *counted; n++) {
+        if (counted[n].help)
+            exposition_metric(out, counted[n].name, counted[n].type, counted[n].help);
+        snprintf(name, sizeof name, "%s%s", counted[n].name, counted[n].suffix);
+        for (size_t i = 0; i < counters->count; i++) {
+            const struct knarr_counter *counter = &counters->at[i];
+
+            if (strcmp(counter->name, counted[n].counter) == 0) /* a NULL ends the labels */
+                exposition_sample(out, name, (double) counter->value * counted[n].unit,
+                    counted[n].label, counter->subject, *counter->outcome ? "outcome" : NULL,
+                    counter->outcome, NULL);
+        }
     }
 }
 
@@ -171,6 +214,7 @@ metrics(struct request *request)
         print_states(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);
+        print_counters(&out, &view->counters);
         print_rooms(&out, view);
     }
     watch_close(request->gateway->watch);

@@ -69,6 +69,39 @@ hear_lag(void *context, const struct knarr_lag *lag)
     return ++answer->count < BACKUPS_MAX;
 }
 
+static bool
+hear_counter(void *context, const struct knarr_counter *counter)
+{
+    struct counters *self = context;
+
+    self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
+    self->at[self->count++] = (struct knarr_counter){ own(counter->name), own(counter->subject),
+        own(counter->outcome), counter->value };
+    return true;
+}
+
+static void
+counters_fini(struct counters *self)
+{
+    for (size_t i = 0; i < self->count; i++) {
+        free((char *) self->at[i].name);
+        free((char *) self->at[i].subject);
+        free((char *) self->at[i].outcome);
+    }
+    free(self->at);
+}
+
+static struct counters
+ask_counters(struct knarr *knarr)
+{
+    struct counters counters = { NULL, 0 };
+    struct knarr_result result;
+
+    knarr_counters(knarr, hear_counter, &counters, &result);
+    knarr_result_clear(&result);
+    return counters;
+}
+
 /* ---- the state for requests -------------------------------------------------------------- */
 
 static const struct room *
@@ -117,13 +150,18 @@ static void
 look(struct watch *self, struct knarr **knarr)
 {
     struct answer answer = { .count = 0 };
+    struct counters counters = { NULL, 0 };
     struct knarr_result result = { .outcome = KNARR_RETRY };
 
     if (!*knarr)
         *knarr = knarr_open(self->conf->endpoint, &self->identity, &result);
     if (*knarr)
         knarr_status(*knarr, NULL, hear_tally, hear_lag, NULL, &answer, &result);
+    if (*knarr && result.outcome == KNARR_DONE)
+        counters = ask_counters(*knarr);
     pthread_mutex_lock(&self->mutex);
+    counters_fini(&self->view.counters);
+    self->view.counters = counters;
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
     snprintf(self->reason, sizeof self->reason, "%s", self->view.is_up ? "" : result.reason);
     if (self->view.is_up) {

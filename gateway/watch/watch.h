@@ -23,11 +23,17 @@ struct watched { /* one backup */
     struct points points;
 };
 
+struct counters {
+    struct knarr_counter *at;
+    size_t count;
+};
+
 struct watch_view {
     bool is_up;         /* the server has answered the last request */
     const char *reason; /* the reason if not */
     const char *server; /* the server's program and version, or "" */
     struct knarr_tally tally;
+    struct counters counters; /* empty if the server has not told them */
     const struct room *primary;
     struct watched *const *backups; /* from the last answer, if the server is not up */
     size_t count;

@@ -16,7 +16,27 @@ tests:
         values: "5x22"
       - series: 'knarr_place_size_bytes{instance="a", place="primary"}'
         values: "100x22"
+      - series: 'knarr_quorum_missed_total{instance="a"}'
+        values: "0x4 1x18"
+      - series: 'knarr_journal_fsync_seconds_sum{instance="a"}'
+        values: "0+2x22"
+      - series: 'knarr_journal_fsync_seconds_count{instance="a"}'
+        values: "0+10x22"
     alert_rule_test:
+      - { eval_time: 3m, alertname: KnarrQuorumMissed, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: KnarrQuorumMissed
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: "Writes fail on a: too few backups acknowledge them"
+              description: "The primary has the changes. `knarr sync status` names the backups that lack them."
+      - eval_time: 15m
+        alertname: KnarrJournalSlow
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "A sync of the journal takes more than 100 ms on a"
       - { eval_time: 10m, alertname: KnarrBackupLags, exp_alerts: [] }
       - eval_time: 12m
         alertname: KnarrBackupLags

@@ -120,12 +120,26 @@ def tables(place):
     ask(place, "GET", "/api/v1/observer/vikingdb").error(501, "UNIMPLEMENTED")
 
 
+def counters(place):
+    """A wait that times out is no missed quorum."""
+    control = place.say("control", "change down")
+    serve(place, items=[flaky("b1", place.path("b1"), control)], sync_type="sync", write_ack_count=1, write_ack_timeout_ms=200)
+    has(ask(place, "POST", "/api/v1/content/write", {"uri": A, "content": "12345"}).body.decode(), "quorum failed")
+    ask(place, "POST", "/api/v1/system/wait", {"timeout": 0.1}).error(504, "DEADLINE_EXCEEDED")
+    place.say("control", "")
+    found = metrics_with(place, lambda told: told.get('knarr_backup_sent_bytes_total{backup="b1"}', 0) >= 5, "b1 has the file")
+    same((found["knarr_quorum_missed_total"], found['knarr_requests_total{operation="WRITE",outcome="retry"}']), (1, 1))
+    same([name for name in ("knarr_clients", "knarr_journal_fsync_seconds_sum", "knarr_journal_fsync_seconds_count",
+                            "knarr_journal_bytes", "knarr_journal_seq") if found[name] <= 0], [])
+
+
 stories = [
     ("metrics tell what a backup lacks", lag),
     ("metrics count requests by route", requests),
     ("alerts and dashboard use metrics that exist", documents),
     ("the server is not ready while a backup lags too much", ready),
     ("ov status shows what the backups lack", tables),
+    ("metrics count missed quorums, requests, bytes and syncs", counters),
 ]
 
 if __name__ == "__main__":
