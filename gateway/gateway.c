@@ -81,6 +81,7 @@ gateway_start(struct gateway *self, const struct conf *conf, int listener, struc
     self->kept = kept_new();
     self->root = plain_root(conf);
     self->watch = watch_start(conf, &identity, self->jobs);
+    peer_start(conf, listener);
     self->daemon = MHD_start_daemon(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME |
             MHD_USE_ERROR_LOG,
         0, NULL, NULL, exchange_continue, self, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,

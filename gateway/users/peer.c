@@ -1,6 +1,7 @@
 #include "gateway/users/peer.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/http/exchange.h"
@@ -10,34 +11,42 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum { KNOWN_MAX = 64, KNOWN_MS = 10000, GROUPS_MAX = 1024, NAMES_BYTES = 4096 };
+enum { LOOPBACK_INDEX = 1 }; /* the same in every network namespace */
 
 #define NOBODY_KNOWS ((uid_t) -1)
+
+static bool has_sock_diag = true; /* set before the first connection */
 
 /* ---- the owner of a connection ----------------------------------------------------------- */
 
 /*
  * Asks for the socket at the other end, which is on this machine, too: source and destination are
- * swapped.
+ * swapped.  The index of the interface also finds a socket that is bound to the interface.
  */
 static bool
-name_socket(int fd, struct inet_diag_req_v2 *request)
+name_socket(int fd, bool is_listener, struct inet_diag_req_v2 *request)
 {
     struct sockaddr_storage here, there;
     socklen_t here_length = sizeof here, there_length = sizeof there;
 
-    if (getsockname(fd, (struct sockaddr *) &here, &here_length) != 0 ||
-        getpeername(fd, (struct sockaddr *) &there, &there_length) != 0)
+    if (getsockname(fd, (struct sockaddr *) &here, &here_length) != 0)
+        return false;
+    if (is_listener)
+        there = here;
+    else if (getpeername(fd, (struct sockaddr *) &there, &there_length) != 0)
         return false;
     *request = (struct inet_diag_req_v2){ .sdiag_family = (uint8_t) here.ss_family,
         .sdiag_protocol = IPPROTO_TCP,
         .idiag_states = ~0U };
     request->id.idiag_cookie[0] = request->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+    request->id.idiag_if = LOOPBACK_INDEX;
     if (here.ss_family == AF_INET) {
         const struct sockaddr_in *to = (void *) &here, *from = (void *) &there;
 
@@ -59,9 +68,9 @@ name_socket(int fd, struct inet_diag_req_v2 *request)
     return false;
 }
 
-/* NOBODY_KNOWS if the kernel does not know the owner. */
-static uid_t
-owner_of_peer(int fd)
+/* Finds the peer of a connection, or the listener itself. */
+static bool
+ask_kernel(int fd, bool is_listener, struct inet_diag_msg *found)
 {
     struct {
         struct nlmsghdr header;
@@ -75,18 +84,46 @@ owner_of_peer(int fd)
         char more[512];
     } answer;
     const int kernel = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    uid_t owner = NOBODY_KNOWS;
+    bool is_found;
 
     if (kernel < 0)
-        return owner;
-    if (name_socket(fd, &question.request) &&
+        return false;
+    is_found = name_socket(fd, is_listener, &question.request) &&
         send(kernel, &question, sizeof question, 0) == sizeof question &&
         recv(kernel, &answer, sizeof answer, MSG_DONTWAIT) >=
             (ssize_t) (sizeof answer.header + sizeof answer.found) &&
-        answer.header.nlmsg_type == SOCK_DIAG_BY_FAMILY)
-        owner = answer.found.idiag_uid;
+        answer.header.nlmsg_type == SOCK_DIAG_BY_FAMILY;
+    if (is_found)
+        *found = answer.found;
     close(kernel);
-    return owner;
+    return is_found;
+}
+
+/*
+ * A socket that the client has already closed has no inode, and the kernel reports user 0.  If the
+ * socket is gone, the kernel may find a listener at the same port.
+ */
+static uid_t
+owner_of_peer(int fd)
+{
+    struct inet_diag_msg found;
+
+    if (!ask_kernel(fd, false, &found) || found.idiag_inode == 0 || found.idiag_state == TCP_LISTEN)
+        return NOBODY_KNOWS;
+    return found.idiag_uid;
+}
+
+void
+peer_start(const struct conf *conf, int listener)
+{
+    struct inet_diag_msg found;
+
+    if (conf->http.root_key || ask_kernel(listener, true, &found))
+        return;
+    has_sock_diag = false;
+    LOG(WARN, "http_users_unknown", "reason=%s",
+        log_quote("sock_diag is not available, so every user of this machine may use HTTP: set "
+                  "server.root_api_key"));
 }
 
 void
@@ -146,10 +183,10 @@ peer_find(const struct request *request)
     const uid_t user = user_of(request);
     struct stat socket;
 
-    if (user == 0 || user == geteuid() || user == NOBODY_KNOWS ||
+    if (user == 0 || user == geteuid() || !has_sock_diag ||
         !find_socket(request->gateway->conf, &socket))
         return PEER_ALLOWED;
-    return socket.st_mode & S_IWGRP ? recall(user) : PEER_REFUSED;
+    return user != NOBODY_KNOWS && socket.st_mode & S_IWGRP ? recall(user) : PEER_REFUSED;
 }
 
 static bool

@@ -6,12 +6,19 @@
  *
  * Without keys, only users of the server's own socket may use HTTP from this machine: the socket's
  * owner, root, and the group if the socket is open to the group.  The kernel knows the owner of a
- * local connection (sock_diag(7)).
+ * local connection (sock_diag(7)).  A connection with an unknown owner is refused.
  */
 
+#include "conf/conf.h"
 #include "gateway/request.h"
 
 #include <microhttpd.h>
+
+/*
+ * Call before the first connection.  Some sandboxes have no sock_diag at all.  Then every local user
+ * is allowed, and the log has a warning.
+ */
+void peer_start(const struct conf *, int listener);
 
 /* For MHD_OPTION_NOTIFY_CONNECTION: remembers the user until the connection ends. */
 void peer_note(void *gateway, struct MHD_Connection *, void **socket_context,

@@ -4,9 +4,10 @@
 import base64
 import json
 import os
+import signal
 import subprocess
 
-from http_support import ask, serve
+from http_support import ask, gateway_of, on_primary, serve
 from support import has, main, same
 
 ROOT = "a root key"
@@ -126,6 +127,37 @@ def without_a_key(place):
     has(place.said(), "server.host", "set server.root_api_key")
 
 
+RAW_PUT = """
+import socket, sys
+connection = socket.socket()
+if sys.argv[2] == "bound":
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lo")
+connection.connect(("127.0.0.1", int(sys.argv[1])))
+connection.sendall(b"PUT /webdav/resources/%s HTTP/1.1\\r\\nHost: localhost\\r\\nContent-Length: 0\\r\\n\\r\\n" % sys.argv[2].encode())
+if sys.argv[2] != "closed":
+    print(connection.recv(12).decode())
+"""
+
+
+def hidden_users(place):
+    """A socket that is bound to an interface, or closed before the gateway looks, hides no user."""
+    def put(how, user):
+        return subprocess.run(["/usr/bin/python3", "-c", RAW_PUT, place.url.rsplit(":", 1)[1], how],
+                              stdout=subprocess.PIPE, text=True, check=True, user=user, group=user, extra_groups=[]).stdout
+
+    if os.getuid() != 0:
+        print("left out: only root can be others")
+        return
+    serve(place)
+    os.kill(gateway_of(place), signal.SIGSTOP)
+    try:
+        put("closed", 65534)
+    finally:
+        os.kill(gateway_of(place), signal.SIGCONT)
+    same((put("bound", 65534), put("bound", 0)), ("HTTP/1.1 403\n", "HTTP/1.1 201\n"))
+    same(list(on_primary(place)), [b"bound"])
+
+
 stories = [
     ("a key names its user, and the root key has no files", keys),
     ("the users that OpenViking has registered go on", openvikings_users),
@@ -133,6 +165,7 @@ stories = [
     ("pages of others are refused", strangers_pages),
     ("without a key other users of the machine are refused", other_users),
     ("without a key a server is for its own machine", without_a_key),
+    ("no trick with a socket hides another user", hidden_users),
 ]
 
 if __name__ == "__main__":
