@@ -5,6 +5,7 @@
 #include "gateway/reader.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/staging.h"
+#include "gateway/users/access.h"
 
 struct work {
     struct request *request;
@@ -75,7 +76,7 @@ fill(struct work *self, bool is_directory)
     }
     if (knarr_mkdir(self->request->knarr, self->into, &wish, self->result) != KNARR_DONE)
         return;
-    knarr_list(self->source, self->from, 0, true, copy_entry, self, &listed);
+    access_list(self->request, self->source, self->from, 0, true, copy_entry, self, &listed);
     if (self->result->outcome == KNARR_DONE && listed.outcome != KNARR_DONE)
         *self->result = listed;
 }

@@ -10,6 +10,7 @@
 #include "gateway/patience.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include <openssl/evp.h>
 
@@ -211,7 +212,7 @@ static bool
 write_all(struct request *request, struct batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++)
-        if (!look(request, &batch->at[i]))
+        if (!access_allows(request, batch->at[i].uri) || !look(request, &batch->at[i]))
             return false;
     for (size_t i = 0; i < batch->count; i++)
         if (!write_one(request, batch, &batch->at[i]))

@@ -4,6 +4,7 @@
 #include "gateway/answer.h"
 #include "gateway/api/summary.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -207,7 +208,8 @@ add_count(struct request *request, const char *uri, json_t *json)
     struct knarr_result result;
     json_int_t count = 0;
 
-    if (knarr_list(request->knarr, uri, 1, true, count_entry, &count, &result) == KNARR_DONE)
+    if (access_list(request, request->knarr, uri, 1, true, count_entry, &count, &result) ==
+        KNARR_DONE)
         json_object_set_new(json, "count", json_integer(count));
     knarr_result_clear(&result);
 }

@@ -9,6 +9,7 @@
 #include "gateway/patience.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include <string.h>
 
@@ -77,7 +78,7 @@ list(struct request *request, const char *given, int64_t depth, struct entries *
 
     if (request_flag(request, "show_all_hidden", &is_hidden)) {
         entries->base = length_of_base(uri);
-        if (knarr_list(request->knarr, uri, depth > 0 ? (uint64_t) depth : 0, is_hidden,
+        if (access_list(request, request->knarr, uri, depth > 0 ? (uint64_t) depth : 0, is_hidden,
                 entries_add, entries, &result) == KNARR_DONE) {
             entries_finish(entries);
             answer_entries(request, entries, form, is_simple);
@@ -294,6 +295,17 @@ read_both(struct request *request, const char **from, const char **to)
     return request_text(request, "from_uri", from) && request_text(request, "to_uri", to);
 }
 
+/* The server lets a directory become an unused scope.  That would bring files for other users. */
+static bool
+is_all_users(const struct request *request, const char *uri)
+{
+    char *canonical = request_canonical(request, uri);
+    const bool is_so = strcmp(canonical, "viking://user") == 0;
+
+    free(canonical);
+    return is_so;
+}
+
 void
 fs_mv(struct request *request)
 {
@@ -302,6 +314,10 @@ fs_mv(struct request *request)
 
     if (!read_both(request, &from, &to))
         return;
+    if (is_all_users(request, to)) {
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s is a directory", to);
+        return;
+    }
     if (knarr_move(request->knarr, from, to, NULL, &result) != KNARR_DONE) {
         if (is_cause(&result, CAUSE_ALREADY_EXISTS)) { /* a directory; a file would be replaced */
             answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "%s is a directory", to);

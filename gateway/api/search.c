@@ -7,6 +7,7 @@
 #include "gateway/api/entries.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include <string.h>
 
@@ -15,6 +16,7 @@ enum { MATCHES_MAX = 100000 };
 /* ---- glob -------------------------------------------------------------------------------- */
 
 struct globbing {
+    const struct request *request;
     struct entry *at;
     size_t count, limit;
 };
@@ -24,6 +26,8 @@ add_match(void *context, const struct knarr_entry *entry)
 {
     struct globbing *self = context;
 
+    if (!access_shows(self->request, entry->uri))
+        return true;
     if (self->count == self->limit)
         return false;
     if ((self->count & (self->count - 1)) == 0)
@@ -69,7 +73,7 @@ void
 search_glob(struct request *request)
 {
     const char *uri = "viking://", *pattern;
-    struct globbing found = { 0 };
+    struct globbing found = { .request = request };
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
@@ -91,6 +95,7 @@ search_glob(struct request *request)
 /* ---- grep -------------------------------------------------------------------------------- */
 
 struct grepping {
+    const struct request *request;
     json_t *matches;
     size_t limit;
     char *excluded, *last; /* URIs: to skip; of the last match */
@@ -111,7 +116,7 @@ add_line(void *context, const char *uri, uint64_t line, const char *text)
 {
     struct grepping *self = context;
 
-    if (is_excluded(self, uri))
+    if (is_excluded(self, uri) || !access_shows(self->request, uri))
         return true;
     if (!self->last || strcmp(self->last, uri) != 0) {
         free(self->last);
@@ -138,7 +143,7 @@ void
 search_grep(struct request *request)
 {
     const char *uri, *pattern, *excluded = NULL;
-    struct grepping found = { 0 };
+    struct grepping found = { .request = request };
     struct knarr_result result;
     bool ignores_case = false;
     int64_t levels = 10;
@@ -150,8 +155,9 @@ search_grep(struct request *request)
         return;
     found.matches = json_array();
     found.excluded = excluded ? request_canonical(request, excluded) : NULL;
-    /* The server's limit would also count the excluded matches. */
-    if (knarr_grep(request->knarr, uri, pattern, ignores_case, excluded ? MATCHES_MAX : found.limit,
+    /* The server's limit would also count the matches that add_line() skips. */
+    if (knarr_grep(request->knarr, uri, pattern, ignores_case,
+            excluded || access_is_limited(request) ? MATCHES_MAX : found.limit,
             levels > 0 ? (uint64_t) levels : 0, add_line, &found, &result) == KNARR_DONE) {
         answer_lines(request, &found);
         knarr_result_clear(&result);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "gateway/metrics/traffic.h"
+#include "gateway/users/access.h"
 #include "gateway/users/guard.h"
 #include "gateway/users/identity.h"
 
@@ -138,7 +139,8 @@ handle(void *context)
 {
     struct exchange *self = context;
 
-    self->route->handle(&self->request);
+    if (access_admits(&self->request))
+        self->route->handle(&self->request);
     if (self->answer.feed)
         feed_begin(self);
     if (self->answer.status == 0)
@@ -345,7 +347,8 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         return respond(self);
     }
     if (self->route->flags & QUICK) {
-        self->route->handle(&self->request);
+        if (access_admits(&self->request))
+            self->route->handle(&self->request);
         if (self->answer.status != 0)
             return respond(self);
         answer_forget(&self->request);

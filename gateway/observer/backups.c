@@ -8,6 +8,7 @@
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include <string.h>
 
@@ -117,6 +118,7 @@ observer_history(struct request *request)
 /* ---- failures ---------------------------------------------------------------------------- */
 
 struct failures {
+    const struct request *request;
     json_t *list;
     size_t looked_at;
 };
@@ -126,7 +128,8 @@ add_failure(void *context, const struct knarr_target *target)
 {
     struct failures *self = context;
 
-    if (!target->in_sync && *target->reason && !*target->excluded)
+    if (!target->in_sync && *target->reason && !*target->excluded &&
+        (self->request->identity.role >= ROLE_ADMIN || access_shows(self->request, target->uri)))
         json_array_append_new(self->list,
             json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(target->uri), "backup",
                 text_json(target->backup), "reason", text_json(target->reason), "failures",
@@ -137,7 +140,7 @@ add_failure(void *context, const struct knarr_target *target)
 void
 observer_failures(struct request *request)
 {
-    struct failures self = { .list = json_array() };
+    struct failures self = { .request = request, .list = json_array() };
     struct knarr_result result;
 
     if (knarr_status(request->knarr, "viking://", NULL, NULL, add_failure, &self, &result) ==

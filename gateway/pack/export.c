@@ -18,6 +18,7 @@
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include "base/memory.h"
 #include "base/uri.h"
@@ -111,16 +112,16 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
     return store(self, &self->list);
 }
 
-static bool list_tree(struct export *, struct knarr *, const char *directory);
+static bool list_tree(struct export *, struct request *, const char *directory);
 
 static bool
-list_children(struct export *self, struct knarr *knarr, const struct children *children)
+list_children(struct export *self, struct request *request, const struct children *children)
 {
     for (size_t i = 0; i < children->count; i++) {
         const struct child *child = &children->at[i];
 
         if (!add_record(self, child->uri, child->mode, child->mtime_ns) ||
-            (child->uri[strlen(child->uri) - 1] == '/' && !list_tree(self, knarr, child->uri)))
+            (child->uri[strlen(child->uri) - 1] == '/' && !list_tree(self, request, child->uri)))
             return false;
     }
     return true;
@@ -128,14 +129,15 @@ list_children(struct export *self, struct knarr *knarr, const struct children *c
 
 /* The length of a path limits the depth of the recursion. */
 static bool
-list_tree(struct export *self, struct knarr *knarr, const char *directory)
+list_tree(struct export *self, struct request *request, const char *directory)
 {
     struct children children = { NULL, 0, 0 };
     struct knarr_result result;
     enum cause cause = CAUSE_IO;
     bool is_done = true;
 
-    if (knarr_list(knarr, directory, 1, true, add_child, &children, &result) != KNARR_DONE &&
+    if (access_list(request, request->knarr, directory, 1, true, add_child, &children, &result) !=
+            KNARR_DONE &&
         strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0) {
         cause_find(result.cause, &cause);
         report_set(&self->report, RETRY, cause, "%s", result.reason);
@@ -144,7 +146,7 @@ list_tree(struct export *self, struct knarr *knarr, const char *directory)
     knarr_result_clear(&result);
     if (children.count > 0)
         qsort(children.at, children.count, sizeof *children.at, compare);
-    is_done = is_done && list_children(self, knarr, &children);
+    is_done = is_done && list_children(self, request, &children);
     for (size_t i = 0; i < children.count; i++)
         free(children.at[i].uri);
     free(children.at);
@@ -477,7 +479,7 @@ pack_export(struct request *request)
     } else {
         name = strrchr(uri, '/') + 1;
         export = export_new(request, memory_print("%s/", uri), memory_copy(name, strlen(name)));
-        answer_export(request, export, list_tree(export, request->knarr, export->base));
+        answer_export(request, export, list_tree(export, request, export->base));
     }
     free(uri);
 }
@@ -495,6 +497,6 @@ pack_backup(struct request *request)
     export->is_backup = true;
     for (size_t i = 0; i < 2; i++)
         is_listed = is_listed && add_record(export, scopes[i], PACK_DIRECTORY_MODE, 0) &&
-            list_tree(export, request->knarr, scopes[i]);
+            list_tree(export, request, scopes[i]);
     answer_export(request, export, is_listed);
 }

@@ -15,6 +15,7 @@
 #include "gateway/server/presence.h"
 #include "gateway/server/staging.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 
 #include "base/disk.h"
 #include "base/memory.h"
@@ -109,10 +110,14 @@ check_names(const struct import *self, struct report *report)
         const struct pack_entry *entry = &manifest->entries[i];
         char *uri = memory_print("%s%s%s", self->target,
             *entry->path && strcmp(self->target, SCHEME) != 0 ? "/" : "", entry->path);
-        char path[PATH_BYTES_MAX + 1];
+        char path[PATH_BYTES_MAX + 1], canonical[URI_BYTES_MAX + 1];
 
         outcome =
             uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, report);
+        if (outcome == DONE && path_to_uri(view_of(path), canonical) &&
+            !access_shows(self->request, canonical))
+            outcome = report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+                "Access denied for %.400s (the directory of another user)", uri);
         if (outcome == DONE)
             outcome = uri_permits(entry->is_directory ? URI_DIRECTORY : URI_FILE, view_of(uri),
                 view_of(path), report);

@@ -6,6 +6,7 @@
 #include "gateway/routes.h"
 #include "gateway/server/plain.h"
 #include "gateway/server/staging.h"
+#include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 
 #include "base/clock.h"
@@ -353,7 +354,7 @@ webdav_copy_move(struct request *request)
     char *from = changeable(request);
     char *to = from ? webdav_destination(request) : NULL;
 
-    if (to)
+    if (to && access_allows(request, to))
         copy_or_move(request, from, to);
     free(from);
     free(to);

@@ -8,6 +8,7 @@
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
+#include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 
 #include "base/memory.h"
@@ -248,7 +249,7 @@ fill(struct listing *self, const char *uri, bool with_members)
         knarr_result_clear(&result);
         outcome = strcmp(uri, "viking://") == 0
             ? list_root(self, &result)
-            : knarr_list(knarr, uri, 1, true, add_entry, self, &result);
+            : access_list(self->request, knarr, uri, 1, true, add_entry, self, &result);
     }
     if (self->outcome != DONE) {
         answer_error(self->request, self->report.cause, NULL, "%s", self->report.text);

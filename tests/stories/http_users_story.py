@@ -2,13 +2,16 @@
 """Who may use HTTP: keys, roles, headers; and which web pages."""
 
 import base64
+import io
 import json
 import os
 import signal
 import subprocess
+import zipfile
 
 from http_support import ask, gateway_of, on_primary, serve
-from support import has, main, same
+from ovpack_story import package, upload
+from support import has, main, same, tree
 
 ROOT = "a root key"
 A = "viking://resources/a"
@@ -158,6 +161,80 @@ def hidden_users(place):
     same(list(on_primary(place)), [b"bound"])
 
 
+USERS, BOB, DIARY = "viking://user", "viking://user/bob", "viking://user/bob/notes/diary"
+
+
+def two_users(place):
+    serve(place, server={"root_api_key": ROOT})
+    for uri, content in ((DIARY, "secret of bob"), (USERS + "/bo/mine", "secret of bo"), (A, "a")):
+        place.write(uri, content)
+
+
+def api(place, who, method, route, **parameters):
+    where = {"body" if method == "POST" else "query": parameters}
+    return ask(place, method, "/api/v1/" + route, headers={"X-API-Key": who}, **where)
+
+
+def closed_directories(place):
+    """The name of the user bo is the beginning of the name bob."""
+    two_users(place)
+    before = tree(place.path("data/viking/default"))
+    for who in (key(place, "bo"), key(place, "bo", "--admin")):
+        def uploaded(*words, **more):
+            return upload(place, package(*words, **more), **{"X-API-Key": who})
+
+        rows = [("GET", route, {"uri": uri}) for uri in (BOB, DIARY, BOB + "/absent", "/user/bob/notes/diary/")
+                for route in ("content/read", "content/download", "content/abstract", "content/overview",
+                              "fs/ls", "fs/tree", "fs/stat", "fs/attrs")]
+        rows += [("POST", route, {"from_uri": source, "to_uri": target}) for route in ("fs/mv", "fs/cp")
+                 for source, target in ((DIARY, A + "2"), (A, BOB + "/a"))]
+        rows += [("DELETE", "fs", {"uri": uri, "recursive": "true"}) for uri in (BOB, USERS, "viking://")]
+        rows += [("POST", route, {"uri": BOB, "pattern": "s"}) for route in ("search/glob", "search/grep", "pack/export")]
+        rows += [("POST", "content/write", {"uri": DIARY, "content": ""}), ("POST", "fs/mkdir", {"uri": USERS + "/new"}),
+                 ("POST", "fs/mv", {"from_uri": USERS, "to_uri": A + "2"}),
+                 ("POST", "content/batch-write", {"root_uri": USERS, "operations": [{"uri": DIARY, "content": ""}]}),
+                 ("POST", "pack/import", {"parent": USERS, "on_conflict": "overwrite", "temp_file_id": uploaded("bob", BOB, {"x": b""})}),
+                 ("POST", "pack/import", {"parent": "viking://", "on_conflict": "overwrite",
+                                          "temp_file_id": uploaded("user", USERS, {"bob/x": b""})})]
+        for method, route, parameters in rows:
+            same(api(place, who, method, route, **parameters).status, 403, (route, parameters))
+        rows = [(method, "user/bob/notes/diary", "resources/b") for method in
+                ("GET", "HEAD", "PUT", "DELETE", "MKCOL", "PROPFIND", "LOCK", "COPY", "MOVE")]
+        for method, path, target in rows + [("COPY", "resources/a", "user/bob/a"), ("MOVE", "user/bo", "user/%62ob")]:
+            answer = ask(place, method, "/webdav/" + path, headers={"X-API-Key": who, "Destination": "/webdav/" + target})
+            same(answer.status, 403, (method, path))
+    same(tree(place.path("data/viking/default")), before)
+
+
+def filtered_listings(place):
+    two_users(place)
+    bo = key(place, "bo")
+    for uri in (USERS, "viking://"):
+        for method, route, more in (("GET", "fs/ls", {"recursive": "true"}), ("GET", "fs/tree", {}),
+                                    ("POST", "search/glob", {"pattern": "**/*"}),
+                                    ("POST", "search/grep", {"pattern": "secret"})):
+            found = json.dumps(api(place, bo, method, route, uri=uri, **more).result())
+            same(("user/bo/mine" in found, "bob" in found), (True, False), found)
+    same(api(place, key(place, "bob"), "POST", "search/grep", uri=USERS, pattern="secret", node_limit=1).result()["matches"][0]["uri"], DIARY)
+    same(api(place, bo, "GET", "fs/stat", uri=USERS).result()["count"], 1)
+    same(api(place, bo, "GET", "content/download", uri="viking://~/mine").body, b"secret of bo")
+    found = ask(place, "PROPFIND", "/webdav/user/", headers={"X-API-Key": bo}).body
+    same((b"user/bo/" in found, b"bob" in found), (True, False), found)
+    api(place, bo, "POST", "fs/cp", from_uri=USERS, to_uri="viking://resources/copy", recursive=True).result()
+    same(set(on_primary(place, "copy")), {b"bo", b"bo/mine"})
+    for who, route, has_bob in ((bo, "pack/export", False), (key(place, "bo", "--admin"), "pack/backup", True)):
+        names = " ".join(zipfile.ZipFile(io.BytesIO(api(place, who, "POST", route, uri=USERS).body)).namelist())
+        same(("bo/mine" in names, "bob" in names), (True, has_bob), names)
+
+
+def no_users_yet(place):
+    """A directory cannot become viking://user, and so bring files for other users."""
+    serve(place, server={"root_api_key": ROOT})
+    place.write(A + "/bob/planted", "x")
+    for route in ("fs/mv", "fs/cp"):
+        same(api(place, key(place, "bo"), "POST", route, from_uri=A, to_uri=USERS, recursive=True).status in (400, 409), True, route)
+
+
 stories = [
     ("a key names its user, and the root key has no files", keys),
     ("the users that OpenViking has registered go on", openvikings_users),
@@ -166,6 +243,9 @@ stories = [
     ("without a key other users of the machine are refused", other_users),
     ("without a key a server is for its own machine", without_a_key),
     ("no trick with a socket hides another user", hidden_users),
+    ("the directory of another user is closed on every route", closed_directories),
+    ("listings, searches, copies and exports leave out other users", filtered_listings),
+    ("a user cannot replace the scope of all users", no_users_yet),
 ]
 
 if __name__ == "__main__":

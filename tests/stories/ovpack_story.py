@@ -64,12 +64,12 @@ def backup(files):
 # ---- the requests -----------------------------------------------------------------------------
 
 
-def upload(place, content):
+def upload(place, content, **headers):
     body = b"".join((b'--x--y\r\nContent-Disposition: form-data; name="upload_mode"\r\n\r\nlocal\r\n',
                      b'--x--y\r\nContent-Disposition: form-data; name="file"; filename="a.ovpack"\r\n\r\n', content,
                      b"\r\n--x--y--\r\n"))
     return ask(place, "POST", "/api/v1/resources/temp_upload", body,
-               headers={"Content-Type": "multipart/form-data; boundary=x--y"}).result()["temp_file_id"]
+               headers={"Content-Type": "multipart/form-data; boundary=x--y", **headers}).result()["temp_file_id"]
 
 
 def put(place, content, parent=None, **more):
