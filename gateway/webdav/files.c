@@ -239,6 +239,9 @@ webdav_put(struct request *request)
         return;
     if (request->path[strlen(request->path) - 1] == '/')
         answer_not_allowed(request, "a directory is not replaced by a file");
+    else if (request_header(request, "Content-Range")) /* RFC 9110, section 14.5 */
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "%s: PUT takes no Content-Range: send the whole file", request->path);
     else if (is_intact(request) && !put_new(request, uri))
         put_anywhere(request, uri);
     free(uri);

@@ -32,7 +32,8 @@ def statuses(place, agfs=None):
             (400, "PROPFIND", "", b'<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', {}),
             (204, "DELETE", "x", None, {}), (404, "DELETE", "x", None, {}),
             (201, "PUT", "y", b"3", {"X-OC-Mtime": "1"}), (204, "PUT", "y", b"4", {"X-OC-Mtime": "2"}),
-            (204, "PUT", "y", b"5", {"If-Match": "*"}), (412, "PUT", "y", b"6", {"If-None-Match": "*"})):
+            (204, "PUT", "y", b"5", {"If-Match": "*"}), (412, "PUT", "y", b"6", {"If-None-Match": "*"}),
+            (400, "PUT", "y", b"7", {"Content-Range": "bytes 1-1/2"})):
         answer = ask(place, method, "/webdav/resources/" + path, body, headers=headers)
         same(answer.status, status, "%s %s %s: %s" % (method, path, headers, answer.body))
     same((dav(place, "GET", "y").body, dav(place, "GET", "new").body), (b"5", b""))
