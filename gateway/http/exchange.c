@@ -278,9 +278,9 @@ find_route(struct exchange *self, const char *method)
  * connection again.
  */
 static enum MHD_Result
-begin(struct exchange *self, const char *method)
+begin(struct exchange *self, const char *method, const char *version)
 {
-    const char *problem = framing_problem(self->connection);
+    const char *problem = framing_problem(self->connection, method, version);
 
     self->request.method = method;
     if (problem)
@@ -335,9 +335,8 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     (void) gateway;
     (void) connection;
     (void) url;
-    (void) version;
     if (!self->has_begun)
-        return begin(self, method);
+        return begin(self, method, version);
     if (*length > 0)
         return take_bytes(self, bytes, length);
     if (self->is_answered)

@@ -65,8 +65,11 @@ bool exchange_act(struct exchange *, void (*act)(void *context), void *context);
 
 /* ---- framing.c ---------------------------------------------------------------------------- */
 
-/* The reason why the headers do not clearly tell the end of the request, or NULL. */
-const char *framing_problem(struct MHD_Connection *);
+/*
+ * The reason why the headers do not clearly tell the end of the request, or NULL.  `method` and
+ * `version` must be the library's own pointers.
+ */
+const char *framing_problem(struct MHD_Connection *, const char *method, const char *version);
 bool framing_has_body(struct MHD_Connection *);
 uint64_t framing_length(struct MHD_Connection *); /* 0: no body, or unknown */
 

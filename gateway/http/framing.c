@@ -1,7 +1,15 @@
 /*
  * Finds the end of a request.  The gateway and a proxy in front of it must agree.  Otherwise a part
  * of one request can become the next request of another client.  So ambiguous requests are refused
- * (RFC 9112, sections 5.1 and 6.3).
+ * (RFC 9112, sections 2.2, 5 and 6).
+ *
+ * Before version 1.0, libmicrohttpd hides some defects: the library appends a folded line to the
+ * name of the header, and cuts a line at a NUL.  But the library parses in place, so the addresses
+ * show the defects.  In a sound head, each name begins two bytes after the end of the previous
+ * value, and only an empty line follows the last value:
+ *
+ *     GET / HTTP/1.1..Host: a..Accept: b....
+ *     ▲ method        ▲ name   ▲ name       ▲ method + size of the head
  */
 
 #include "gateway/http/exchange.h"
@@ -9,7 +17,11 @@
 #include <string.h>
 #include <strings.h>
 
+enum { LINE_END_BYTES = 2 };
+
 struct framing {
+    uintptr_t next_line;
+    bool has_gap;
     unsigned lengths, encodings, hosts;
     const char *problem;
 };
@@ -43,10 +55,13 @@ look(void *context, enum MHD_ValueKind kind, const char *name, size_t name_lengt
     struct framing *self = context;
 
     (void) kind;
+    self->has_gap = self->has_gap || (uintptr_t) name != self->next_line;
+    self->next_line = (uintptr_t) value + value_length + LINE_END_BYTES;
     if (!is_token(name, name_length))
         self->problem = "the name of a header has a character that is not allowed there";
-    else if (value_length > 0 && memchr(value, '\0', value_length))
-        self->problem = "a header has a NUL";
+    else if (value_length > 0 &&
+        (memchr(value, '\0', value_length) || memchr(value, '\r', value_length)))
+        self->problem = "a header has a NUL or a CR";
     else if (is_name(name, name_length, "Content-Length")) {
         self->lengths++;
         if (!value || !is_number(value))
@@ -61,14 +76,30 @@ look(void *context, enum MHD_ValueKind kind, const char *name, size_t name_lengt
     return self->problem ? MHD_NO : MHD_YES;
 }
 
-const char *
-framing_problem(struct MHD_Connection *connection)
+static bool
+hides_bytes(const struct framing *self, struct MHD_Connection *connection, const char *method)
 {
-    struct framing self = { 0 };
+    const union MHD_ConnectionInfo *head =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+
+    if (MHD_get_version()[0] != '0') /* later versions follow the RFC, and have another layout */
+        return false;
+    return self->has_gap || !head ||
+        self->next_line + LINE_END_BYTES != (uintptr_t) method + head->header_size;
+}
+
+const char *
+framing_problem(struct MHD_Connection *connection, const char *method, const char *version)
+{
+    struct framing self = { .next_line = (uintptr_t) version + strlen(version) + LINE_END_BYTES };
 
     MHD_get_connection_values_n(connection, MHD_HEADER_KIND, look, &self);
     if (self.problem)
         return self.problem;
+    if (hides_bytes(&self, connection, method))
+        return "a header is folded, has a NUL, or does not end with CR and LF";
+    if (self.encodings && strcmp(version, MHD_HTTP_VERSION_1_0) == 0)
+        return "HTTP/1.0 has no Transfer-Encoding";
     if (self.lengths > 1 || self.encodings > 1)
         return "the length of the body is there twice";
     if (self.lengths && self.encodings)

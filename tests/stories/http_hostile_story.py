@@ -153,6 +153,36 @@ def vanished(place):
     same((read(place, A), read(place, A + "2")), ("stays", "late"))
 
 
+def hidden_lines(place):
+    """The library hides these defects of a head.  The answer is 400, and the connection ends."""
+    serve(place)
+    put = b"PUT /webdav/resources/a HTTP/1.1\r\nHost: localhost\r\n"
+    rows = [put + lines + after for after in (b"\r\n\r\n", b"\r\nAccept: */*\r\n\r\n") for lines in (
+        b"Content-Length:\r\n %d" % len(SMUGGLED), b"Content-Length: 0\r\n\t1", b"Transfer-Encoding:\r\n chunked",
+        b"Content-: 0\r\n Length", b"X: a\r\n ", b"X: a\rContent-Length: 1", b"X: a\nContent-Length: 0",
+        b"Content-Length: 0\x001", b"X: a\x00", b"\x00", b": x")]
+    rows += [put.replace(b"1.1", b"1.0") + b"Connection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+             put.replace(b"Host", b" Host") + b"\r\n"]
+    for head in rows:
+        answer = say(place, head + SMUGGLED)
+        same((answer[9:12], answer.count(b"HTTP/1.1 ")), (b"400", 1), head)
+
+
+def sound_heads(place):
+    """Unusual heads are served, in any pieces, and one after the other on a connection."""
+    serve(place)
+    heads = [b"GET /health?a=%20 HTTP/1.1\r\nHost: localhost\r\n" + lines + b"\r\n" for lines in (
+        b"", b"X:\r\nY: \r\n", b"X:a\r\nY: \t b \t\r\n", b"Cookie: a=b; c=\"d\"\r\n", b"X: a\r\n" * 100,
+        b"X: " + b"x" * 20000 + b"\r\nY: y\r\n")]
+    text = b"".join(heads) + b"\r\nGET /health HTTP/1.0\r\n\r\n"
+    for piece in (len(text), 7):
+        with dial(place) as connection:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for at in range(0, len(text), piece):
+                connection.sendall(text[at:at + piece])
+            same(connection.makefile("rb").read().count(b" 200 OK\r\n"), len(heads) + 1, piece)
+
+
 stories = [
     ("a length that can be read in two ways is refused", ambiguous),
     ("no path leads out", targets),
@@ -161,6 +191,8 @@ stories = [
     ("ten thousand idle connections cost little", idle),
     ("an upload of any size takes little memory", uploads),
     ("who waits and goes is forgotten", vanished),
+    ("folded and cut header lines are refused", hidden_lines),
+    ("unusual but sound headers are served", sound_heads),
 ]
 
 if __name__ == "__main__":
