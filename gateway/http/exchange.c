@@ -6,10 +6,14 @@
 #include "gateway/users/access.h"
 #include "gateway/users/guard.h"
 #include "gateway/users/identity.h"
+#include "gateway/weight.h"
 
 #include <inttypes.h>
 
-enum { JSON_BYTES_MAX = 32 << 20 };
+enum {
+    JSON_BYTES_MAX = 32 << 20,
+    JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
+};
 
 #define EXCHANGE_OF(job_) ((struct exchange *) ((char *) (job_) -offsetof(struct exchange, job)))
 
@@ -103,18 +107,28 @@ exchange_act(struct exchange *self, void (*act)(void *), void *context)
     return true;
 }
 
-static size_t
-json_piece(void *into, size_t room, void *body)
-{
-    const ssize_t got = upload_more(body, into, room);
+struct json_body {
+    struct upload *upload;
+    struct weight weight;
+};
 
-    return got < 0 ? (size_t) -1 : (size_t) got;
+static size_t
+json_piece(void *into, size_t room, void *context)
+{
+    struct json_body *body = context;
+    const ssize_t got = upload_more(body->upload, into, room);
+
+    if (got < 0)
+        return (size_t) -1;
+    weight_add(&body->weight, (struct view){ into, (size_t) got });
+    return body->weight.bytes > JSON_WEIGHT_MAX ? (size_t) -1 : (size_t) got;
 }
 
 /* An absent body becomes an empty object.  False: the JSON is wrong, and the error is answered. */
 static bool
 read_json(struct request *request)
 {
+    struct json_body body = { .upload = &request->upload };
     json_error_t error;
 
     if (upload_size(&request->upload) == 0) {
@@ -126,11 +140,13 @@ read_json(struct request *request)
             JSON_BYTES_MAX >> 20);
         return false;
     }
-    request->json = json_load_callback(json_piece, &request->upload, 0, &error);
+    request->json = json_load_callback(json_piece, &body, 0, &error);
     if (json_is_object(request->json))
         return true;
     answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "Invalid request parameters: body: %s",
-        request->json ? "Input should be an object" : error.text);
+        body.weight.bytes > JSON_WEIGHT_MAX ? "too many values"
+            : request->json                 ? "Input should be an object"
+                                            : error.text);
     return false;
 }
 

@@ -1,20 +1,30 @@
 /*
- * libzip reads the archive from a part of an upload.  Packages come from clients, so three numbers
+ * libzip reads the archive from a part of an upload.  Packages come from clients, so these numbers
  * are limited:
  *
  *     the bytes that libzip may read before it knows the members
  *     the packed size of all members together: in a ZIP bomb, members overlap
  *     the unpacked size of each member, which must equal the size in the manifest
+ *     the length and the weight of the manifest, by the number of members: each entry needs a member
  */
 
 #include "gateway/pack/package.h"
 
 #include "base/memory.h"
+#include "gateway/weight.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 enum { DIRECTORY_BYTES_MAX = 128 << 20, PART_BYTES = 256 << 10 };
+
+enum {                    /* limits of the manifest */
+    HEAD_BYTES = 1 << 20, /* length and weight of everything but the entries */
+    ENTRY_BYTES = 512,    /* length of an entry without the path */
+    ESCAPE_BYTES = 6,     /* length of one byte of a path */
+    ENTRY_WEIGHT = 2048,  /* an entry with all members weighs 1,312 */
+    WEIGHT_MAX = 1 << 30,
+};
 
 #define WRONG(...) report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "ovpack: " __VA_ARGS__)
 
@@ -221,6 +231,30 @@ has_size(const struct package *self, uint64_t member, uint64_t size)
 
 /* ---- the manifest, and its members ------------------------------------------------------- */
 
+static uint64_t
+longest_manifest(const struct names *names)
+{
+    uint64_t bytes = HEAD_BYTES;
+
+    for (size_t i = 0; i < names->count; i++)
+        bytes += ENTRY_BYTES + ESCAPE_BYTES * strlen(names->at[i].text);
+    return bytes;
+}
+
+static enum outcome
+parse_manifest(struct package *self, const struct names *names, struct view text,
+    struct report *report)
+{
+    struct weight weight = { 0 };
+
+    weight_add(&weight, text);
+    if (weight.bytes > HEAD_BYTES + (uint64_t) names->count * ENTRY_WEIGHT)
+        return WRONG("the manifest has too many values for the members of the archive");
+    if (weight.bytes > WEIGHT_MAX)
+        return WRONG("the manifest has too many values. Make several packages");
+    return manifest_parse(&self->manifest, text, report);
+}
+
 static enum outcome
 read_manifest(struct package *self, struct names *names, struct report *report)
 {
@@ -235,11 +269,12 @@ read_manifest(struct package *self, struct names *names, struct report *report)
     if (stat.size > PACK_MANIFEST_BYTES_MAX)
         return WRONG("the manifest is longer than %d MiB. Make several packages",
             PACK_MANIFEST_BYTES_MAX >> 20);
+    if (stat.size > longest_manifest(names))
+        return WRONG("the manifest is too long for the members of the archive");
     text = memory_new((size_t) stat.size + 1);
     file = zip_fopen_index(self->zip, member, 0);
     if (file && zip_fread(file, text, stat.size) == (zip_int64_t) stat.size)
-        outcome =
-            manifest_parse(&self->manifest, (struct view){ text, (size_t) stat.size }, report);
+        outcome = parse_manifest(self, names, (struct view){ text, (size_t) stat.size }, report);
     else
         outcome = WRONG("the manifest cannot be unpacked");
     if (file)

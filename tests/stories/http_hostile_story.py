@@ -183,6 +183,19 @@ def sound_heads(place):
             same(connection.makefile("rb").read().count(b" 200 OK\r\n"), len(heads) + 1, piece)
 
 
+def many_values(place):
+    """Small values take much memory.  Signs inside of a string are no values."""
+    serve(place)
+    answer = ask(place, "POST", "/api/v1/fs/mkdir", {"uri": A, "more": [{}] * 1000000})
+    same("too many values" in answer.error(400, "INVALID_ARGUMENT")["message"], True, answer.body)
+    content = '\\"' + "{},[:" * 100000
+    write(place, A, content)
+    same(read(place, A) == content, True)
+    operations = [{"uri": A + str(i), "content": "", "content_base64": None, "mode": "create"} for i in range(256)]
+    body = {"root_uri": "viking://resources", "operations": operations[:-1] + [{"uri": A, "content": "", "mode": "create"}]}
+    ask(place, "POST", "/api/v1/content/batch-write", body).error(409, "ALREADY_EXISTS")
+
+
 stories = [
     ("a length that can be read in two ways is refused", ambiguous),
     ("no path leads out", targets),
@@ -193,6 +206,7 @@ stories = [
     ("who waits and goes is forgotten", vanished),
     ("folded and cut header lines are refused", hidden_lines),
     ("unusual but sound headers are served", sound_heads),
+    ("JSON with too many values is refused", many_values),
 ]
 
 if __name__ == "__main__":

@@ -228,6 +228,7 @@ def hostile(place):
             (package(manifest=manifest_of("proj", R + "/proj", {**FILES, "more": b""})), "'more' is in the manifest"),
             (package(manifest=manifest_of("other", R + "/other", FILES)), "'other'"),
             (package(manifest={**manifest_of("proj", R + "/proj", FILES), "format_version": 2}), "version 2"),
+            (package(manifest=[{}] * 100000), "too many values"), (package(manifest=["x" * 3000000]), "too long"),
             (overlapping(), "overlap")):
         error = put(place, content, R, on_conflict="overwrite").error(400, "INVALID_ARGUMENT")
         has(error["message"], reason)
@@ -238,6 +239,16 @@ def hostile(place):
     same(content_of(place.path("b1/default/resources/proj/old")), b"stays")
 
 
+def many_entries(place):
+    """The limits of a manifest grow with the archive.  The wrong scope ends the import after all checks."""
+    serve(place)
+    files = {"%s %d" % ("文" * 60, i): b"" for i in range(5000)}
+    manifest = manifest_of("proj", R + "/proj", files)
+    for entry in manifest["entries"]:
+        entry.update(mode=0o700, mtime_ns=1 << 60)
+    has(put(place, package(files=files, manifest=manifest), "viking://user/ann").error(400, "INVALID_ARGUMENT")["message"], "cannot become")
+
+
 stories = [
     ("a directory goes into a package and comes back", there_and_back),
     ("a package of OpenViking's is taken", of_openviking),
@@ -245,6 +256,7 @@ stories = [
     ("a backup has all, and a restore adds to what is there", whole_server),
     ("a package goes only where it belongs", places),
     ("a wrong package changes nothing", hostile),
+    ("a long manifest of a large package is accepted", many_entries),
 ]
 
 if __name__ == "__main__":

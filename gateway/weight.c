@@ -1,0 +1,33 @@
+#include "gateway/weight.h"
+
+/* Estimates for jansson 2.14, with the overhead of malloc(). */
+enum { OBJECT_BYTES = 256, ARRAY_BYTES = 192, MEMBER_BYTES = 80, VALUE_BYTES = 96 };
+
+static unsigned
+bytes_of(char sign)
+{
+    switch (sign) {
+    case '{': return OBJECT_BYTES;
+    case '[': return ARRAY_BYTES;
+    case ':': return MEMBER_BYTES;
+    case ',': return VALUE_BYTES;
+    default: return 0;
+    }
+}
+
+void
+weight_add(struct weight *self, struct view piece)
+{
+    for (size_t i = 0; i < piece.length; i++) {
+        const char sign = piece.at[i];
+
+        if (self->is_escaped)
+            self->is_escaped = false;
+        else if (sign == '"')
+            self->is_in_string = !self->is_in_string;
+        else if (self->is_in_string)
+            self->is_escaped = sign == '\\';
+        else
+            self->bytes += bytes_of(sign);
+    }
+}
