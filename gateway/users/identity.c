@@ -164,7 +164,7 @@ identity_look(struct request *request)
 
 /* ---- roles ------------------------------------------------------------------------------- */
 
-/* The root key administers the server; files belong to users. */
+/* The root key administers the server, which includes backup and restore.  Files belong to users. */
 static const char *const root_paths[] = { "/api/v1/admin", "/api/v1/observer", "/api/v1/console",
     "/api/v1/tasks", "/api/v1/system/backend", "/api/v1/system/sync", "/api/v1/system/status",
     "/api/v1/system/wait", "/api/v1/pack/backup", "/api/v1/pack/restore",
@@ -190,8 +190,8 @@ check_role(struct request *request, enum role least)
     else if (request->gateway->conf->http.auth == AUTH_KEY && role == ROLE_ROOT &&
         !is_for_root(request->path))
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-            "The root key administers the server and has no files. 'knarr-gateway key USER' prints "
-            "a key that has");
+            "The root key administers the server. For single files, use the key that "
+            "'knarr-gateway key USER' prints");
 }
 
 /* A route without a role finds the user if possible, and refuses no request. */

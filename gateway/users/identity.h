@@ -6,7 +6,7 @@
  *
  *     server.auth_mode    account and user          role
  *     dev                 headers, or the defaults  root; for this machine only
- *     api_key             from the key              from the key; the root key has no files
+ *     api_key             from the key              from the key; the root key has no single files
  *     trusted             headers, required         user, or from a header
  *
  * A key comes as X-API-Key, as a bearer token, or as the password of basic authentication, for

@@ -45,6 +45,7 @@ def keys(place):
     has(read(place, **{"X-API-Key": ROOT}).error(403, "PERMISSION_DENIED")["message"], "knarr-gateway key USER")
     same([ask(place, "POST", STATUS, {"uri": "viking://resources"}, headers={"X-API-Key": one}).status
           for one in (ROOT, admin, ann)], [200, 200, 403])
+    same([ask(place, "POST", "/api/v1/pack/backup", headers={"X-API-Key": one}).status for one in (ROOT, admin, ann)], [200, 200, 403])
     who = ask(place, "GET", "/health", headers={"X-API-Key": ann}).json()
     same((who["auth_mode"], who["account_id"], who["user_id"], who["role"]), ("api_key", "default", "ann", "user"))
     same("role" in ask(place, "GET", "/health").json(), False)
