@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/path.h"
+#include "base/uri.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -244,6 +245,17 @@ target_fits(struct request *r, const struct entry *from, struct report *report)
     return outcome;
 }
 
+/* on_move() does not know the kind of the source, and checks the target only as a directory. */
+static enum outcome
+target_takes_file(const struct request *r, struct report *report)
+{
+    struct view uri = view_of(r->to_uri);
+
+    if (uri.at[uri.length - 1] == '/') /* a MOVE ignores a final slash */
+        uri.length--;
+    return uri_permits(URI_FILE, uri, view_of(r->to), report);
+}
+
 static void
 move_small(struct request *r)
 {
@@ -293,6 +305,8 @@ granted_move(struct request *r)
             "Cannot move below itself: %.400s", r->uri);
     else
         outcome = target_fits(r, &from, &report);
+    if (outcome == DONE && !from.is_directory)
+        outcome = target_takes_file(r, &report);
     r->old = from;
     if (from.is_directory)
         directories_forget(r->router);

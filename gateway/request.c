@@ -156,3 +156,16 @@ request_canonical(const struct request *request, const char *uri)
         return memory_print("%s", uri);
     return memory_print("%s", canonical);
 }
+
+enum outcome
+request_may_create(const struct request *request, const char *uri, bool is_directory,
+    struct report *report)
+{
+    const struct identity *who = &request->identity;
+    char path[PATH_BYTES_MAX + 1];
+
+    if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, report) != DONE)
+        return REFUSED;
+    return uri_permits(is_directory ? URI_DIRECTORY : URI_FILE, view_of(uri), view_of(path),
+        report);
+}

@@ -18,6 +18,7 @@
  * Texts stay valid until the end of the request, after the last byte of the answer.
  */
 
+#include "base/outcome.h"
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"
@@ -70,5 +71,9 @@ bool request_seconds(struct request *, const char *name, double *value); /* not 
  * result.
  */
 char *request_canonical(const struct request *, const char *uri);
+
+/* The server's checks of a name, for a handler that must know the result before its first change. */
+enum outcome request_may_create(const struct request *, const char *uri, bool is_directory,
+    struct report *);
 
 #endif

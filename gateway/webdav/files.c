@@ -336,6 +336,7 @@ copy_or_move(struct request *request, const char *from, const char *to)
     const enum presence source = webdav_look(request, from);
     const enum presence target = source == IS_UNKNOWN ? source : webdav_look(request, to);
     struct knarr_result result;
+    struct report report;
 
     if (target == IS_UNKNOWN)
         return;
@@ -346,6 +347,10 @@ copy_or_move(struct request *request, const char *from, const char *to)
     else if (is_below(from, to) || is_below(to, from))
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "%s and %s are in each other, or the same", from, to);
+    else if (!strchr(to + strlen("viking://"), '/'))
+        answer_not_allowed(request, "the destination is a top-level directory");
+    else if (request_may_create(request, to, source == IS_DIRECTORY, &report) != DONE)
+        answer_error(request, report.cause, NULL, "%s", report.text);
     else if (webdav_has_parent(request, to) &&
         succeeded(request, transfer(request, from, source, to, target, &result), &result, from))
         answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);

@@ -5,7 +5,7 @@ import os
 import signal
 
 from http_support import ask, connect, dav, destination, gateway_of, on_primary, serve
-from support import main, same, until
+from support import main, same, tree, until
 
 ROOT = "viking://resources/"
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
@@ -112,12 +112,27 @@ def recovery(place):
         same([letter for letter in "sr" if letter.encode() in found], list(others), rows[i])
 
 
+def forbidden_targets(place):
+    """A file goes only where a client could write the file, and nothing replaces a scope."""
+    serve(place)
+    for uri in (ROOT + "a", ROOT + "d/a", "viking://user/bob/diary"):
+        place.write(uri, "stays")
+    before = tree(place.path("data/viking/default"))
+    for method in ("COPY", "MOVE"):
+        for source, target, status in (("a", "user/bob", 403), ("a", "user/b.txt", 403), ("a", "user", 405), ("d", "agent/", 405)):
+            same(dav(place, method, source, Destination="/webdav/" + target).status, status, (method, source, target))
+    for target in ("viking://user/b.txt", "viking://agent/skills"):
+        ask(place, "POST", "/api/v1/fs/mv", {"from_uri": ROOT + "a", "to_uri": target}).error(403, "PERMISSION_DENIED")
+    same((tree(place.path("data/viking/default")), notes(place)), (before, []))
+
+
 stories = [
     ("each answer has the status that clients expect", statuses),
     ("the same where only the server sees the files", unseen_statuses),
     ("a long listing comes whole", long_listing),
     ("a copy that is interrupted leaves no half target", half_copy),
     ("the next gateway ends what a killed one has begun", recovery),
+    ("a copy or a move does not reach a forbidden place", forbidden_targets),
 ]
 
 if __name__ == "__main__":
