@@ -112,6 +112,20 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
     return store(self, &self->list);
 }
 
+/* An import refuses the whole package for one name that clients cannot write. */
+static bool
+is_importable(struct export *self, const struct request *request, const char *uri)
+{
+    struct report refusal;
+
+    if (request_may_create(request, uri, uri[strlen(uri) - 1] == '/', &refusal) == DONE)
+        return true;
+    report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "knarr could not import this package again. Rename or remove the file first: %.400s",
+        refusal.text);
+    return false;
+}
+
 static bool list_tree(struct export *, struct request *, const char *directory);
 
 static bool
@@ -120,7 +134,8 @@ list_children(struct export *self, struct request *request, const struct childre
     for (size_t i = 0; i < children->count; i++) {
         const struct child *child = &children->at[i];
 
-        if (!add_record(self, child->uri, child->mode, child->mtime_ns) ||
+        if (!is_importable(self, request, child->uri) ||
+            !add_record(self, child->uri, child->mode, child->mtime_ns) ||
             (child->uri[strlen(child->uri) - 1] == '/' && !list_tree(self, request, child->uri)))
             return false;
     }
@@ -479,7 +494,9 @@ pack_export(struct request *request)
     } else {
         name = strrchr(uri, '/') + 1;
         export = export_new(request, memory_print("%s/", uri), memory_copy(name, strlen(name)));
-        answer_export(request, export, list_tree(export, request, export->base));
+        answer_export(request, export,
+            is_importable(export, request, export->base) &&
+                list_tree(export, request, export->base));
     }
     free(uri);
 }

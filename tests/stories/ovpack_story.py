@@ -249,6 +249,20 @@ def many_entries(place):
     has(put(place, package(files=files, manifest=manifest), "viking://user/ann").error(400, "INVALID_ARGUMENT")["message"], "cannot become")
 
 
+def unwritable_names(place):
+    """Such files are older than the server.  A package with one of them could not be restored."""
+    paths = ("resources/d/C# notes", "resources/d/what?", "resources/d/a%20b", "user/b.txt")
+    for path in paths:
+        os.makedirs(os.path.dirname(place.path("data/viking/default", path)), exist_ok=True)
+        open(place.path("data/viking/default", path), "w").close()
+    serve(place)
+    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/d"}).error(400, "INVALID_ARGUMENT")
+    for i, path in enumerate(sorted(paths)):
+        has(ask(place, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], path, "Rename")
+        ask(place, "POST", "/api/v1/fs/mv", {"from_uri": "viking://" + path, "to_uri": "%s/d/%d" % (R, i)}).result()
+    put(place, get(place), on_conflict="overwrite").result()
+
+
 stories = [
     ("a directory goes into a package and comes back", there_and_back),
     ("a package of OpenViking's is taken", of_openviking),
@@ -257,6 +271,7 @@ stories = [
     ("a package goes only where it belongs", places),
     ("a wrong package changes nothing", hostile),
     ("a long manifest of a large package is accepted", many_entries),
+    ("no package is exported that cannot be imported", unwritable_names),
 ]
 
 if __name__ == "__main__":
