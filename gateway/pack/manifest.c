@@ -10,6 +10,9 @@
 
 enum { FORMAT = 3, MODE_MAX = 0777 };
 
+/* The server must be able to read a file, and to fill a directory. */
+enum { FILE_MODE_LEAST = 0400, DIRECTORY_MODE_LEAST = 0700 };
+
 #define WRONG(...) report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "ovpack: " __VA_ARGS__)
 
 /* ---- hashes ------------------------------------------------------------------------------ */
@@ -123,6 +126,7 @@ parse_entry(struct pack_entry *entry, const json_t *json, struct report *report)
     entry->mode = entry->is_directory ? PACK_DIRECTORY_MODE : PACK_FILE_MODE;
     if (mode)
         entry->mode = (uint32_t) json_integer_value(mode) & MODE_MAX;
+    entry->mode |= entry->is_directory ? DIRECTORY_MODE_LEAST : FILE_MODE_LEAST;
     if (entry->is_directory)
         return DONE;
     if (strcmp(kind, "file") != 0)

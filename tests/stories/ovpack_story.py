@@ -263,6 +263,15 @@ def unwritable_names(place):
     put(place, get(place), on_conflict="overwrite").result()
 
 
+def modes(place):
+    serve(place)
+    manifest = manifest_of("proj", R + "/proj", {"d/f": b"f"})
+    for entry in manifest["entries"]:
+        entry["mode"] = 0o044
+    put(place, package(files={"d/f": b"f"}, manifest=manifest), R).result()
+    same([os.stat(place.path("data/viking/default/resources/proj", path)).st_mode & 0o777 for path in ("d", "d/f")], [0o744, 0o444])
+
+
 stories = [
     ("a directory goes into a package and comes back", there_and_back),
     ("a package of OpenViking's is taken", of_openviking),
@@ -272,6 +281,7 @@ stories = [
     ("a wrong package changes nothing", hostile),
     ("a long manifest of a large package is accepted", many_entries),
     ("no package is exported that cannot be imported", unwritable_names),
+    ("an import leaves the server the right to read", modes),
 ]
 
 if __name__ == "__main__":
