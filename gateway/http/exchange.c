@@ -240,6 +240,10 @@ respond(struct exchange *self)
     if (origin)
         answer_header(&self->request, "Access-Control-Allow-Origin", "%s", origin);
     response = answer_response(&self->answer);
+    /* A foreign page must not load a file as a script or an image.  Such requests have no Origin. */
+    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    if (!origin)
+        MHD_add_response_header(response, "Cross-Origin-Resource-Policy", "same-origin");
     result = MHD_queue_response(self->connection, status, response);
 
     self->status = (int) status;

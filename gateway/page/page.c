@@ -60,7 +60,6 @@ page(struct request *request)
             (struct view){ files[i].begin, (size_t) (files[i].end - files[i].begin) });
         answer_header(request, "Content-Security-Policy", "%s", policy);
         answer_header(request, "Referrer-Policy", "no-referrer");
-        answer_header(request, "X-Content-Type-Options", "nosniff");
         answer_header(request, "Cache-Control", "no-cache");
         return;
     }

@@ -86,6 +86,9 @@ def strangers_pages(place):
     """A page that a browser on this machine shows can reach the server, too."""
     serve(place)
     same(write(place, "mine").status, 200)
+    for path in ("/webdav/resources/a", "/api/v1/content/download?uri=" + A):  # as for <script src>
+        found = ask(place, "GET", path).headers
+        same((found["Cross-Origin-Resource-Policy"], found["X-Content-Type-Options"]), ("same-origin", "nosniff"))
     own = place.url.split("//")[1]
     same(read(place, Origin="http://" + own).status, 200)
     for headers in ({"Origin": "https://elsewhere.example"}, {"Origin": "null"}, {"Host": "elsewhere.example:1933"}):
@@ -97,6 +100,7 @@ def strangers_pages(place):
     serve(place, server={"cors_origins": ["https://elsewhere.example"]})
     answer = read(place, Origin="https://elsewhere.example")
     same((answer.result(), answer.headers["Access-Control-Allow-Origin"]), ("mine", "https://elsewhere.example"))
+    same(answer.headers["Cross-Origin-Resource-Policy"], None)
     answer = ask(place, "OPTIONS", READ, headers=asked)
     same((answer.status, answer.headers["Access-Control-Allow-Headers"]), (204, "x-api-key"))
 
