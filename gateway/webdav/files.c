@@ -6,6 +6,7 @@
 #include "gateway/routes.h"
 #include "gateway/server/plain.h"
 #include "gateway/server/staging.h"
+#include "gateway/text.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 
@@ -17,6 +18,7 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
+#include <time.h>
 
 enum {
     OK = 200,
@@ -76,6 +78,65 @@ succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_resu
     else
         knarr_result_clear(result);
     return outcome == KNARR_DONE;
+}
+
+/* ---- conditions (RFC 9110, section 13) --------------------------------------------------- */
+
+struct version {
+    bool exists;
+    char tag[TEXT_BYTES];
+    time_t seconds;
+};
+
+static bool
+learn_version(void *context, const struct knarr_entry *entry)
+{
+    struct version *self = context;
+
+    self->exists = true;
+    self->seconds = (time_t) (entry->mtime_ns / NS_PER_SECOND);
+    text_tag(self->tag, entry->mtime_ns, entry->size);
+    return true;
+}
+
+static bool
+is_listed(const struct version *version, const char *tags)
+{
+    return version->exists && (strcmp(tags, "*") == 0 || strstr(tags, version->tag));
+}
+
+/* An invalid date is no condition. */
+static bool
+is_newer(const struct version *version, const char *date)
+{
+    struct tm parts = { 0 };
+
+    return version->exists && strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &parts) &&
+        version->seconds > timegm(&parts);
+}
+
+/* Checks the client's conditions for the present file.  False: the error is answered. */
+static bool
+permits(struct request *request, const char *uri, enum presence presence)
+{
+    const char *match = request_header(request, "If-Match");
+    const char *none = request_header(request, "If-None-Match");
+    const char *since = request_header(request, "If-Unmodified-Since");
+    struct version version = { .exists = false };
+    struct knarr_result result;
+
+    if (!match && !none && !since)
+        return true;
+    if (presence != IS_ABSENT &&
+        !succeeded(request, knarr_stat(request->knarr, uri, learn_version, &version, &result),
+            &result, uri))
+        return false;
+    if ((match ? is_listed(&version, match) : !since || !is_newer(&version, since)) &&
+        (!none || !is_listed(&version, none)))
+        return true;
+    answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s %s", request->path,
+        version.exists ? "exists, and does not meet the condition" : "does not exist");
+    return false;
 }
 
 /* ---- GET ------------------------------------------------------------------------------------ */
@@ -149,22 +210,6 @@ time_of(const struct request *request)
     return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
 }
 
-/* Checks the client's conditions for the present file.  False: 412 is the answer. */
-static bool
-permits(struct request *request, enum presence presence)
-{
-    const char *match = request_header(request, "If-Match");
-    const char *none = request_header(request, "If-None-Match");
-
-    if ((none && strcmp(none, "*") == 0 && presence != IS_ABSENT) ||
-        (match && strcmp(match, "*") == 0 && presence == IS_ABSENT)) {
-        answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s %s", request->path,
-            presence == IS_ABSENT ? "does not exist" : "exists");
-        return false;
-    }
-    return true;
-}
-
 /* False: the checksum is wrong, and the error is answered. */
 static bool
 is_intact(struct request *request)
@@ -225,7 +270,7 @@ put_anywhere(struct request *request, const char *uri)
 
     if (presence == IS_DIRECTORY)
         answer_not_allowed(request, "a directory is not replaced by a file");
-    else if (presence != IS_UNKNOWN && permits(request, presence) &&
+    else if (presence != IS_UNKNOWN && permits(request, uri, presence) &&
         (presence == IS_FILE || webdav_has_parent(request, uri)))
         put(request, uri, KNARR_REPLACE, presence == IS_ABSENT ? CREATED : NO_CONTENT);
 }
@@ -261,7 +306,7 @@ webdav_delete(struct request *request)
     presence = webdav_look(request, uri);
     if (presence == IS_ABSENT)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
-    if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
+    if ((presence == IS_FILE || presence == IS_DIRECTORY) && permits(request, uri, presence) &&
         succeeded(request, knarr_remove(request->knarr, uri, true, NULL, &result), &result, uri))
         answer_empty(request, NO_CONTENT);
     free(uri);
@@ -351,7 +396,7 @@ copy_or_move(struct request *request, const char *from, const char *to)
         answer_not_allowed(request, "the destination is a top-level directory");
     else if (request_may_create(request, to, source == IS_DIRECTORY, &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
-    else if (webdav_has_parent(request, to) &&
+    else if (permits(request, from, source) && webdav_has_parent(request, to) &&
         succeeded(request, transfer(request, from, source, to, target, &result), &result, from))
         answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
 }

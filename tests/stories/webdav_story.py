@@ -126,6 +126,21 @@ def forbidden_targets(place):
     same((tree(place.path("data/viking/default")), notes(place)), (before, []))
 
 
+def conditions(place):
+    serve(place)
+    dav(place, "PUT", "a", b"1")
+    old = dav(place, "HEAD", "a").headers["ETag"]
+    same(dav(place, "PUT", "a", b"22", If_Match='"other", ' + old).status, 204)
+    now = dav(place, "HEAD", "a").headers
+    for method in ("PUT", "DELETE", "MOVE"):
+        for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}):
+            same(dav(place, method, "a", **destination(place, "b"), **condition).status, 412, (method, condition))
+    same(dav(place, "PUT", "b", b"", If_Match=old).status, 412)
+    same(on_primary(place), {b"a": b"22"})
+    same(dav(place, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status, 204)
+    same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
+
+
 stories = [
     ("each answer has the status that clients expect", statuses),
     ("the same where only the server sees the files", unseen_statuses),
@@ -133,6 +148,7 @@ stories = [
     ("a copy that is interrupted leaves no half target", half_copy),
     ("the next gateway ends what a killed one has begun", recovery),
     ("a copy or a move does not reach a forbidden place", forbidden_targets),
+    ("a change with a condition spares a newer file", conditions),
 ]
 
 if __name__ == "__main__":
