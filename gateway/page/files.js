@@ -1,9 +1,11 @@
 /* Files: the folder is in the address, so that the browser's own buttons work. */
 
-import { ask, fetchRaw, headers, key, reason } from "./server.js";
+import { ask, fetchRaw, headers, key, reason, Refused } from "./server.js";
 import { at, bytes, icon, make, say, when } from "./words.js";
 
 const top = "viking://", first = "viking://resources", most = 1000;
+let listed = new Set(); /* the URIs of the shown files */
+let uploads = Promise.resolve(); /* one after the other, because they share a dialog */
 
 function here() {
     const uri = decodeURIComponent(location.hash.slice(1));
@@ -63,6 +65,7 @@ export async function show() {
     }
     if (uri !== here())
         return; /* another one was chosen meanwhile */
+    listed = new Set(entries.filter((entry) => !entry.isDir).map((entry) => entry.uri));
     showTrail(uri);
     at("files").hidden = false;
     at("upload").hidden = uri === top || error?.status === 403;
@@ -114,31 +117,60 @@ function remove(entry) {
 }
 
 /* fetch() does not tell how far an upload is. */
-function send(uri, file, progress) {
+function send(uri, file, progress, replaces) {
     return new Promise((done, failed) => {
         const request = new XMLHttpRequest();
 
         request.open("PUT", `webdav/${uri.slice(top.length).split("/").map(encodeURIComponent).join("/")}`);
         for (const [name, value] of Object.entries(headers()))
             request.setRequestHeader(name, value);
+        if (!replaces)
+            request.setRequestHeader("If-None-Match", "*");
         request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
-        request.onload = () => (request.status < 300 ? done() : failed(new Error(reason(request.status, request.responseText))));
+        request.onload = () => (request.status < 300 ? done() : failed(new Refused(request.status, reason(request.status, request.responseText))));
         request.onerror = () => failed(new Error("the connection was lost"));
         request.send(file);
     });
 }
 
-async function upload(files) {
-    const folder = here();
+function mayReplace(name) {
+    return new Promise((done) => {
+        const dialog = at("replace");
 
+        at("replace-title").textContent = `Replace ${name}?`;
+        dialog.returnValue = "";
+        dialog.onclose = () => done(dialog.returnValue === "replace");
+        dialog.showModal();
+    });
+}
+
+/* False: the user keeps the existing file.  The list may be old or incomplete, so the server checks, too. */
+async function store(uri, file, progress) {
+    try {
+        if (!listed.has(uri)) {
+            await send(uri, file, progress, false);
+            return true;
+        }
+    } catch (error) {
+        if (error.status !== 412)
+            throw error;
+    }
+    if (!await mayReplace(file.name))
+        return false;
+    await send(uri, file, progress, true);
+    return true;
+}
+
+async function uploadInto(folder, files) {
     for (const file of files) {
         const progress = make("progress", { value: 0, max: 1, "aria-label": `Upload of ${file.name}` });
         const line = make("li", {}, make("span", {}, file.name), progress);
 
         at("transfers").append(line);
         try {
-            await send(inside(folder, file.name), file, progress);
-            say(`${file.name} is uploaded`);
+            const isStored = await store(inside(folder, file.name), file, progress);
+
+            say(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
         } catch (error) {
             say(`${file.name} was not uploaded: ${error.message}`);
         }
@@ -147,8 +179,14 @@ async function upload(files) {
     }
 }
 
-at("upload-files").addEventListener("change", async (event) => {
-    await upload([...event.target.files]);
+function upload(files) {
+    const folder = here();
+
+    uploads = uploads.then(() => uploadInto(folder, files));
+}
+
+at("upload-files").addEventListener("change", (event) => {
+    upload([...event.target.files]);
     event.target.value = "";
 });
 

@@ -155,12 +155,28 @@ def hangs(place):
         shows(tab, "h1", "Everything is everywhere")
 
 
+def replaces(place):
+    with open(place.path("a.txt"), "w") as file:
+        file.write("the new text")
+    serve(place)
+    place.write("viking://resources/a.txt", "old")
+    with browser(place) as tab:
+        shows(tab, "#file-rows", "a.txt")
+        for choice, word, content in (("keep", "a.txt is unchanged", "old"), ("replace", "a.txt is uploaded", "the new text")):
+            tab.find_element(By.ID, "upload-files").send_keys(place.path("a.txt"))
+            shows(tab, "#replace", "Replace a.txt?")
+            click(tab, "#replace [value=%s]" % choice)
+            until(lambda: not tab.find_elements(By.CSS_SELECTOR, "#transfers li"), word)
+            same(place.knarr("read", "viking://resources/a.txt"), content)
+
+
 stories = [
     ("the page shows a backup that is down, and when it is back", down),
     ("files are uploaded, downloaded and deleted", files),
     ("a key opens the page in one tab", key),
     ("the page says why it is closed", refused),
     ("page and metrics say that the server does not answer", hangs),
+    ("an upload asks before it replaces a file", replaces),
 ]
 
 if __name__ == "__main__":
