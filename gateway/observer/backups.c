@@ -45,8 +45,9 @@ numbers(const struct knarr_lag *lag)
         (json_int_t) lag->held, "missing", (json_int_t) lag->missing);
 }
 
+/* The oldest change may belong to any account, so only the role root sees the URI. */
 static json_t *
-backup_json(const struct watched *backup)
+backup_json(const struct watched *backup, enum role role)
 {
     const struct knarr_lag *lag = &backup->lag;
     const struct pace pace = points_pace(&backup->points);
@@ -56,7 +57,8 @@ backup_json(const struct watched *backup)
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
             text_json(lag->backup), "kind", lag->kind, "state", lag->state, "is_well",
             lag_is_well(lag, 0), "lag_s", (double) lag->lag_ms / 1000, "reason",
-            text_json(lag->reason), "oldest_uri", text_json(lag->oldest_uri), "next_try_s",
+            text_json(lag->reason), "oldest_uri",
+            text_json(role == ROLE_ROOT ? lag->oldest_uri : ""), "next_try_s",
             (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
             pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
             room_json(backup->room)));
@@ -70,7 +72,7 @@ observer_backups(struct request *request)
     json_t *backups = json_array(), *all;
 
     for (size_t i = 0; i < view->count; i++)
-        json_array_append_new(backups, backup_json(view->backups[i]));
+        json_array_append_new(backups, backup_json(view->backups[i], request->identity.role));
     all = json_pack("{s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "reason",
         text_json(view->reason), "server", view->server, "primary", room_json(view->primary),
         "backups", backups);

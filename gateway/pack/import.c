@@ -52,7 +52,7 @@ pack_upload(struct request *request)
         answer_error(request, report.cause, NULL, "%s", report.text);
         return;
     }
-    kept_add(gateway->kept, upload, offset, length, request->identity.account, id);
+    kept_add(gateway->kept, upload, offset, length, &request->identity, id);
     answer_result(request, json_pack("{s:s}", "temp_file_id", id));
 }
 

@@ -13,7 +13,7 @@ enum { FILES_MAX = 32, LIFE_MS = 12 * 3600 * 1000 };
 
 struct file {
     char id[KEPT_ID]; /* "": a free slot */
-    char *account;
+    char *account, *user;
     struct upload upload;
     uint64_t offset, length;
     uint64_t since_ms;
@@ -40,6 +40,7 @@ drop(struct file *file)
         return;
     upload_fini(&file->upload);
     free(file->account);
+    free(file->user);
     *file = (struct file){ .id = "" };
 }
 
@@ -60,22 +61,48 @@ drop_old(struct kept *self)
             drop(&self->files[i]);
 }
 
-/* A free slot, or else the slot of the oldest file. */
-static struct file *
-choose(struct kept *self)
+static bool
+is_of(const struct file *file, const char *account, const char *user)
 {
-    struct file *oldest = &self->files[0];
+    return strcmp(file->account, account) == 0 && strcmp(file->user, user) == 0;
+}
+
+/* The number of files of the same user, including a new file of `who`.  No slot may be free. */
+static size_t
+share_of(const struct kept *self, const struct file *file, const struct identity *who)
+{
+    size_t count = is_of(file, who->account, who->user);
 
     for (size_t i = 0; i < FILES_MAX; i++)
-        if (self->files[i].since_ms < oldest->since_ms)
-            oldest = &self->files[i];
-    drop(oldest);
-    return oldest;
+        count += is_of(&self->files[i], file->account, file->user);
+    return count;
+}
+
+/* A free slot, or else the slot of the oldest file of the user with the most files. */
+static struct file *
+choose(struct kept *self, const struct identity *who)
+{
+    struct file *chosen = &self->files[0];
+    size_t most = 0;
+
+    for (size_t i = 0; i < FILES_MAX; i++)
+        if (!self->files[i].id[0])
+            return &self->files[i];
+    for (size_t i = 0; i < FILES_MAX; i++) {
+        const size_t share = share_of(self, &self->files[i], who);
+
+        if (share > most || (share == most && self->files[i].since_ms < chosen->since_ms)) {
+            chosen = &self->files[i];
+            most = share;
+        }
+    }
+    drop(chosen);
+    return chosen;
 }
 
 void
 kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_t length,
-    const char *account, char id[KEPT_ID])
+    const struct identity *who, char id[KEPT_ID])
 {
     unsigned char bytes[(KEPT_ID - 1) / 2];
     struct file *file;
@@ -86,8 +113,9 @@ kept_add(struct kept *self, struct upload *take_upload, uint64_t offset, uint64_
         snprintf(id + 2 * i, 3, "%02x", bytes[i]);
     pthread_mutex_lock(&self->mutex);
     drop_old(self);
-    file = choose(self);
-    *file = (struct file){ .account = memory_copy(account, strlen(account)),
+    file = choose(self, who);
+    *file = (struct file){ .account = memory_copy(who->account, strlen(who->account)),
+        .user = memory_copy(who->user, strlen(who->user)),
         .upload = *take_upload,
         .offset = offset,
         .length = length,

@@ -7,6 +7,7 @@
  * The files have no names on the disk, so they disappear with the process.
  */
 
+#include "gateway/request.h"
 #include "gateway/upload.h"
 
 enum { KEPT_ID = 33 };
@@ -21,7 +22,7 @@ void kept_free(struct kept **);
  * upload to the file.
  */
 void kept_add(struct kept *, struct upload *take_upload, uint64_t offset, uint64_t length,
-    const char *account, char id[KEPT_ID]);
+    const struct identity *who, char id[KEPT_ID]);
 /* False: no such file, or not any more.  The caller must upload_fini() the upload. */
 bool kept_find(struct kept *, const char *id, const char *account, struct upload *,
     uint64_t *offset, uint64_t *length);

@@ -11,7 +11,7 @@ import zipfile
 
 from http_support import ask, gateway_of, on_primary, serve
 from ovpack_story import package, upload
-from support import has, main, same, tree
+from support import flaky, has, main, same, tree, until
 
 ROOT = "a root key"
 A = "viking://resources/a"
@@ -240,6 +240,22 @@ def no_users_yet(place):
         same(api(place, key(place, "bo"), "POST", route, from_uri=A, to_uri=USERS, recursive=True).status in (400, 409), True, route)
 
 
+def other_accounts(place):
+    """Another account sees no name of a pending file, and cannot push out a waiting package."""
+    def oldest(who):
+        return [backup["oldest_uri"] for backup in api(place, who, "GET", "observer/backups").result()["backups"]]
+
+    serve(place, server={"root_api_key": ROOT}, items=[flaky("b1", place.path("b1"), place.say("control", "change down"))])
+    ann, eve = key(place, "ann"), key(place, "eve", "--account", "other")
+    place.write(A, "a")
+    until(lambda: any(oldest(ROOT)), "the root key sees the pending file")
+    same(oldest(eve), [""])
+    waiting = upload(place, package(files={"a": b""}), **{"X-API-Key": ann})
+    for _ in range(40):
+        upload(place, b"x", **{"X-API-Key": eve})
+    api(place, ann, "POST", "pack/import", temp_file_id=waiting, parent="viking://resources").result()
+
+
 stories = [
     ("a key names its user, and the root key has no files", keys),
     ("the users that OpenViking has registered go on", openvikings_users),
@@ -251,6 +267,7 @@ stories = [
     ("the directory of another user is closed on every route", closed_directories),
     ("listings, searches, copies and exports leave out other users", filtered_listings),
     ("a user cannot replace the scope of all users", no_users_yet),
+    ("accounts do not see or disturb each other", other_accounts),
 ]
 
 if __name__ == "__main__":
