@@ -70,6 +70,8 @@ request_option(struct request *request, const char *name, const char **value)
 
     if (found && !text)
         return wrong(request, name, "Input should be a valid string", "string_type");
+    if (found && strlen(text) != json_string_length(found) && strcmp(name, "content") != 0)
+        return wrong(request, name, "Input should have no NUL", "string_type");
     if (text)
         *value = text;
     return true;
@@ -141,6 +143,17 @@ request_seconds(struct request *request, const char *name, double *value)
         return wrong(request, name, "Input should be a valid number", "float_parsing");
     *value = seconds;
     return true;
+}
+
+bool
+request_has_no_tags(struct request *request)
+{
+    if (request->json ? json_array_size(member(request, "tags")) == 0
+                      : !request_query(request, "tags"))
+        return true;
+    answer_error(request, CAUSE_UNSUPPORTED, NULL,
+        "tags are in OpenViking's index; this server stores files and has no tags");
+    return false;
 }
 
 char *

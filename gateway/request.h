@@ -57,13 +57,16 @@ const char *request_header(const struct request *, const char *name);
 
 /*
  * Typed parameters, from the query or from the JSON body.  An absent parameter, or null, keeps the
- * default.  False: the parameter is wrong, and the error is answered, so the handler returns.
+ * default.  False: the parameter is wrong, and the error is answered, so the handler returns.  Only
+ * the text `content` may have a NUL.
  */
 bool request_text(struct request *, const char *name, const char **value);   /* required */
 bool request_option(struct request *, const char *name, const char **value); /* keeps the default */
 bool request_flag(struct request *, const char *name, bool *value);
 bool request_number(struct request *, const char *name, int64_t *value);
 bool request_seconds(struct request *, const char *name, double *value); /* not negative */
+/* Tags can be neither stored nor searched, and must not be ignored silently. */
+bool request_has_no_tags(struct request *);
 
 /*
  * The canonical form of a URI, as in listings: with "~" and dates filled in, and without a final

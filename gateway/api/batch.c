@@ -9,6 +9,7 @@
 #include "gateway/api/system.h"
 #include "gateway/patience.h"
 #include "gateway/routes.h"
+#include "gateway/server/presence.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
@@ -104,41 +105,40 @@ read_operation(struct operation *operation, const json_t *json)
     operation->uri = json_string_value(json_object_get(json, "uri"));
     if (!operation->uri)
         return "uri: Field required";
+    if (strlen(operation->uri) != json_string_length(json_object_get(json, "uri")))
+        return "uri: Input should have no NUL";
     problem = read_mode(operation, json);
     if (!problem)
         problem = read_content(operation, json);
     return problem ? problem : operation->length > FILE_BYTES_MAX ? "more than 8 MiB" : NULL;
 }
 
-static bool
-note(void *context, const struct knarr_entry *entry)
-{
-    (void) entry;
-    *(bool *) context = true;
-    return true;
-}
-
-/* False: the file exists, but must be new, or the URI is refused.  The error is answered. */
+/* False: the server would refuse the write, and the error is answered. */
 static bool
 look(struct request *request, struct operation *operation)
 {
     struct knarr_result result;
-    bool is_fine;
+    enum presence presence;
+    struct report report;
 
-    knarr_stat(request->knarr, operation->uri, note, &operation->exists, &result);
-    is_fine = result.outcome == KNARR_DONE ? !operation->must_be_new
-                                           : strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0;
-    if (is_fine || result.outcome != KNARR_DONE) {
-        if (!is_fine)
-            answer_failure(request, &result, operation->uri);
-        else
-            knarr_result_clear(&result);
-        return is_fine;
+    if (request_may_create(request, operation->uri, false, &report) != DONE) {
+        answer_error(request, report.cause, NULL, "%s", report.text);
+        return false;
     }
-    knarr_result_clear(&result);
-    answer_error(request, CAUSE_ALREADY_EXISTS,
-        json_pack("{s:o, s:s}", "resource", text_json(operation->uri), "type", "file"),
-        "File already exists: %s", operation->uri);
+    presence = presence_of(request->knarr, operation->uri, &result);
+    operation->exists = presence == IS_FILE;
+    if (presence == IS_UNKNOWN)
+        answer_failure(request, &result, operation->uri);
+    else if (presence != IS_ABSENT && operation->must_be_new)
+        answer_error(request, CAUSE_ALREADY_EXISTS,
+            json_pack("{s:o, s:s}", "resource", text_json(operation->uri), "type", "file"),
+            "File already exists: %s", operation->uri);
+    else if (presence == IS_DIRECTORY)
+        answer_error(request, CAUSE_IS_A_DIRECTORY,
+            json_pack("{s:o}", "resource", text_json(operation->uri)), "%s is a directory",
+            operation->uri);
+    else
+        return true;
     return false;
 }
 

@@ -166,17 +166,6 @@ read_mode(struct request *request, enum knarr_how *how)
     return false;
 }
 
-/* Tags cannot be stored, and would be lost silently. */
-static bool
-has_no_tags(struct request *request)
-{
-    if (json_array_size(json_object_get(request->json, "tags")) == 0)
-        return true;
-    answer_error(request, CAUSE_UNSUPPORTED, NULL,
-        "tags are in OpenViking's index; this server stores files and has no tags");
-    return false;
-}
-
 /* The directory of the file. */
 static json_t *
 parent_of(const char *uri)
@@ -214,7 +203,7 @@ content_write(struct request *request)
     size_t length;
 
     if (!request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
-        !read_mode(request, &wish.how) || !has_no_tags(request) ||
+        !read_mode(request, &wish.how) || !request_has_no_tags(request) ||
         !patience_read(request, &patience))
         return;
     length = json_string_length(json_object_get(request->json, "content"));

@@ -170,11 +170,7 @@ entry_form_read(struct request *request, struct entry_form *form)
         form->is_full = true;
         form->has_count = form->has_count || strcmp(field, "count") == 0;
     }
-    if (!request_query(request, "tags"))
-        return true;
-    answer_error(request, CAUSE_UNSUPPORTED, NULL,
-        "tags are in OpenViking's index; this server stores files and has no tags");
-    return false;
+    return request_has_no_tags(request);
 }
 
 static json_t *

@@ -19,14 +19,16 @@ struct globbing {
     const struct request *request;
     struct entry *at;
     size_t count, limit;
+    bool wants_hidden; /* a part of the pattern begins with a dot */
 };
 
 static bool
 add_match(void *context, const struct knarr_entry *entry)
 {
     struct globbing *self = context;
+    const bool is_hidden = !entry->is_directory && strrchr(entry->uri, '/')[1] == '.';
 
-    if (!access_shows(self->request, entry->uri))
+    if (!access_shows(self->request, entry->uri) || (is_hidden && !self->wants_hidden))
         return true;
     if (self->count == self->limit)
         return false;
@@ -77,8 +79,9 @@ search_glob(struct request *request)
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
-        !read_limit(request, &found.limit))
+        !read_limit(request, &found.limit) || !request_has_no_tags(request))
         return;
+    found.wants_hidden = *pattern == '.' || strstr(pattern, "/.");
     if (knarr_glob(request->knarr, uri, pattern, add_match, &found, &result) == KNARR_DONE) {
         answer_result(request,
             json_pack("{s:o, s:I}", "matches", matches_of(request, &found), "count",
@@ -151,7 +154,8 @@ search_grep(struct request *request)
     if (!request_text(request, "uri", &uri) || !request_text(request, "pattern", &pattern) ||
         !request_option(request, "exclude_uri", &excluded) ||
         !request_flag(request, "case_insensitive", &ignores_case) ||
-        !request_number(request, "level_limit", &levels) || !read_limit(request, &found.limit))
+        !request_number(request, "level_limit", &levels) || !read_limit(request, &found.limit) ||
+        !request_has_no_tags(request))
         return;
     found.matches = json_array();
     found.excluded = excluded ? request_canonical(request, excluded) : NULL;

@@ -140,7 +140,7 @@ read_json(struct request *request)
             JSON_BYTES_MAX >> 20);
         return false;
     }
-    request->json = json_load_callback(json_piece, &body, 0, &error);
+    request->json = json_load_callback(json_piece, &body, JSON_ALLOW_NUL, &error);
     if (json_is_object(request->json))
         return true;
     answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "Invalid request parameters: body: %s",

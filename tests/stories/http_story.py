@@ -171,6 +171,38 @@ def other_port(place):
     same(read(place, A), "moves")
 
 
+def nul(place):
+    """Content may have a NUL.  A name with a NUL must not become a shorter name."""
+    serve(place)
+    write(place, A, "a\0b")
+    ask(place, "POST", "/api/v1/content/write", {"uri": A + "\0x", "content": ""}).error(400, "INVALID_ARGUMENT")
+    body = {"root_uri": "viking://resources", "operations": [{"uri": A + "\0x", "content": ""}]}
+    ask(place, "POST", "/api/v1/content/batch-write", body).error(400, "INVALID_ARGUMENT")
+    same(read(place, A), "a\0b")
+
+
+def wrong_batch(place):
+    serve(place)
+    write(place, "viking://resources/d/file", "")
+    for name in ("d", "what?"):
+        operations = [{"uri": uri, "content": "x"} for uri in (A, "viking://resources/" + name)]
+        answer = ask(place, "POST", "/api/v1/content/batch-write", {"root_uri": "viking://resources", "operations": operations})
+        same((answer.status, download(place, A).status), (400, 404), name)
+
+
+def searches(place):
+    serve(place)
+    hidden = "viking://resources/.abstract.txt"
+    for uri in (A, hidden):
+        write(place, uri, "a")
+    for pattern, expected in (("**/*.txt", [A]), ("**/.*", [hidden])):
+        same(ask(place, "POST", "/api/v1/search/glob", {"pattern": pattern}).result()["matches"], expected)
+    for route in ("glob", "grep"):
+        body = {"uri": "viking://resources", "pattern": "a"}
+        ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": ["a=b"]}).error(501, "UNIMPLEMENTED")
+        ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": []}).result()
+
+
 stories = [
     ("the gateway says that it is well", health),
     ("text is written and read", text),
@@ -183,6 +215,9 @@ stories = [
     ("a reload cuts no download", long_download),
     ("a server that takes encrypted connections only has a gateway, too", encrypted_endpoint),
     ("a connection is used again", one_connection),
+    ("content may have a NUL", nul),
+    ("a batch with a wrong target writes nothing", wrong_batch),
+    ("searches refuse tags, and glob skips hidden files", searches),
 ]
 
 if __name__ == "__main__":
