@@ -74,7 +74,8 @@ fill(struct work *self, bool is_directory)
         copy_file(self, self->from, self->into, self->size, &wish);
         return;
     }
-    if (knarr_mkdir(self->request->knarr, self->into, &wish, self->result) != KNARR_DONE)
+    if (knarr_mkdir(self->request->knarr, self->into, &wish, self->result) != KNARR_DONE ||
+        self->copy->is_shallow)
         return;
     access_list(self->request, self->source, self->from, 0, true, copy_entry, self, &listed);
     if (self->result->outcome == KNARR_DONE && listed.outcome != KNARR_DONE)

@@ -14,6 +14,7 @@
 struct copy {
     const char *from, *to;
     bool replaces;           /* an existing target; otherwise a target is an error */
+    bool is_shallow;         /* a directory without its content */
     struct knarr_wish *wish; /* for the last change, which makes the copy visible; or NULL */
     uint64_t files;          /* number of copied files */
 };

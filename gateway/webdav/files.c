@@ -354,7 +354,11 @@ static enum knarr_outcome
 transfer(struct request *request, const char *from, enum presence source, const char *to,
     enum presence target, struct knarr_result *result)
 {
-    struct copy copy = { .from = from, .to = to, .replaces = target != IS_ABSENT };
+    const char *depth = request_header(request, "Depth");
+    struct copy copy = { .from = from,
+        .to = to,
+        .replaces = target != IS_ABSENT,
+        .is_shallow = depth && strcmp(depth, "0") == 0 };
 
     if (strcmp(request->method, "COPY") == 0)
         return copy_tree(request, &copy, result);

@@ -141,6 +141,13 @@ def conditions(place):
     same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
 
 
+def shallow_copy(place):
+    serve(place)
+    place.write(ROOT + "d/a", "a")
+    same(dav(place, "COPY", "d", **destination(place, "e", Depth="0")).status, 201)
+    same(on_primary(place), {b"d": None, b"d/a": b"a", b"e": None})
+
+
 stories = [
     ("each answer has the status that clients expect", statuses),
     ("the same where only the server sees the files", unseen_statuses),
@@ -149,6 +156,7 @@ stories = [
     ("the next gateway ends what a killed one has begun", recovery),
     ("a copy or a move does not reach a forbidden place", forbidden_targets),
     ("a change with a condition spares a newer file", conditions),
+    ("a copy of depth 0 has no members", shallow_copy),
 ]
 
 if __name__ == "__main__":
