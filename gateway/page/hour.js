@@ -4,6 +4,9 @@ import { at, count, duration, time } from "./words.js";
 
 const width = 360, surface = 80, depth = 20; /* of the water below a lag of 0 */
 const leastTop = 10; /* a lag of a second is a ripple */
+const spans = [6, 30, 90, 180, 360]; /* in steps of 10 s: the chart grows with the gateway's memory */
+let span = spans[0];
+let pointer = null; /* the last event, while the pointer is over the chart */
 let shown = null; /* { step_s, worst: [seconds], backups } */
 
 function svg(name, attributes) {
@@ -15,13 +18,13 @@ function svg(name, attributes) {
 }
 
 /* The newest is first, and at the right. */
-const xOf = (steps) => width - steps;
+const xOf = (steps) => width * (1 - steps / span);
 
 /* The ship is almost at now, and swims as high as the water is there. */
 function float(known, y) {
     const chart = at("chart"), ship = at("ship");
     const fromNow = chart.getBoundingClientRect().right - ship.getBoundingClientRect().right + ship.clientWidth / 2;
-    const seconds = known[Math.round(width * fromNow / chart.clientWidth)] ?? 0;
+    const seconds = known[Math.round(span * fromNow / chart.clientWidth)] ?? 0;
 
     ship.style.top = `calc(${chart.clientHeight * y(seconds) / (surface + depth)}px - 2.3rem)`;
 }
@@ -46,28 +49,36 @@ function summary({ worst, step_s }) {
     return most < 1 ? `No backup was behind${from}` : `At most ${duration(most)} behind${from}`;
 }
 
-export function show(history) {
-    const backups = Object.entries(history.backups);
+/* The history is up to 20 s old, so the present lag is the newest point. */
+export function show(history, state) {
+    const present = (name) => state.backups.find((backup) => backup.name === name && backup.state !== "filling")?.lag_s ?? 0;
+    const backups = Object.entries(history.backups).map(([name, { lag_s, copied }]) =>
+        [name, { lag_s: [present(name), ...lag_s], copied: [0, ...copied] }]);
     const length = Math.max(0, ...backups.map(([, backup]) => backup.lag_s.length));
     const worst = Array.from({ length: Math.min(length, width) },
         (_, i) => Math.max(...backups.map(([, backup]) => backup.lag_s[i] ?? 0)));
     const most = Math.max(0, ...worst);
 
+    span = spans.find((steps) => steps >= worst.length - 1);
+    at("hour-begin").textContent = span === width ? "1 hour ago" : `${duration(span * history.step_s)} ago`;
     shown = { step_s: history.step_s, worst, backups };
     at("hour").hidden = backups.length === 0;
     at("hour").classList.toggle("still", most < 1);
     draw(worst, Math.max(leastTop, most * 1.1));
     at("hour-text").textContent = summary(shown);
+    if (pointer)
+        point(pointer);
 }
 
 /* ---- what it was at one time ------------------------------------------------------------------- */
 
 function point(event) {
     const box = at("chart").getBoundingClientRect();
-    const steps = Math.round(width * (1 - (event.clientX - box.left) / box.width));
+    const steps = Math.round(span * (1 - (event.clientX - box.left) / box.width));
 
     if (!shown || steps < 0 || steps >= shown.worst.length)
         return leave();
+    pointer = event;
     const then = new Date(Date.now() - steps * shown.step_s * 1000);
     const lags = shown.backups.map(([name, backup]) =>
         backup.lag_s[steps] >= 1 ? `${name} ${duration(backup.lag_s[steps])} behind` : null).filter(Boolean);
@@ -80,6 +91,7 @@ function point(event) {
 }
 
 function leave() {
+    pointer = null;
     at("chart").querySelector(".hair")?.remove();
     if (shown)
         at("hour-text").textContent = summary(shown);

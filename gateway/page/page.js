@@ -8,7 +8,7 @@ import { at, count, say } from "./words.js";
 
 const period_ms = 2000, slowTurns = 5;
 let turn = 0, timer, isOpen = false;
-let state, failures = { count: 0, list: [], isAsked: false };
+let state, past, failures = { count: 0, list: [], isAsked: false };
 
 /* What was shown before is not for everybody, and old. */
 function close(title, detail) {
@@ -55,8 +55,9 @@ async function look() {
     backups.show(state, failures.list);
     if (state.is_up && !failures.isAsked && (isDue || refused !== failures.count))
         findFailures(refused);
-    if (isDue)
-        hour.show(await ask("GET", "api/v1/observer/history"));
+    if (isDue || !past)
+        past = await ask("GET", "api/v1/observer/history");
+    hour.show(past, state);
     at("key").hidden = true;
     at("forget").hidden = !key.get();
     if (!isOpen)

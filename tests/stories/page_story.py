@@ -85,6 +85,8 @@ def down(place):
         shows(tab, "h1", "nas is down")
         shows(tab, "#hand", "nas is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "Down", "5 bytes")
+        until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
+        has(text(tab, "#hour-begin"), "min ago")
         has(text(tab, "#backup-rows tr:nth-child(1)"), "usb", "Up to date", "GB")
         names(tab)
         place.say("control", "")
