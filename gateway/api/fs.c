@@ -350,7 +350,8 @@ is_below(const char *uri, const char *directory)
 {
     const size_t length = strlen(directory);
 
-    return strncmp(uri, directory, length) == 0 && (uri[length] == '/' || !uri[length]);
+    return strncmp(uri, directory, length) == 0 &&
+        (uri[length] == '/' || !uri[length] || directory[length - 1] == '/'); /* "viking://" */
 }
 
 /* A copy needs an existing parent and a new target.  False: the error is answered. */

@@ -203,6 +203,13 @@ def searches(place):
         ask(place, "POST", "/api/v1/search/" + route, {**body, "tags": []}).result()
 
 
+def copy_of_all(place):
+    serve(place)
+    write(place, A, "a")
+    body = {"from_uri": "viking://", "to_uri": "viking://resources/all", "recursive": True}
+    has(ask(place, "POST", "/api/v1/fs/cp", body).error(400, "INVALID_ARGUMENT")["message"], "inside of")
+
+
 stories = [
     ("the gateway says that it is well", health),
     ("text is written and read", text),
@@ -218,6 +225,7 @@ stories = [
     ("content may have a NUL", nul),
     ("a batch with a wrong target writes nothing", wrong_batch),
     ("searches refuse tags, and glob skips hidden files", searches),
+    ("the root is not copied into itself", copy_of_all),
 ]
 
 if __name__ == "__main__":
