@@ -22,6 +22,7 @@
 #include "actors/recovery_internal.h"
 
 #include "actors/global.h"
+#include "actors/handover.h"
 #include "actors/plan.h"
 #include "actors/synclog.h"
 #include "base/clock.h"
@@ -43,6 +44,7 @@
 #define STUCK "stuck" /* 1 + the number that the global state kept, as ours could not be written */
 
 enum { FAILURES_MAX = UINT16_MAX };
+enum { HANDOVER_MS = 4000 }; /* for the last checkpoint and the logs; a stop has 8 s */
 
 struct folder {
     struct folder *next;
@@ -173,8 +175,8 @@ read_log(struct adoption *self)
     else if (length > 0) /* an empty one is as good as none */
         synclog_read((struct view){ text, length }, on_entry, self, &flaw);
     free(text);
-    if (!flaw && self->owed > owed)
-        sheets_found(self->journal, self->directory);
+    if (!flaw && self->owed > owed && self->outcome == DONE)
+        self->outcome = catalog_sheet_put(self->journal->catalog, self->directory, &self->report);
     if (!flaw)
         return;
     self->unread++;
@@ -421,18 +423,73 @@ adopt(struct journal *journal, const struct sidecar_home *primary, struct report
     return conclude(&self, report);
 }
 
+static void
+remove_logs(struct journal *journal, const struct sidecar_home *primary)
+{
+    struct report report;
+
+    if (handover_clear(journal->catalog, primary, journal->primary.is_careless, &report) != DONE)
+        LOG(WARN, "interchange_behind", "reason=%s", log_quote(report.text));
+}
+
+/* The number changes first, because the exact number says that the logs are complete. */
 void
-adopt_number(struct journal *journal, const struct sidecar_home *primary)
+adopt_end(struct journal *journal, const struct sidecar_home *primary)
 {
     const uint64_t found = journal->redo->foretold_seq;
-    const bool is_far = global_is_ahead(found) && found >= journal->next_seq + GLOBAL_STEP / 2;
-    const uint64_t foretold = is_far ? found : global_ahead_of(journal->next_seq);
+    const bool is_far = global_is_ahead(found) && found >= journal->next_seq + GLOBAL_LEAD / 2;
     struct report report;
-    const bool is_written = is_far || global_write(primary, foretold, &report) == DONE;
+    const bool is_written =
+        is_far || global_write(primary, global_ahead_of(journal->next_seq), &report) == DONE;
 
     if (!is_written)
         LOG(WARN, "interchange_behind", "reason=%s", log_quote(report.text));
-    /* If the catalog cannot take it, its next checkpoint fails and says why. */
+    /* After a failure of the catalog, the next checkpoint fails and reports the reason. */
     catalog_set_number(journal->catalog, STUCK, is_written ? 0 : 1 + found, &report);
-    sheets_foretold(journal, is_written ? foretold : 0);
+    remove_logs(journal, primary);
+}
+
+/* ---- once in a stop -------------------------------------------------------------------------- */
+
+static enum outcome
+write_handover(struct journal *journal, const struct sidecar_home *primary, struct report *report)
+{
+    const bool is_stuck = catalog_number(journal->catalog, STUCK) > 0; /* see is_ours() */
+    struct handover_backup backups[BACKUPS_MAX];
+    struct handover_args args = {
+        .catalog = journal->catalog,
+        .primary = primary,
+        .backups = backups,
+        .next_seq = (is_stuck ? global_ahead_of : global_exact)(journal->next_seq),
+        .until_ms = journal->finish_ms + HANDOVER_MS,
+        .is_careless = journal->primary.is_careless,
+    };
+
+    for (unsigned b = 0; b < journal->backup_count; b++)
+        if (journal->backups[b].receives)
+            backups[args.backup_count++] = (struct handover_backup){
+                /* A backup that starts empty has no pending paths after a stop.  No row has id 0. */
+                .id = journal->backups[b].is_fresh ? 0 : journal->ids[b],
+                .name = journal->backups[b].name,
+            };
+    remove_logs(journal, primary); /* if the start could not remove all logs */
+    return handover_write(&args, report);
+}
+
+/* A comparison finds pending paths without a change, so the last checkpoint may lack some paths. */
+void
+hand_over(struct journal *journal)
+{
+    struct sidecar_home primary = { .backend = NULL };
+    struct report report;
+
+    if (ledger_save(journal->ledger, SIZE_MAX, &report) != DONE ||
+        catalog_checkpoint(journal->catalog, journal->checkpoint_seq, &report) != DONE) {
+        journal_break(journal, &report);
+        return;
+    }
+    if (sidecar_open(&primary, journal->primary_kind, &journal->primary, &report) != DONE ||
+        write_handover(journal, &primary, &report) != DONE)
+        LOG(WARN, "handover_not_finished", "reason=%s", log_quote(report.text));
+    sidecar_close(&primary);
 }

@@ -176,9 +176,6 @@ size_t catalog_lag_by_path(struct catalog *, uint32_t backup, const char *path, 
 enum { CATALOG_FROM_BYTES = PATH_BYTES_MAX + 2 };
 void catalog_lag_in(struct catalog *, uint32_t backup, const char *directory, char *from,
     size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
-/* Called for each path whose lag row changed or was deleted. `is_tree`: the subtree, too. */
-typedef void catalog_changed(void *context, const char *path, bool is_tree);
-void catalog_watch(struct catalog *, catalog_changed *, void *context);
 /* The number of rows and the sum of their sizes. Cached, O(1). */
 void catalog_lag_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
 

@@ -63,7 +63,7 @@
     STATEMENT(LAG_IN,                                                                             \
         "SELECT * FROM lag"                                                                       \
         " WHERE backup = ?1 AND path >= ?2 AND path < ?3 ORDER BY path")                          \
-    STATEMENT(LAG_DELETE, "DELETE FROM lag WHERE backup = ?1 AND path = ?2 RETURNING size, kind") \
+    STATEMENT(LAG_DELETE, "DELETE FROM lag WHERE backup = ?1 AND path = ?2 RETURNING size")       \
     STATEMENT(LAG_SUM_BELOW,                                                                      \
         "SELECT COUNT(*), SUM(size) FROM lag"                                                     \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
@@ -140,9 +140,6 @@ struct catalog {
     struct lag_sum *sums;
     char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_lag_get */
     char *keepers;                   /* returned by the last lookup in `away` */
-
-    catalog_changed *changed; /* called when rows of lag change; or NULL */
-    void *watcher;
 
     /*
      * A change failed without a report, or SQLite abandoned the transaction. The transaction must

@@ -59,22 +59,6 @@ catalog_lag_sum(struct catalog *self, uint32_t backup, uint64_t *rows, uint64_t 
     *bytes = sum->bytes;
 }
 
-/* ---- change notification ---------------------------------------------------------- */
-
-void
-catalog_watch(struct catalog *self, catalog_changed *changed, void *context)
-{
-    self->changed = changed;
-    self->watcher = context;
-}
-
-static void
-tell_changed(struct catalog *self, const char *path, bool is_tree)
-{
-    if (self->changed)
-        self->changed(self->watcher, path, is_tree);
-}
-
 /* ---- rows ----------------------------------------------------------------------- */
 
 /* The columns in the order of the table. */
@@ -145,7 +129,6 @@ catalog_lag_put(struct catalog *self, const struct catalog_lag *lag, struct repo
         return outcome;
     sum->rows += !was_there;
     sum->bytes += lag->size - old_size;
-    tell_changed(self, lag->path, lag->kind == LAG_TREE);
     return DONE;
 }
 
@@ -173,21 +156,18 @@ catalog_lag_delete(struct catalog *self, uint32_t backup, const char *path)
 {
     sqlite3_stmt *statement = catalog_begin(self, LAG_DELETE);
     struct lag_sum *sum = catalog_sum_of(self, backup);
-    uint64_t size = 0, kind = 0;
+    uint64_t size = 0;
     bool was_there;
 
     catalog_bind_number(statement, 1, backup);
     catalog_bind_path(statement, 2, path);
     was_there = catalog_row(statement);
-    if (was_there) {
+    if (was_there)
         size = catalog_column_number(statement, 0);
-        kind = catalog_column_number(statement, 1) & KIND_MASK;
-    }
     if (!catalog_run_untold(self, statement) || !was_there)
         return;
     sum->rows--;
     sum->bytes -= size;
-    tell_changed(self, path, kind == LAG_TREE);
 }
 
 void
@@ -213,7 +193,6 @@ catalog_lag_delete_below(struct catalog *self, uint32_t backup, const char *path
         return;
     sum->rows -= rows;
     sum->bytes -= bytes;
-    tell_changed(self, path, true);
 }
 
 void
@@ -226,7 +205,6 @@ catalog_lag_delete_all(struct catalog *self, uint32_t backup)
     if (!catalog_run_untold(self, statement) || sum->rows == 0)
         return;
     sum->rows = sum->bytes = 0;
-    tell_changed(self, "/", true);
 }
 
 /* ---- many rows -------------------------------------------------------------------- */

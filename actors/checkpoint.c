@@ -76,6 +76,7 @@ on_finish(void *arg, struct envelope *envelope)
 
     self->pause = envelope_message(envelope)->finish.pause;
     self->is_finishing = true;
+    self->finish_ms = clock_ms();
 }
 
 void
@@ -86,8 +87,9 @@ checkpoint_consider(struct journal *self)
 
     if (is_clean)
         tell_settled(self);
-    if (self->is_finishing &&
-        (self->is_broken || (is_clean && (self->pause > 0 || sheets_finished(self))))) {
+    if (self->is_finishing && (self->is_broken || is_clean)) {
+        if (self->hands_over && self->pause == 0 && !self->is_broken)
+            hand_over(self);
         self->is_finishing = false;
         tell_finished(self, self->pause);
     }
@@ -143,7 +145,6 @@ complete(struct journal *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     fault_point("checkpointed");
-    sheets_committed(self);
     self->checkpoint_seq = self->pending_seq;
     outcome = wal_release(self->wal, self->pending_segment, report);
     return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */

@@ -2,18 +2,17 @@
 #define ACTORS_GLOBAL_H
 
 /*
- * global - the number that OpenViking gives its next change, on the primary.
+ * global - the number of OpenViking's next change, in a file on the primary.
  *
- * It must be above all that were used, also after a crash; and nobody wants to
- * write a file for each change.  So while a server runs, the file names a number
- * far ahead, a multiple of GLOBAL_STEP, and a new one when that comes near.  A stop
- * writes the exact one.  By that a start knows who was here last:
+ * The number must be above all used numbers, also after a crash.  So a start writes a multiple of
+ * GLOBAL_STEP that is so far ahead that a run does not reach the number.  A clean stop writes the
+ * exact number.  The number tells the next start which server ran last:
  *
- *     the number                      since the last start of ours
- *     --------------------------      ------------------------------------------
- *     what our last stop would say    we stopped, and nobody else changed anything
- *     a multiple of GLOBAL_STEP       we crashed; nobody else, either
- *     any other                       OpenViking ran
+ *     the number                      meaning
+ *     ----------------------------    -----------------------------------------------
+ *     the exact number of the stop    knarr stopped, and OpenViking changed nothing
+ *     a multiple of GLOBAL_STEP       knarr crashed, and OpenViking changed nothing
+ *     any other number                OpenViking ran
  */
 
 #include "actors/sidecar.h"
@@ -23,6 +22,13 @@
 #include <stdint.h>
 
 #define GLOBAL_STEP (UINT64_C(1) << 20)
+
+/*
+ * A billion changes in one run.  The lead is smaller than the range of numbers that a start skips
+ * without a catalog (cli/knarrd/primary.c).  If a run passes the number, knarr still uses no number
+ * twice: the journal or the primary's marker has the higher number.
+ */
+#define GLOBAL_LEAD (UINT64_C(1) << 30)
 
 struct global {
     bool is_there; /* and makes sense */
@@ -52,7 +58,7 @@ global_exact(uint64_t next_seq)
 static inline uint64_t
 global_ahead_of(uint64_t next_seq)
 {
-    return (next_seq / GLOBAL_STEP + 2) * GLOBAL_STEP;
+    return next_seq / GLOBAL_STEP * GLOBAL_STEP + GLOBAL_LEAD;
 }
 
 #endif

@@ -290,7 +290,6 @@ journal_settled(void *arg)
     due = earlier(due, moves_work(self));
     due = earlier(due, arrange_work(self));
     checkpoint_consider(self);
-    sheets_consider(self);
     if (may_send(self))
         due = earlier(due, ledger_due_ms(self->ledger));
     due = earlier(due, group_due_ms(self));
@@ -345,7 +344,6 @@ journal_close(void *arg)
         free(left);
     }
     recovery_close(self);
-    sheets_close(self);
     moves_free(self);
     arrange_close(self);
     older_close(self);
@@ -374,6 +372,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
     self->is_successor = a->is_successor;
+    self->hands_over = a->hands_over;
     if (recovery_open(self, a, report) == DONE) {
         heirs_take(self, a->told, a->told_count);
         return DONE;
@@ -402,7 +401,6 @@ static const struct handler handlers[] = {
     { SURVEY, on_survey },
     { GATHER, on_gather },
     { ROUTE, on_route },
-    { SCRIBED, on_scribed },
     { LOCATE, on_locate },
     { RECALL, on_recall },
     { MEND, on_mend },

@@ -8,14 +8,12 @@
  *               ROUTE RECALL                  from the router
  *               APPLIED FLUSHED               from the stores
  *               WALKED LOCATE                 from the reader
- *               SCRIBED                       from the scribe
  *               RETURNED                      from the hub
  *               SETTLE                        from the supervisor
  *     sends     COMMITTED SURVEYED ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
  *               APPLY FLUSH                   to the stores
  *               WALK LOCATED                  to the reader
- *               SHEET PUBLISH                 to the scribe
  *               SERVING FATAL FINISHED        to the supervisor
  *               WAITING HELD                  to the supervisor, for the next journal
  *
@@ -63,7 +61,7 @@ struct journal_args {
     } backups[BACKUPS_MAX];
     unsigned backup_count;
     uint64_t since;  /* new change numbers start above this number */
-    bool has_scribe; /* export the pending paths for OpenViking */
+    bool hands_over; /* the primary has metadata files for OpenViking */
     /*
      * is_successor: this journal replaces another journal, while the router and the primary's store
      * continue. `told` has the previous journal's WAITING and HELD messages, in order.

@@ -14,7 +14,6 @@
  *     versions.c        the newest change of each path
  *     survey.c          answers to operators and waiting clients
  *     routes.c          which backups may answer a read
- *     sheets.c          which directories get a sync log for OpenViking
  *     away.c            redirected files: their rows in the catalog
  *     offload.c         redirected files: moving content from the primary, and back
  *     litter.c          redirected files: garbage content on backups
@@ -207,8 +206,9 @@ struct journal {
     struct rollback rollback;
     struct moves moves;
     struct arranging arranging;
-    struct redo *redo;     /* the recovery in progress, or NULL */
-    struct sheets *sheets; /* NULL: no export for OpenViking */
+    struct redo *redo;  /* the recovery in progress, or NULL */
+    bool hands_over;    /* the primary has metadata files for OpenViking */
+    uint64_t finish_ms; /* when FINISH arrived */
 };
 
 /* journal.c */
@@ -293,20 +293,9 @@ void on_mend(void *, struct envelope *);
 void on_route(void *, struct envelope *);
 size_t routes_fresh(struct journal *, const char *path, char order[BACKUPS_MAX]);
 
-/* sheets.c */
-void sheets_open(struct journal *);
-void sheets_close(struct journal *);
-/* OpenViking's global state has this number as the next change. */
-void sheets_foretold(struct journal *, uint64_t next_seq);
-/* The directory has a sync log that lists pending paths. */
-void sheets_found(struct journal *, const char *directory);
-void sheets_moved(struct journal *, const char *path, const char *to);
-void on_scribed(void *, struct envelope *);
-
-/* sheets_tell.c */
-void sheets_committed(struct journal *);
-void sheets_consider(struct journal *);
-bool sheets_finished(struct journal *);
+/* adopt.c */
+/* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
+void hand_over(struct journal *);
 
 /* away.c */
 void away_open(struct journal *);

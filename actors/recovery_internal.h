@@ -63,7 +63,7 @@ struct maps *maps_adopt_begin(struct journal *, const struct sidecar_home *prima
 void maps_adopt_changed(struct maps *, const char *name);
 void maps_adopt(struct maps *, const char *directory, bool is_there);
 bool maps_adopt_end(struct maps **); /* false: the next start must try again */
-/* Determine the next seq. Call before the first change is recorded. */
-void adopt_number(struct journal *, const struct sidecar_home *primary);
+/* Before the first change: writes the global number, and removes the logs.  Cannot fail. */
+void adopt_end(struct journal *, const struct sidecar_home *primary);
 
 #endif

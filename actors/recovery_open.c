@@ -351,10 +351,8 @@ open_backups(struct journal *self, const struct sidecar_home *primary, struct re
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = name_backup(self, b, report);
-    if (outcome == DONE && primary->backend) {
-        sheets_open(self);
+    if (outcome == DONE && primary->backend)
         outcome = adopt(self, primary, report);
-    }
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = know_backup(self, b, report);
     return outcome == DONE ? retire_left_out(self, report) : outcome;
@@ -368,7 +366,7 @@ open_known(struct journal *self, uint64_t epoch, const struct journal_args *args
     struct sidecar_home primary = { .backend = NULL };
     enum outcome outcome = DONE;
 
-    if (args->has_scribe)
+    if (args->hands_over)
         outcome = sidecar_open(&primary, args->primary_kind, &args->primary, report);
     if (outcome == DONE)
         outcome = open_backups(self, &primary, report);
@@ -376,8 +374,8 @@ open_known(struct journal *self, uint64_t epoch, const struct journal_args *args
         outcome = read_journal(self, epoch, report);
     if (self->next_seq <= args->since)
         self->next_seq = args->since + 1;
-    if (outcome == DONE && args->has_scribe)
-        adopt_number(self, &primary);
+    if (outcome == DONE && args->hands_over)
+        adopt_end(self, &primary);
     sidecar_close(&primary);
     return outcome;
 }

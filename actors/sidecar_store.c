@@ -176,37 +176,12 @@ stored_write(struct stored_draft *draft, struct view bytes, struct report *repor
     return has_failed(draft, report);
 }
 
-/*
- * An object makes a directory be listed.  One that was removed while this was put would be again, with
- * nothing else in it.
- */
-static enum outcome
-look_again(const struct stored_draft *draft, struct report *report)
-{
-    const struct sidecar_home *home = draft->home;
-    char *directory = view_dup(path_parent(view_of(draft->change.path)));
-    struct entry entry;
-    const enum outcome outcome = backend_look(home->kind, home->backend, directory, &entry, report);
-    struct report ignored;
-
-    free(directory);
-    if (outcome == DONE || !is_missing(report))
-        return DONE;
-    backend_do(home->kind, home->backend,
-        &(struct change){ .kind = REMOVE, .path = draft->change.path, .seq = SIDECAR_SEQ }, NULL,
-        &ignored);
-    return outcome;
-}
-
 enum outcome
 stored_end(struct stored_draft *draft, struct report *report)
 {
-    enum outcome outcome;
-
     if (!draft->has_ended)
         draft->home->kind->finish(draft->home->backend, &draft->change);
-    outcome = has_failed(draft, report);
-    return outcome == DONE ? look_again(draft, report) : outcome;
+    return has_failed(draft, report);
 }
 
 void

@@ -47,8 +47,6 @@ is_small_tree(struct journal *self, const char *path)
 void
 version_note(struct journal *self, const struct op *op)
 {
-    if (op->kind == RENAME && op->inode != 0)
-        sheets_moved(self, op->path, op->to);
     if (op->kind == RENAME && op->inode != 0 && is_small_tree(self, op->path))
         catalog_version_move(self->catalog, op->path, op->to, op->seq);
     if (op->kind == REMOVE || op->kind == REMOVE_TREE || op->kind == RENAME)

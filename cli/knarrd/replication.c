@@ -1,5 +1,5 @@
 /*
- * replication - the journal, the scribe, and a store and a replica for each backup.
+ * replication - the journal, and a store and a replica for each backup.
  *
  * A reload replaces these actors, while the router, the reader and the primary's store continue.
  * The new actors get new mailboxes (mailbox.h), so they do not wait for an old actor that hangs.
@@ -9,7 +9,6 @@
 #include "actors/journal.h"
 #include "actors/mailbox.h"
 #include "actors/replica.h"
-#include "actors/scribe.h"
 #include "actors/store.h"
 #include "backends/tiered.h"
 #include "base/clock.h"
@@ -50,20 +49,6 @@ start_backups(struct server *s, struct report *report)
     return outcome;
 }
 
-static enum outcome
-start_scribe(struct server *s, struct report *report)
-{
-    struct scribe_args args = {
-        .kind = &backend_tiered,
-        .backend = s->primary,
-    };
-
-    if (!(s->primary.wraps->traits & KEEPS_OVER_RESTART))
-        return DONE;
-    s->scribe = actor_start(&scribe_actor, "scribe", &args, report);
-    return s->scribe ? DONE : REFUSED;
-}
-
 static void
 describe_backup(const struct server *s, size_t b, struct journal_backup *backup)
 {
@@ -96,7 +81,7 @@ start_journal(struct server *s, struct report *report)
     args->loan = &s->loan;
     args->is_marked = s->places.primary.id[0];
     args->backup_count = (unsigned) s->conf->backup_count;
-    args->has_scribe = s->scribe != NULL;
+    args->hands_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
     args->is_successor = s->was_replaced;
     args->since = s->since;
     args->told = s->told;
@@ -138,8 +123,6 @@ replication_start(struct server *s, struct report *report)
     enum outcome outcome = start_backups(s, report);
 
     if (outcome == DONE)
-        outcome = start_scribe(s, report);
-    if (outcome == DONE)
         outcome = start_journal(s, report);
     return outcome == DONE ? await_recovery(s, report) : outcome;
 }
@@ -166,8 +149,6 @@ replication_stop(struct server *s, uint64_t by_ms)
 
     actor_stop(&s->journal);
     mailbox_replace("journal");
-    actor_stop(&s->scribe);
-    mailbox_replace("scribe");
     for (size_t b = 0; b < s->conf->backup_count; b++) { /* stop all actors before the first wait */
         actor_stop_by(&s->stores[b + 1], 0);
         actor_stop_by(&s->replicas[b], 0);

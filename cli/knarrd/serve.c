@@ -328,7 +328,6 @@ stop(struct server *s)
     if (has_served)
         await_finish(s);
     actor_stop(&s->journal);
-    actor_stop(&s->scribe);
     actor_stop(&s->reader);
     for (size_t i = 1 + s->conf->backup_count; i-- > 0;)
         actor_stop(&s->stores[i]);

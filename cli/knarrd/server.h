@@ -42,7 +42,6 @@ struct server {
     struct actor *replicas[BACKUPS_MAX]; /* serve reads from backups */
     struct actor *reader, *journal, *router;
     struct actor *encryption;       /* NULL: the primary is not encrypted */
-    struct actor *scribe;           /* NULL: the primary is in memory */
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* replication.c */

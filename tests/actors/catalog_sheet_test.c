@@ -1,4 +1,4 @@
-/* What a backup lacks in one directory, and who is told when that changes. */
+/* The pending paths of one directory, and the table of directories with a log. */
 
 #include "base/memory.h"
 #include "tests/actors/support/catalog_place.h"
@@ -69,59 +69,9 @@ a_tree_below_is_passed_over_at_once(void)
 }
 
 static void
-note_change(void *context, const char *path, bool is_tree)
-{
-    size_t used = strlen(gathered);
-
-    check(context == &gathered);
-    snprintf(gathered + used, sizeof gathered - used, "%s%s ", path, is_tree ? "/**" : "");
-}
-
-static bool
-heard(const char *expected)
-{
-    bool so = strcmp(gathered, expected) == 0;
-
-    gathered[0] = '\0';
-    return so;
-}
-
-static void
-every_change_of_a_row_is_told(void)
-{
-    struct catalog_lag tree = { .backup = 1, .path = "/t", .seq = 9, .kind = LAG_TREE };
-
-    begin_catalog();
-    gathered[0] = '\0';
-    catalog_watch(catalog, note_change, &gathered);
-    put_lag(1, "/a/b", 1, 0);
-    check(heard("/a/b "));
-    catalog_lag_delete(catalog, 1, "/a/b");
-    check(heard("/a/b "));
-    catalog_lag_delete(catalog, 1, "/a/b");
-    check(heard(""));
-    check(catalog_lag_put(catalog, &tree, &catalog_report) == DONE);
-    check(heard("/t/** "));
-    catalog_lag_delete(catalog, 1, "/t");
-    check(heard("/t/** "));
-    put_lag(1, "/a/b", 1, 0);
-    check(heard("/a/b "));
-    catalog_lag_delete_below(catalog, 1, "/none");
-    check(heard(""));
-    catalog_lag_delete_below(catalog, 1, "/a");
-    check(heard("/a/** "));
-    catalog_lag_delete_all(catalog, 1);
-    check(heard(""));
-    put_lag(1, "/a/b", 1, 0);
-    catalog_lag_delete_all(catalog, 1);
-    check(heard("/a/b //** "));
-    end_catalog();
-}
-
-static void
 note_sheet(void *context, const char *directory)
 {
-    note_change(context, directory, false);
+    gather(context, &(struct catalog_lag){ .path = directory });
 }
 
 static void
@@ -136,7 +86,7 @@ sheets_travel_with_the_checkpoint(void)
     reopen_catalog();
     gathered[0] = '\0';
     catalog_sheets(catalog, note_sheet, &gathered);
-    check(heard("/a /b "));
+    check(strcmp(gathered, "/a /b ") == 0);
     end_catalog();
 }
 
@@ -144,7 +94,6 @@ static const struct test tests[] = {
     { "only what is in the directory itself is told",
         only_what_is_in_the_directory_itself_is_told },
     { "a tree below is passed over at once", a_tree_below_is_passed_over_at_once },
-    { "every change of a row is told", every_change_of_a_row_is_told },
     { "sheets travel with the checkpoint", sheets_travel_with_the_checkpoint },
 };
 

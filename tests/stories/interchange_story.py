@@ -10,7 +10,7 @@ import socket
 import subprocess
 import time
 
-from support import PATIENCE_SECONDS, backup, content_of, flaky, main, same, tree, until
+from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until
 
 QUICK = {"checkpoint_interval_ms": 100}
 STEP = 1 << 20
@@ -56,10 +56,7 @@ def logs(place):
     for here, _, files in os.walk(root):
         if ".sync_log.json" not in files:
             continue
-        try:
-            entries = json.loads(content_of(os.path.join(here, ".sync_log.json")))["entries"]
-        except FileNotFoundError:  # by now
-            continue
+        entries = json.loads(content_of(os.path.join(here, ".sync_log.json")))["entries"]
         found[os.path.relpath(here, root)] = {
             name: (said["op"]["type"], [backend for backend, copy in sorted(said["backends"].items())
                                         if copy["acked_seq"] < said["latest_seq"]])
@@ -110,6 +107,7 @@ def it_starts_as_it_is(place):
                                      "--json"))
     same(receipt["seq"], 11)  # 10 is the comparison of b1
     comes(lambda: place.status()["pending"], 1)
+    same(logs(place), {})
     same(place.status()["quarantined"], 1)
     theirs = tree(place.path("b1/default/resources"))
     same(theirs, {b"had.txt": b"had",  # b1 had acked another one: the comparison finds that
@@ -118,8 +116,8 @@ def it_starts_as_it_is(place):
                   b"new": None, b"new/x.txt": b"moved"})
     place.knarr("sync", "retry", "--wait")
     same(content_of(place.path("b1/default/resources/quarantined.txt")), b"quarantined")
-    comes(lambda: logs(place), {})
     same(place.stop(), 0)
+    same(logs(place), {})
     same(next_seq(place), 12)
 
 
@@ -156,11 +154,11 @@ def openviking_finds_what_is_lacked(place):
     same(logs(place), {})
     place.say("control", "change fail retry io")
     place.write("viking://resources/a.txt", "changed")
-    comes(lambda: logs(place), {"default/resources": {"a.txt": ("SyncFile", ["b1"])}})
     place.knarr("mv", "viking://resources/d", "viking://resources/e")
     place.write("viking://resources/c.txt", "c")
     place.knarr("rm", "viking://resources/c.txt")
     place.knarr("sync", "wait", "--on", "b2")
+    same(logs(place), {})
     same(place.stop(), 0)
     same(next_seq(place), 9)
     same(logs(place), {
@@ -210,36 +208,52 @@ def what_openviking_did_meanwhile_is_taken_over(place):
          6)  # 5 is another one
 
 
-def after_a_crash_the_logs_become_current(place):
+def a_stop_after_a_crash_writes_the_logs(place):
     control = place.say("control", "change fail retry io")
     place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
     place.start()
     place.write("viking://resources/x/a.txt", "a")
-    comes(lambda: "default/resources/x" in logs(place), True)
     place.write("viking://resources/y/b.txt", "b")
     place.knarr("mv", "viking://resources/x", "viking://resources/z")
     place.stop(signal.SIGKILL)
     place.start()
-    comes(lambda: sorted(logs(place).get("default/resources/y", {})), ["b.txt"])
-    comes(lambda: "a.txt" in logs(place).get("default/resources/z", {}), True, 60)
-    place.stop(signal.SIGKILL)
+    same(place.stop(), 0)
+    same(sorted(logs(place)["default/resources/y"]), ["b.txt"])
+    same(sorted(logs(place)["default/resources/z"]), ["a.txt"])
     place.say("control", "")
     place.start()
     place.knarr("sync", "retry", "--wait")
-    comes(lambda: logs(place), {}, 60)
+    same(logs(place), {})
     same(tree(place.path("b1")), tree(in_primary(place)))
 
 
-def a_log_does_not_outlive_the_move_of_its_directory(place):
+def a_running_server_has_no_logs(place):
     control = place.say("control", "change fail retry io")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr={"checkpoint_interval_ms": 3000})
+    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
     place.start()
     place.write("viking://resources/x/a.txt", "a")
-    comes(lambda: "default/resources/x" in logs(place), True)
-    place.say("control", "")
-    place.knarr("mv", "viking://resources/x", "viking://resources/z")
-    place.knarr("sync", "retry", "--wait")
-    comes(lambda: logs(place), {}, 60)
+    same(place.stop(), 0)
+    assert "default/resources/x" in logs(place)
+    place.start()
+    same(logs(place), {})
+    place.configure([flaky("b1", place.path("b1"), control)], knarr={"checkpoint_interval_ms": 200})
+    place.knarr("reload")
+    same((logs(place), next_seq(place) % STEP), ({}, 0))
+
+
+def a_stop_that_cannot_write_a_log_says_so(place):
+    control = place.say("control", "change fail retry io")
+    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
+    place.start()
+    place.write("viking://resources/x/a.txt", "a")
+    for name in (".sync_log.json", ".knarr-unread.sync_log.json"):  # no rename can replace these
+        put(in_primary(place, "default/resources/x", name, "inside"), "x")
+    same(place.stop(), 0)
+    has(place.said(), "handover_not_finished")
+    same(next_seq(place) % STEP, 0)
+    place.start()  # and cannot remove the log
+    has(place.said(), "interchange_behind")
+    same(place.knarr("read", "viking://resources/x/a.txt"), "a")
 
 
 def what_is_lacked_is_known_without_our_own_files(place):
@@ -350,7 +364,7 @@ def a_large_directory_is_written_of_by_its_lag(place):
     control = place.say("control", "change fail retry io")
     place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
     place.start()
-    comes(lambda: len(logs(place)["default/resources/many"]) < 1000, True)
+    same(logs(place), {})
     for i in range(20):
         place.write("viking://resources/many/%d" % i, "changed")
     same(place.stop(), 0)
@@ -360,7 +374,7 @@ def a_large_directory_is_written_of_by_its_lag(place):
     place.say("control", "")
     place.start()
     place.in_sync()
-    comes(lambda: logs(place), {})
+    same(logs(place), {})
     same(len(os.listdir(there)), count)
 
 
@@ -375,7 +389,7 @@ def nobody_sees_the_bookkeeping(place):
     place.in_sync()
     place.say("control", "change fail retry io")
     place.write("viking://resources/d/a.txt", "latest_seq")
-    comes(lambda: list(logs(place)), ["default/resources/d"])
+    put_log(place, "default/resources/d", {"a.txt": entry(2, size("latest_seq"), {})})
     log = in_primary(place, "default/resources/d/.sync_log.json")
     before = content_of(log)
     for name in (".path.ovlock", ".exact.ovlock.a.txt.0123", ".redirect.json"):
@@ -427,9 +441,9 @@ main([
     ("OpenViking finds what its backups lack", openviking_finds_what_is_lacked),
     ("a tree that was compared is told at the stop", a_tree_that_was_compared_is_told_at_the_stop),
     ("what OpenViking did meanwhile is taken over", what_openviking_did_meanwhile_is_taken_over),
-    ("after a crash the logs become current", after_a_crash_the_logs_become_current),
-    ("a log does not outlive the move of its directory",
-     a_log_does_not_outlive_the_move_of_its_directory),
+    ("a stop after a crash writes the logs", a_stop_after_a_crash_writes_the_logs),
+    ("a running server has no logs", a_running_server_has_no_logs),
+    ("a stop that cannot write a log says so", a_stop_that_cannot_write_a_log_says_so),
     ("what is lacked is known without our own files", what_is_lacked_is_known_without_our_own_files),
     ("hostile metadata stops nothing", hostile_metadata_stops_nothing),
     ("nor do hostile maps of redirects", hostile_maps_stop_nothing),

@@ -614,12 +614,13 @@ def interchange(place, service):
                     agfs={"backend": "s3", "s3": store(service)["s3"]}, knarr={"checkpoint_interval_ms": 100})
     place.start()
     place.write(ROOT + "a", "hello")
-    until(lambda: ".sync_log.json" in objects(service), "a log")
+    same(place.stop(), 0)
     entry = json.loads(content(service, ".sync_log.json"))["entries"]["a"]
     same((entry["op"], entry["backends"]["b1"]["acked_seq"]), ({"type": "SyncFile", "size": 5}, 0))
     place.say("control", "")
+    place.start()
+    assert ".sync_log.json" not in objects(service)
     place.in_sync()
-    until(lambda: ".sync_log.json" not in objects(service), "it is not needed any more")
     same(place.stop(), 0)
 
     number = json.loads(content(service, ".multiwrite.global.json", "openviking/_system/"))["next_seq"]
