@@ -493,3 +493,10 @@ hand_over(struct journal *journal)
         LOG(WARN, "handover_not_finished", "reason=%s", log_quote(report.text));
     sidecar_close(&primary);
 }
+
+bool
+journal_has_handed_over(struct catalog *catalog, uint64_t next_seq)
+{
+    return catalog_number(catalog, ADOPTED) > 0 && catalog_number(catalog, STUCK) == 0 &&
+        next_seq == global_exact(catalog_checkpoint_seq(catalog) + 1);
+}

@@ -5,7 +5,7 @@
 static struct sidecar
 state_in(const struct sidecar_home *home)
 {
-    return (struct sidecar){ home, "/_system", ".multiwrite.global.json" };
+    return (struct sidecar){ home, "/_system", GLOBAL_NAME };
 }
 
 enum outcome

@@ -21,6 +21,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define GLOBAL_NAME ".multiwrite.global.json" /* in /_system */
+
 #define GLOBAL_STEP (UINT64_C(1) << 20)
 
 /*

@@ -78,6 +78,12 @@ struct journal_args {
 struct catalog;
 enum outcome journal_expect_restored(struct catalog *, struct report *);
 
+/*
+ * True: a clean stop wrote this global number (global.h), and the catalog knows every redirected
+ * file.
+ */
+bool journal_has_handed_over(struct catalog *, uint64_t next_seq);
+
 extern const struct actor_kind journal_actor;
 
 #endif

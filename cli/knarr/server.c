@@ -221,6 +221,8 @@ const struct command server_commands[] = {
     { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]]",
         "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
         0, -1, run_restore },
+    { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
+        no_options, 0, 0, become_server },
     { "accept", "NAME|primary [--force]",
         "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
         no_options, 0, -1, run_accept },

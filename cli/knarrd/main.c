@@ -7,6 +7,7 @@
  *     knarrd verify [--content] [--json]        compare every backup with the primary
  *     knarrd restore NAME [OPTION [URI]]        copy a backup to the primary
  *     knarrd prune NAME [--yes] [--json]        list or remove files that only the backup has
+ *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd key init | rotate                  create a root key
  *     knarrd key audit [--json]                 count the files by root key
  *     knarrd accept NAME|primary [--force]      use the current content of a place
@@ -19,6 +20,7 @@
 #include "base/fault.h"
 #include "base/log.h"
 #include "cli/knarrd/doctor.h"
+#include "cli/knarrd/export.h"
 #include "cli/knarrd/forecast.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/keyring.h"
@@ -242,6 +244,18 @@ do_prune(struct conf **conf, const struct options *options, poptContext words)
     return finish(prune(*conf, &how, &report), &report);
 }
 
+static int
+do_export(struct conf **conf, const struct options *options, poptContext words)
+{
+    struct report report = { CAUSE_NONE, "" };
+
+    if (poptPeekArg(words) || options->wants_json || options->is_forced) {
+        fprintf(stderr, "usage: knarrd export\n");
+        return EXIT_USAGE;
+    }
+    return finish(export_workspace(*conf, &report), &report);
+}
+
 /* Reads the configuration itself, because a mistake there is a result of doctor. */
 static int
 do_doctor(const struct options *options, poptContext words)
@@ -268,6 +282,7 @@ static const struct {
     { "verify", do_verify, NULL },
     { "restore", do_restore, NULL },
     { "prune", do_prune, NULL },
+    { "export", do_export, NULL },
     { "doctor", NULL, do_doctor },
 };
 
@@ -334,9 +349,8 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
-        "restore NAME | prune NAME | accept NAME|primary [--force] | backup rename OLD NEW | "
-        "backup accept NAME "
-        "[--force]]");
+        "restore NAME | prune NAME | export | accept NAME|primary [--force] | "
+        "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words); /* --help ends here */
     fault_install();
     raise_descriptor_limit();

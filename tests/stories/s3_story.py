@@ -632,6 +632,13 @@ def interchange(place, service):
     place.start()
     place.in_sync()
     same(content_of(place.path("b1/default/resources/a")), b"theirs")
+    same(place.stop(), 0)
+
+    old_state = ("_system/.multiwrite.json", "default/_system/partitions/manifest.json")
+    for key in old_state:
+        same(service.ask("PUT", "/knarr/openviking/" + key, body=b"{}")[0], 200)
+    place.knarr("export")
+    same([service.ask("GET", "/knarr/openviking/" + key)[0] for key in old_state], [404, 404])
 
 
 KILLS = 12
