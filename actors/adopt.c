@@ -1,22 +1,22 @@
 /*
- * adopt - what a start takes over from OpenViking.
+ * adopt - a start takes over the pending paths of OpenViking, and a stop hands them back.
  *
- *     /_system/.multiwrite.global.json   says whether OpenViking ran since we did
- *                                        (actors/global.h), and the next number
- *     .sync_log.json in each directory   what its backups lack, which is owed by us
+ *     /_system/.multiwrite.global.json   the next number, which tells whether OpenViking
+ *                                        ran after knarr (actors/global.h)
+ *     .sync_log.json in each directory   the pending paths of OpenViking's backups
  *
- *     entry                              owed to a backup that receives changes
- *     --------------------------------   --------------------------------------
+ *     entry                              pending for a backup that receives changes
+ *     --------------------------------   ------------------------------------------
  *     acked_seq at least latest_seq      nothing
- *     acked_seq less, or none            the path, as it is on the primary by then
- *     the same, quarantined              the same, after a rest
- *     not committed on the primary       likewise, whatever it acked
- *     RemoveAll, Rename                  what is not there any more, and the new name
- *     a log that makes no sense          the whole directory is compared
+ *     acked_seq less, or missing         the path, in its state at the time of the copy
+ *     the same, quarantined              the same, after a wait
+ *     not committed on the primary       the same, regardless of acked_seq
+ *     RemoveAll, Rename                  the removed files, and the new name
+ *     a damaged log                      the whole directory is compared
  *
- * All is said by state, so it does no harm if it was so already, nor if it is read
- * twice: the rows are committed before the number is ours.  Every directory is
- * listed once, which takes about a second for a million files that are cached.
+ * A pending path describes a state, so reading a log twice is harmless.  The catalog commits the
+ * rows before the global number changes and the logs are removed.  The start lists every directory
+ * once, which takes about a second for a million cached files.
  */
 
 #include "actors/recovery_internal.h"
@@ -38,10 +38,9 @@
 #include <utlist.h>
 
 #define STAGES ".encrypt_stage"
-#define ADOPTED "adopted" /* the number that says that this catalog has it all */
-#define LEAST \
-    "least" /* the number that the next change gets at least: OpenViking used those before */
-#define STUCK "stuck" /* 1 + the number that the global state kept, as ours could not be written */
+#define ADOPTED "adopted" /* 1: the takeover is complete */
+#define LEAST "least"     /* the lowest number that OpenViking has not used */
+#define STUCK "stuck"     /* 1 + the old global number, if the start could not write a new number */
 
 enum { FAILURES_MAX = UINT16_MAX };
 enum { HANDOVER_MS = 4000 }; /* for the last checkpoint and the logs; a stop has 8 s */
@@ -55,7 +54,7 @@ struct adoption {
     struct journal *journal;
     const struct sidecar_home *primary;
     struct folder *left;
-    const char *directory; /* whose log is read */
+    const char *directory; /* of the current log */
     uint64_t last_seq;
     uint64_t now_ms; /* wall clock */
     struct maps *maps;
@@ -64,7 +63,7 @@ struct adoption {
     struct report report;
 };
 
-/* ---- what is owed ------------------------------------------------------------------------ */
+/* ---- pending paths ---------------------------------------------------------------------- */
 
 static bool
 takes_away(enum synclog_op op)
@@ -113,7 +112,7 @@ is_concerned(const struct journal *journal, unsigned b)
     return journal->backups[b].receives && !journal->backups[b].is_fresh;
 }
 
-/* Nobody knows what the backups have there. */
+/* The state of the backups in this directory is unknown. */
 static void
 owe_directory(struct adoption *self, const char *path)
 {
@@ -131,7 +130,7 @@ owe_entry(struct adoption *self, unsigned b, const char *path, const struct sync
     if (entry->is_committed && copy.acked_seq >= entry->latest_seq)
         return;
     if (entry->op == OP_SYNC_FILE && plan_rule(self->journal->conf, b, path, entry->size))
-        return; /* it is not to have it */
+        return; /* a policy excludes the file */
     owe(self, b, path, is_tree ? LAG_PRUNE : LAG_PATH, entry->latest_seq, entry, &copy);
     if (entry->op == OP_RENAME)
         owe(self, b, entry->to, LAG_TREE, entry->latest_seq, NULL, NULL);
@@ -172,7 +171,7 @@ read_log(struct adoption *self)
     self->logs++;
     if (sidecar_read(&log, SYNCLOG_BYTES_MAX, &text, &length, &report) != DONE)
         flaw = report.text;
-    else if (length > 0) /* an empty one is as good as none */
+    else if (length > 0) /* an empty log has no entries */
         synclog_read((struct view){ text, length }, on_entry, self, &flaw);
     free(text);
     if (!flaw && self->owed > owed && self->outcome == DONE)
@@ -208,7 +207,7 @@ push(struct adoption *self, const char *above, const char *name)
         LL_PREPEND(self->left, folder);
 }
 
-/* What there is in a directory but files. */
+/* The metadata files of a directory. */
 struct finds {
     bool has_log, has_map, has_stages;
 };
@@ -239,8 +238,8 @@ note(struct adoption *self, const char *path, const char *name, bool is_director
 }
 
 /*
- * Where OpenViking has an encrypted file, "temp/.encrypt_stage/SHA-256 OF ITS PATH.encrypt",
- * before it takes its place.  What is left there was never anybody's.
+ * OpenViking prepares an encrypted file as "temp/.encrypt_stage/SHA-256 OF THE PATH.encrypt".
+ * A file that remains there belongs to an unfinished write.
  */
 static void
 drop_stages(int above)
@@ -279,7 +278,7 @@ find_on_disk(struct adoption *self, const char *path, struct finds *finds, struc
     return DONE;
 }
 
-/* ---- where the primary is in no directory ---- */
+/* ---- a primary in a bucket ---- */
 
 struct visit {
     struct adoption *adoption;
@@ -313,7 +312,7 @@ find_stored(struct adoption *self, const char *path, struct finds *finds, struct
     return outcome;
 }
 
-/* ---- all of them ---- */
+/* ---- all directories ---- */
 
 static void
 look_into(struct adoption *self, const char *path)
@@ -323,7 +322,7 @@ look_into(struct adoption *self, const char *path)
     const enum outcome outcome =
         (self->primary->root < 0 ? find_stored : find_on_disk)(self, path, &finds, &report);
 
-    if (outcome == RETRY && self->primary->root < 0) { /* the next start will find it */
+    if (outcome == RETRY && self->primary->root < 0) { /* the next start tries again */
         self->outcome = outcome;
         self->report = report;
         return;
@@ -336,7 +335,7 @@ look_into(struct adoption *self, const char *path)
     self->directory = path;
     if (finds.has_log)
         read_log(self);
-    maps_adopt(self->maps, path, finds.has_map); /* by then it is known who lacks what */
+    maps_adopt(self->maps, path, finds.has_map); /* needs the pending paths of the log */
 }
 
 static void
@@ -380,8 +379,8 @@ conclude(struct adoption *self, struct report *report)
 }
 
 /*
- * Nobody else has changed anything since we did.  After a start that could not write its number the exact one says
- * nothing: OpenViking may have come to it by itself.
+ * True: OpenViking has changed nothing since the last run.  If a start could not write the global
+ * number, the exact number proves nothing, because OpenViking may have reached the same number.
  */
 static bool
 is_ours(struct journal *journal, const struct global *global)
@@ -410,7 +409,7 @@ adopt(struct journal *journal, const struct sidecar_home *primary, struct report
     journal->redo->least_seq = catalog_number(journal->catalog, LEAST);
     if (journal->is_successor || (!is_new && is_ours(journal, &global)))
         return DONE;
-    /* Ours, from before a crash, and what we knew of the last moments is lost. */
+    /* knarr crashed, and the catalog is lost. */
     if (is_new && journal->redo->least_seq == 0 && global.is_there &&
         global_is_ahead(global.next_seq))
         journal->redo->forgot = true;

@@ -1,4 +1,4 @@
-/* The table of sheets: directories that have a log for OpenViking, or may have one. */
+/* The table of directories that may have a log for OpenViking (handover.h). */
 
 #include "actors/catalog_internal.h"
 

@@ -24,7 +24,7 @@ global_read(const struct sidecar_home *home, struct global *found, struct report
         return RETRY;
     if (outcome != DONE)
         flaw = report->text;
-    else if (length > 0) /* an empty one is as good as none */
+    else if (length > 0) /* an empty file counts as missing */
         found->is_there =
             synclog_read_global((struct view){ text, length }, &found->next_seq, &flaw);
     if (flaw)

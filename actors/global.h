@@ -33,14 +33,14 @@
 #define GLOBAL_LEAD (UINT64_C(1) << 30)
 
 struct global {
-    bool is_there; /* and makes sense */
+    bool is_there; /* and is valid */
     uint64_t next_seq;
 };
 
-/* What makes no sense is set aside. */
-/* RETRY: nobody can tell now, because the store does not answer. */
+/* A damaged file is renamed. */
+/* RETRY: the bucket does not answer. */
 enum outcome global_read(const struct sidecar_home *, struct global *, struct report *);
-/* Durable when it is DONE. */
+/* The number is durable after DONE. */
 enum outcome global_write(const struct sidecar_home *, uint64_t next_seq, struct report *);
 
 static inline bool
@@ -49,14 +49,14 @@ global_is_ahead(uint64_t next_seq)
     return next_seq % GLOBAL_STEP == 0;
 }
 
-/* What a stop writes. */
+/* The number that a stop writes. */
 static inline uint64_t
 global_exact(uint64_t next_seq)
 {
     return next_seq + global_is_ahead(next_seq);
 }
 
-/* Far enough ahead of the next one. */
+/* The number that a start writes. */
 static inline uint64_t
 global_ahead_of(uint64_t next_seq)
 {

@@ -19,11 +19,11 @@ open_directory(const struct sidecar *self)
     return disk->openat(self->home->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
 }
 
-/* A temporary name of the backends': they hide it, and remove what a crash leaves of it. */
+/* Backends hide names with this prefix, and remove such files after a crash. */
 static void
 name_draft(const struct sidecar *self, char name[NAME_ROOM])
 {
-    /* No change has a number that ends so high. */
+    /* No change has such a high number. */
     snprintf(name, NAME_ROOM, BACKEND_TEMPORARY "ffffffffffffff%02x", (unsigned) self->name[1]);
 }
 
@@ -33,7 +33,7 @@ failed(const struct sidecar *self, const char *act, struct report *report)
     return report_errno(report, errno, "cannot %s %s in %.200s", act, self->name, self->directory);
 }
 
-/* ---- sealing ------------------------------------------------------------------------ */
+/* ---- encryption --------------------------------------------------------------------- */
 
 char *
 sidecar_path(const struct sidecar *self, const char *before)
@@ -105,7 +105,7 @@ sidecar_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *
     directory = open_directory(self);
     if (directory < 0)
         return errno == ENOENT ? DONE : failed(self, "look for", report);
-    /* A pipe must not keep us waiting for somebody who writes to it. */
+    /* Without O_NONBLOCK, opening a pipe would wait for a writer. */
     fd = disk->openat(directory, self->name, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
     if (fd >= 0)
         outcome = read_open(self, fd, bytes_max, text, length, report);
@@ -213,7 +213,7 @@ write_out(struct sidecar_draft *draft, struct view bytes, struct report *report)
     return write_bytes(draft, &sealed, report);
 }
 
-/* All that is to be in it is on its way. */
+/* Writes the rest of the buffer, and the authentication tag. */
 static enum outcome
 complete(struct sidecar_draft *draft, struct report *report)
 {
@@ -280,7 +280,7 @@ sidecar_place(const struct sidecar *self, struct report *report)
     int directory;
 
     if (self->home->root < 0)
-        return DONE; /* it is there since its end */
+        return DONE; /* sidecar_end() has created the object */
     directory = open_directory(self);
     name_draft(self, name);
     if (directory < 0 || disk->renameat(directory, name, directory, self->name) != 0)
@@ -327,7 +327,7 @@ sidecar_make_directory(const struct sidecar *self, struct report *report)
     return DONE;
 }
 
-/* Its bytes are to stay, and then its name. */
+/* Syncs the content first, and then the name. */
 static enum outcome
 place_durably(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
 {

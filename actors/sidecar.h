@@ -2,20 +2,17 @@
 #define ACTORS_SIDECAR_H
 
 /*
- * sidecar - a file of OpenViking's bookkeeping, beside the files it speaks of.
+ * sidecar - a metadata file of OpenViking, in the directory that the file describes.
  *
- *     begin ──▶ append* ──▶ end ──one sync for many──▶ place
+ *     begin ──▶ append* ──▶ end ──▶ place
  *
- * It is written whole under a temporary name, made durable, and then renamed, so
- * whoever reads it finds the old one or the new one.  Directories are never made:
- * if one went meanwhile, nothing is left to speak of.
+ * The file is written under a temporary name and then renamed, so a reader finds the old or the new
+ * version.  The caller syncs.  Writing fails if the directory does not exist.
  *
- * Where the primary is in no directory, it is a file as others there, which appears
- * whole at its end (sidecar_store.c).
+ * In a bucket, the file is an ordinary object that appears at `end` (sidecar_store.c).
  *
- * What somebody else wrote there is read with a limit, and never through a link
- * or out of a pipe.  What makes no sense is set aside under an internal name, one
- * for each directory and name, for people to look at.
+ * Existing files are untrusted: reads have a size limit, and refuse links and pipes.  A damaged file
+ * gets an internal name, so that an operator can inspect the content.
  */
 
 #include "backends/backend.h"
@@ -26,14 +23,14 @@
 
 #define SYNC_LOG ".sync_log.json"
 
-#define SIDECAR_ASIDE ".knarr-unread" /* in front of the name of what was set aside */
+#define SIDECAR_ASIDE ".knarr-unread" /* prefix for the name of a damaged file */
 
-/* The primary, through a handle of one's own. */
+/* A separate handle of the primary. */
 struct sidecar_home {
     const struct backend_kind *kind;
     struct backend *backend;
-    int root;                  /* the directory that it is, open; -1: it is in none */
-    struct sealed_args sealed; /* sidecars are, as the files are */
+    int root;                  /* descriptor of the primary's directory; -1: a bucket */
+    struct sealed_args sealed; /* metadata files are encrypted like other files */
 };
 
 enum outcome sidecar_open(struct sidecar_home *, const struct backend_kind *,
@@ -47,37 +44,37 @@ struct sidecar {
 };
 
 /*
- * DONE and *text NULL: there is none.  free() it.  The cause is DAMAGED if it will
- * never be one, and another one if the disk or the rights are to blame.
+ * free() the text.  DONE and *text NULL: the file does not exist.  The cause DAMAGED means that the
+ * file itself is invalid; other causes come from the disk or the permissions.
  */
 enum outcome sidecar_read(const struct sidecar *, size_t bytes_max, char **text, size_t *length,
     struct report *);
-/* Say that it is of no use; out of the way with it, if it is to blame itself. */
+/* Logs that the file is unusable, and renames the file if the cause is DAMAGED. */
 void sidecar_give_up(const struct sidecar *, enum cause, const char *why);
 
 struct sidecar_draft {
     int directory, fd;
     struct sealing *sealing; /* or NULL */
     uint64_t size_bytes;
-    struct stored_draft *stored; /* where there is no directory, or NULL */
+    struct stored_draft *stored; /* in a bucket; else NULL */
     size_t used;
     char buffer[65536];
 };
 
 enum outcome sidecar_begin(const struct sidecar *, struct sidecar_draft *, struct report *);
 enum outcome sidecar_append(struct sidecar_draft *, struct view, struct report *);
-/* One of them is always to be called, after a failure too: it is whole, or it will never be. */
+/* After sidecar_begin(), always end or drop the draft, also after a failure. */
 enum outcome sidecar_end(struct sidecar_draft *, struct report *);
 void sidecar_drop(struct sidecar_draft *);
-/* Once the draft is durable. */
+/* Renames the draft to the final name. */
 enum outcome sidecar_place(const struct sidecar *, struct report *);
-/* Neither it nor a draft of it is there any more. */
+/* Removes the file and the draft. */
 enum outcome sidecar_remove(const struct sidecar *, struct report *);
 
-/* Let its directory be there. */
+/* Creates the directory of the file, if necessary. */
 enum outcome sidecar_make_directory(const struct sidecar *, struct report *);
 
-/* All of that at once, for a single small one; it is durable when this is DONE. */
+/* Writes a small file in a single call.  The file is durable after DONE. */
 enum outcome sidecar_put(const struct sidecar *, struct view text, struct report *);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Sidecars of a primary that is in no directory: files as all others there.  A draft is a PUT
- * under way, so nobody sees anything of it but the whole.
+ * Metadata files in a bucket are ordinary objects.  A draft is an unfinished PUT, so readers see only
+ * the complete file.
  */
 #include "actors/sidecar_internal.h"
 
@@ -13,7 +13,7 @@ sidecar_open(struct sidecar_home *home, const struct backend_kind *kind,
     struct backend_args own = *args;
     enum outcome outcome;
 
-    /* In a directory sidecars are written past it. */
+    /* In a directory, sidecar.c writes without the backend. */
     own.is_reader = (args->wraps ? args->wraps : kind)->directory != NULL;
     home->kind = kind;
     home->sealed = args->sealed;
@@ -31,7 +31,7 @@ sidecar_close(struct sidecar_home *home)
         home->kind->close(&home->backend);
 }
 
-/* ---- what is there ---------------------------------------------------------------------- */
+/* ---- existing files --------------------------------------------------------------------- */
 
 static bool
 is_missing(const struct report *report)
@@ -79,7 +79,8 @@ stored_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *l
         outcome = read_all(self, path, (size_t) entry.size, text, length, report);
     else if (outcome != DONE && is_missing(report))
         outcome = DONE;
-    if (outcome == RETRY && report->cause == CAUSE_DAMAGED) /* on its way, not there */
+    if (outcome == RETRY &&
+        report->cause == CAUSE_DAMAGED) /* damaged in transit, not in the bucket */
         report->cause = CAUSE_IO;
     free(path);
     return outcome;
@@ -159,7 +160,7 @@ stored_begin(const struct sidecar *self, struct stored_draft **draft, struct rep
         .path = sidecar_path(self, ""),
         .seq = SIDECAR_SEQ,
         .size = SIZE_UNKNOWN,
-        .expected = 1, /* sealed as a whole, however long: OpenViking knows nothing else */
+        .expected = 1, /* OpenViking decrypts only files with a single block */
         .is_aside = true,
         .mode = SIDECAR_MODE,
         .ended = on_ended,

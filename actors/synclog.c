@@ -10,7 +10,7 @@ static const char *const op_names[OP_COUNT] = { "Create", "SyncFile", "Mkdir", "
 
 /* ---- values --------------------------------------------------------------------------- */
 
-/* False: it is there, and no number that could be meant. */
+/* False: the member exists, but is not a valid number. */
 static bool
 get_number(const json_t *object, const char *key, uint64_t *number)
 {
@@ -72,7 +72,7 @@ static const char *
 get_entry(const json_t *value, struct synclog_entry *entry)
 {
     entry->backends = json_object_get(value, "backends");
-    entry->is_committed = true; /* older ones do not say so */
+    entry->is_committed = true; /* older logs lack the member */
     if (!json_is_object(value) || !json_is_integer(json_object_get(value, "latest_seq")))
         return "an entry has no latest_seq";
     if (!get_number(value, "latest_seq", &entry->latest_seq) || entry->latest_seq > SYNCLOG_SEQ_MAX)
@@ -97,7 +97,7 @@ synclog_copy(const struct synclog_entry *entry, const char *backend)
     return found;
 }
 
-/* ---- the object around them --------------------------------------------------------------- */
+/* ---- the outer object --------------------------------------------------------------------- */
 
 static char
 next_sign(struct view *text)
@@ -119,7 +119,7 @@ skip_sign(struct view *text, char sign)
     return true;
 }
 
-/* The value at the beginning of the text, which goes on behind it. */
+/* Parses the first value, and advances the text. */
 static json_t *
 next_value(struct view *text)
 {
@@ -137,7 +137,7 @@ next_value(struct view *text)
     return value;
 }
 
-/* True, and the key of the next member, which its value follows; NULL behind the last one. */
+/* True: `key` is the next key, or NULL after the last member.  The text continues at the value. */
 static bool
 next_key(struct view *text, bool is_first, json_t **key)
 {

@@ -2,18 +2,17 @@
 #define ACTORS_SYNCLOG_H
 
 /*
- * synclog - what OpenViking writes down about its backups, as text.
+ * synclog - reads and prints OpenViking's metadata about backups.
  *
- *     .sync_log.json            in each directory, by base name: the newest change
- *                               and how far each backup is with it
- *     .multiwrite.global.json   the number that the next change gets
+ *     .sync_log.json            in each directory, by base name: the newest change,
+ *                               and the progress of each backup
+ *     .multiwrite.global.json   the number of the next change
  *
- * A backup is in sync with a name if its acked_seq is at least latest_seq; one
- * that is not mentioned has acked 0; a name that is not mentioned has nothing
- * pending.
+ * A backup has the newest version of a name if acked_seq is at least latest_seq.  A backup without
+ * a member has acked_seq 0.  A name without an entry has no pending change.
  *
- * The text may come from anywhere.  One entry at a time is taken apart, so that
- * a log of a million names needs memory for its text and for one of them.
+ * The text is untrusted.  The parser handles a single entry at a time, so a log of a million names
+ * needs memory only for the text and an entry.
  */
 
 #include "base/view.h"
@@ -22,7 +21,7 @@
 
 enum { SYNCLOG_BYTES_MAX = 512 << 20, GLOBAL_BYTES_MAX = 65536 };
 
-/* Numbers beyond are no seqs; those of OpenViking would take ages to get there. */
+/* Higher numbers are invalid: OpenViking never reaches them. */
 #define SYNCLOG_SEQ_MAX (UINT64_C(1) << 53)
 
 enum synclog_op {
@@ -53,15 +52,15 @@ struct synclog_entry {
 };
 
 /*
- * Tell each entry; what it points to is gone when `each` returns.  False and why
- * if the text is not such a log: some entries may have been told by then.
+ * Calls `each` for every entry.  The pointers in an entry are valid until `each` returns.
+ * False: the text is not a log, and `flaw` has the reason.  `each` may have seen some entries.
  */
 bool synclog_read(struct view text, void (*each)(void *context, const struct synclog_entry *),
     void *context, const char **flaw);
-/* What it says of one backup; if nothing, zeros. */
+/* The progress of a backup; zeros if the entry does not name the backup. */
 struct synclog_copy synclog_copy(const struct synclog_entry *, const char *backend);
 
-/* An entry is written as these three; the first is NULL if the name is no UTF-8.  free() them. */
+/* The parts of an entry; free() the results.  A name that is not UTF-8 gives NULL. */
 char *synclog_print_name(const char *name);
 char *synclog_print_op(const struct synclog_entry *);
 char *synclog_print_copy(const char *backend, const struct synclog_copy *);

@@ -1,4 +1,4 @@
-/* OpenViking's logs as text: what is one, and what is none. */
+/* Valid and invalid texts of OpenViking's logs. */
 
 #include "actors/synclog.h"
 #include "tests/check.h"
@@ -33,7 +33,7 @@ note(void *context, const struct synclog_entry *entry)
 static bool
 reads(const char *text, const char **flaw)
 {
-    /* Exactly as long as it is: a byte behind it would be found by a sanitizer. */
+    /* No spare byte, so a sanitizer finds a read past the end. */
     char *copy = memory_resize(NULL, strlen(text) ? strlen(text) : 1);
     bool is_log;
 
