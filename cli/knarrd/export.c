@@ -18,6 +18,7 @@
 
 #define STATUS "/_system/.multiwrite.json"
 #define PARTITIONS "/%s/_system/partitions"
+#define SYSTEM_PARTITIONS "/_system/_system/partitions" /* /_system counts as an account */
 
 enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 
@@ -165,6 +166,8 @@ remove_old_state(struct exporting *self, struct report *report)
         outcome = backend_each(self->out.kind, self->out.backend, "/", add_account, self, report);
     if (outcome == DONE)
         outcome = remove_durably(self, STATUS, report);
+    if (outcome == DONE)
+        outcome = remove_durably(self, SYSTEM_PARTITIONS, report);
     for (size_t i = 0; i < self->account_count && outcome == DONE; i++) {
         char *path = memory_print(PARTITIONS, self->accounts[i]);
 
@@ -241,7 +244,8 @@ print_result(const struct exporting *self)
         warn_of_backup(self->places.catalog, &conf->backups[b]);
     printf("The workspace is exported: the primary has every file.\n");
     if (conf->backup_count > 0)
-        printf("For OpenViking 0.5.1 or later, add this line to storage.agfs.backups:\n"
+        printf("OpenViking up to 0.5.2 needs no further setting, and 0.5.2 refuses the next line.\n"
+               "If a later version has this setting, add the line to storage.agfs.backups:\n"
                "    \"reconcile_existing_data\": true\n");
 }
 

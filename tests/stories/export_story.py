@@ -10,7 +10,7 @@ from support import backup, content_of, flaky, has, main, same, tree, until
 ROOT = "viking://resources/"
 ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 STATUS = "_system/.multiwrite.json"
-MANIFEST = "default/_system/partitions/0/manifest.json"
+PARTITIONS = ("default/_system/partitions", "_system/_system/partitions")
 
 
 def in_primary(place, name):
@@ -27,12 +27,13 @@ def left_by_openviking(place):
     """The metadata of version 0.5.2."""
     put(in_primary(place, STATUS), '{"protocol_version":"V2","status":"stable"}')
     put(in_primary(place, "_system/accounts.json"), '{"accounts":{"default":{"deletion":null}}}')
-    put(in_primary(place, MANIFEST), '{"version":1,"partition_id":0,"epoch":1}')
+    for partitions in PARTITIONS:
+        put(in_primary(place, partitions + "/0/manifest.json"), '{"version":1,"partition_id":0,"epoch":1}')
     put(in_primary(place, "default/_system/users.json"), "{}")
 
 
 def has_old_state(place):
-    return [os.path.exists(in_primary(place, name)) for name in (STATUS, "default/_system/partitions")]
+    return [os.path.exists(in_primary(place, name)) for name in (STATUS, *PARTITIONS)]
 
 
 def exported(place):
@@ -52,7 +53,7 @@ def the_old_state_is_removed(place):
     same(place.stop(), 0)
     for _ in range(2):
         same(exported(place), "")
-        same(has_old_state(place), [False, False])
+        same(has_old_state(place), [False] * 3)
     same(content_of(in_primary(place, "default/_system/users.json")), b"{}")
     place.start()  # the export is not final
     same(place.knarr("read", ROOT + "a.txt"), "a")
@@ -67,7 +68,7 @@ def redirected_files_come_back_first(place):
     same(place.stop(), 0)
     place.configure()  # the policy does not matter, only the place of the file
     has(place.refused("export"), "1 redirected files", "knarr plan --apply --wait", "export` again")
-    same(has_old_state(place), [True, True])
+    same(has_old_state(place), [True] * 3)
     place.start()
     place.knarr("plan", "--apply", "--wait")
     place.in_sync()
@@ -91,7 +92,7 @@ def only_a_clean_stop_is_exported(place):
     same(place.stop(), 0)
     put(in_primary(place, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":99}')
     has(place.refused("export"), "Start knarr")  # OpenViking may have redirected a file
-    same(has_old_state(place), [True, True])
+    same(has_old_state(place), [True] * 3)
 
 
 def an_unknown_redirect_stops_the_export(place):
@@ -137,7 +138,7 @@ def an_encrypted_primary_is_exported(place):
     assert b"secret" not in content_of(in_primary(place, "default/resources/.sync_log.json"))
     left_by_openviking(place)
     has(exported(place), "pending paths")
-    same(has_old_state(place), [False, False])
+    same(has_old_state(place), [False] * 3)
 
 
 main([
