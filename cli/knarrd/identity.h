@@ -38,6 +38,7 @@ struct acceptance {
     char name[MARKER_NAME_BYTES];
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
     bool is_forced;                /* even if redirected files are lost with the old place */
+    bool is_served;                /* a server runs */
 };
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,

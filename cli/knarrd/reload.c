@@ -272,7 +272,7 @@ reload(struct server *s, uint64_t request, struct report *report)
 enum outcome
 reload_accepting(struct server *s, const struct message_take_place *m, struct report *report)
 {
-    s->accepted = (struct acceptance){ .is_forced = m->forced };
+    s->accepted = (struct acceptance){ .is_forced = m->forced, .is_served = true };
     snprintf(s->accepted.name, sizeof s->accepted.name, "%.*s", VIEW(m->backup));
     return reload(s, m->request, report);
 }

@@ -322,6 +322,23 @@ def leaves_out(place, count, *names):
     same(sorted(files_in(place.path("b/default/resources"))), sorted(names))
 
 
+def compared_when_told(place):
+    """The backup is well, and its store has the lock of the directory."""
+    place.configure([backup("b", place.path("b"))], knarr=QUICK)
+    place.start()
+    for name in ("a", "b"):
+        place.write(ROOT + name, "one", "--wait")
+    place.in_sync()
+    identity = marker(place, "b").split("\n")[0]
+    os.remove(place.path("data/viking/default/resources/a"))
+    os.remove(place.path("b/default/resources/b"))
+    place.knarr("accept", "b")
+    until(lambda: place.status("b")["missing"] == 1, "the backup is compared")
+    place.in_sync()
+    same(tree(place.path("b/default/resources")), {b"a": b"one", b"b": b"one"})
+    same(marker(place, "b").split("\n")[0], identity)
+
+
 def older_files_are_left_out(place):
     """The backup does not want them: neither when it is new, nor on another disk, nor after a restart."""
     place.configure([])
@@ -530,6 +547,7 @@ stories = [
     ("a change is not acknowledged by a disk that was replaced", nothing_is_acknowledged_elsewhere),
     ("a new disk is used when told", new_disk),
     ("a running server uses a new disk when told", new_disk_while_it_runs),
+    ("a running server compares a healthy backup when told", compared_when_told),
     ("older files are left out where the configuration says so, and counted", older_files_are_left_out),
     ("files that are not knarr's are left alone", photos),
     ("a mirror that another program made is taken over", mirror),
