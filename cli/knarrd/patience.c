@@ -1,5 +1,6 @@
 #include "cli/knarrd/patience.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -87,20 +88,31 @@ has_ended(const struct look *look, int patience_ms)
     return count == 1 && read(look->ended[0], &byte, 1) == 1;
 }
 
-enum outcome
-patient_look(const struct backend_kind *kind, const struct backend_args *args,
-    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+/* NULL: no pipe could be created. */
+static struct look *
+begin(const struct backend_kind *kind, const struct backend_args *args, const struct marker *wanted)
 {
     struct look *look = look_new(kind, args, wanted);
-    enum outcome outcome;
     pthread_t thread;
     int failed;
 
     if (!look)
-        return report_errno(report, errno, "%s: cannot look at it", args->name);
+        return NULL;
     failed = pthread_create(&thread, NULL, thread_main, look);
     assert(!failed);
     pthread_detach(thread);
+    return look;
+}
+
+enum outcome
+patient_look(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+{
+    struct look *look = begin(kind, args, wanted);
+    enum outcome outcome;
+
+    if (!look)
+        return report_errno(report, errno, "%s: cannot look at it", args->name);
     if (has_ended(look, patience_ms)) {
         *place = look->place;
         *report = look->report;
@@ -112,4 +124,26 @@ patient_look(const struct backend_kind *kind, const struct backend_args *args,
     }
     leave(look);
     return outcome;
+}
+
+void
+patient_look_at_all(struct patient_question *questions, size_t count, int patience_ms)
+{
+    const uint64_t until_ms = clock_ms() + (uint64_t) patience_ms;
+    struct look **looks = memory_new((count + 1) * sizeof(struct look *));
+
+    for (size_t i = 0; i < count; i++)
+        looks[i] = begin(questions[i].kind, &questions[i].args, NULL);
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t now = clock_ms();
+
+        questions[i].place = (struct place){ .is_empty = false };
+        if (!looks[i])
+            continue;
+        if (has_ended(looks[i], now < until_ms ? (int) (until_ms - now) : 0) &&
+            looks[i]->outcome == DONE)
+            questions[i].place = looks[i]->place;
+        leave(looks[i]);
+    }
+    free(looks);
 }

@@ -21,4 +21,13 @@ enum {
 enum outcome patient_look(const struct backend_kind *, const struct backend_args *,
     const struct marker *wanted, int patience_ms, struct place *, struct report *);
 
+struct patient_question {
+    const struct backend_kind *kind;
+    struct backend_args args;
+    struct place place; /* the answer; no marker if the place did not answer */
+};
+
+/* Calls place_look() for all places at once, so a hanging place takes no time from the others. */
+void patient_look_at_all(struct patient_question *, size_t count, int patience_ms);
+
 #endif

@@ -187,20 +187,32 @@ count_files(const struct conf *conf, const struct conf_backend *backup, uint64_t
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
 {
-    const uint64_t until_ms = clock_ms() + ASK_MS;
-    struct report untold;
-    struct place place;
+    struct patient_question *questions = memory_new((conf->backup_count + 1) * sizeof *questions);
+    const struct conf_backend *asked[BACKUPS_MAX];
+    enum outcome outcome = DONE;
+    size_t count = 0;
 
-    for (size_t b = 0; b < conf->backup_count && clock_ms() < until_ms; b++) {
+    for (size_t b = 0; b < conf->backup_count; b++) {
         const struct conf_backend *backup = &conf->backups[b];
 
-        if (is_kept(backup) && strcmp(backup->kind, "remote") != 0 &&
-            look(conf, backup, NULL, (int) (until_ms - clock_ms()), &place, &untold) == DONE &&
-            place.marker.id[0] && !place.is_empty)
-            return judge_beginning(conf->primary.place, backup->name, &place.marker,
-                count_files(conf, backup, until_ms), report);
+        if (!is_kept(backup) || strcmp(backup->kind, "remote") == 0)
+            continue;
+        questions[count].kind = place_kind(backup->kind);
+        backend_args_of(conf, backup, &questions[count].args);
+        asked[count++] = backup;
     }
-    return DONE;
+    patient_look_at_all(questions, count, ASK_MS);
+    for (size_t i = 0; i < count && outcome == DONE; i++) {
+        const struct place *place = &questions[i].place;
+
+        if (place->marker.id[0] && !place->is_empty)
+            outcome = judge_beginning(conf->primary.place, asked[i]->name, &place->marker,
+                count_files(conf, asked[i], clock_ms() + ASK_MS), report);
+    }
+    free(questions);
+    if (outcome == DONE)
+        LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
+    return outcome;
 }
 
 /* The marker names the other server's workspace, and the workspace has the pid. */
@@ -431,9 +443,7 @@ follow(struct beginning *self, enum primary_verdict verdict, struct report *repo
     case STOP: return REFUSED;
     case GO_ON: break;
     case SET_ASIDE: return set_aside(self, report);
-    case BEGIN:
-        LOG(INFO, "new_workspace", "at=%s", log_quote(self->conf->workspace));
-        return ask_backups(self->conf, report);
+    case BEGIN: return ask_backups(self->conf, report);
     case TAKE_OVER: LOG(INFO, "took_over", "at=%s", log_quote(self->conf->primary.place)); break;
     case REBUILD:
         LOG(WARN, "catalog_lost", "reason=%s",

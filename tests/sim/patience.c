@@ -84,3 +84,15 @@ patient_look(const struct backend_kind *kind, const struct backend_args *args,
     *report = ended->report;
     return ended->outcome;
 }
+
+/* A world has one thread, so the places share the time. */
+void
+patient_look_at_all(struct patient_question *questions, size_t count, int patience_ms)
+{
+    struct report untold;
+
+    for (size_t i = 0; i < count; i++)
+        if (patient_look(questions[i].kind, &questions[i].args, NULL, patience_ms / (int) count,
+                &questions[i].place, &untold) != DONE)
+            questions[i].place = (struct place){ .is_empty = false };
+}

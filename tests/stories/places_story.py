@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 
-from support import (PATIENCE_SECONDS, backup, content_of, files_in, has, main, replace, same, tree,
+from support import (PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, replace, same, tree,
                      until)
 
 ROOT = "viking://resources/"
@@ -66,10 +66,18 @@ def workspace_is_away(place):
           "knarr restore b", "knarr accept primary")
     same(tree(place.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(place.path("data")), [])
+    same(place.said().count("new_workspace"), 1, "of the first start only")
     os.rmdir(place.path("data"))
     os.rename(place.path("away"), place.path("data"))
     place.start()
     same(place.knarr("read", ROOT + "a"), "one")
+
+
+def first_backup_hangs(place):
+    with_one_write(place, flaky("b", place.path("b"), place.say("b.control", "")), backup("c", place.path("c")))
+    shutil.rmtree(place.path("data"))
+    place.say("b.control", "all slow %d" % (PATIENCE_SECONDS * 1000))
+    stops(place, "is new and empty, but backup 'c' has 1 file")
 
 
 def begins_anew(place):
@@ -530,6 +538,7 @@ def earlier_release(place):
 
 stories = [
     ("a workspace that is not there stops the start, and no backup is emptied", workspace_is_away),
+    ("a backup that hangs does not hide the files of the next backup", first_backup_hangs),
     ("a new workspace begins beside old backups when told", begins_anew),
     ("a primary that is not there stops the start", primary_is_away),
     ("files that were there before are taken over", files_are_taken_over),

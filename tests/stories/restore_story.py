@@ -526,6 +526,26 @@ def from_worker(place):
     same(worker.stop(), 0)
 
 
+def worker_was_not_asked(place):
+    """The server starts on an empty workspace, because the worker connects later; and a client writes."""
+    place.configure([FAR])
+    worker = Worker(place)
+    fill(place)
+    whole = tree(place.path("far"))
+    shutil.rmtree(place.path("data"))
+    place.start()
+    until(lambda: "belongs to the workspace at" in place.status("far")["reason"], "the backup is down")
+    place.write(ROOT + "since", "new")
+    same(place.stop(), 0)
+    same(tree(place.path("far")), whole)
+    has(place.refused("restore", "far"), "knarr restore far --missing")
+    has(place.knarr("restore", "far", "--missing"), "restored 3 files")
+    place.knarr("accept", "far")
+    same(tree(place.path("data/viking")), {**whole, b"default/resources/since": b"new"})
+    goes_on(place, "far")
+    same(worker.stop(), 0)
+
+
 def encrypted(place):
     """What comes from a plain backup is encrypted, too; without the key nothing is changed."""
     encrypt(place)
@@ -587,6 +607,7 @@ stories = [
     ("a bucket brings the files back", from_bucket),
     ("and can be the primary itself", bucket_in_place),
     ("a worker brings the files back", from_worker),
+    ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
     ("an encrypted backup does", encrypted),
     ("redirected files are there as before", redirected),
 ]
