@@ -6,6 +6,7 @@
  *     not recorded           held: the origin of the file is unknown
  *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
+ * Files in the root belong to no account, and are never held.
  */
 
 #include "actors/journal_internal.h"
@@ -31,15 +32,20 @@ note_version(void *context, const struct catalog_version *version)
 
 /* A directory in the root belongs to an account only if a path inside was recorded. */
 static bool
-is_recorded(struct journal *self, const char *path, bool is_directory)
+is_account(struct journal *self, const char *path)
 {
-    struct catalog_version version;
     bool found = false;
 
-    if (!is_directory)
-        return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
     catalog_versions(self->catalog, path, "", 1, note_version, &found);
     return found;
+}
+
+static bool
+is_recorded(struct journal *self, const char *path)
+{
+    struct catalog_version version;
+
+    return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
 }
 
 /* True if a change of the path is in progress, so the final state is unknown. */
@@ -60,21 +66,21 @@ on_extra(void *arg, struct envelope *envelope)
     const struct message_extra *m = &envelope_message(envelope)->extra;
     const unsigned backup = (unsigned) m->store - 1;
     struct journal *self = arg;
-    bool is_missing;
     char *path;
 
     if (backup >= self->backup_count)
         return;
     path = view_dup(m->path);
-    is_missing = is_recorded(self, path, m->is_directory);
     if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
         ledger_overtaken(self->ledger, backup, m->attempt);
-    else if (is_missing || !m->is_directory)
+    else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
+        ledger_resync(self->ledger, backup, path, journal_done_seq(self));
+    else if (!m->is_directory && strchr(path + 1, '/'))
         catalog_held_put(self->catalog,
             &(struct catalog_held){ .backup = self->ids[backup],
                 .path = path,
                 .size = m->size,
-                .is_missing = is_missing });
+                .is_missing = is_recorded(self, path) });
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
     free(path);

@@ -327,11 +327,12 @@ pass_over(struct prune *prune, const struct report *report)
 /*
  * If the primary does not have a directory in the root, the directory may have another owner, for
  * example lost+found or a user's photos. Do not enter such a directory.
+ * The journal orders a separate prune for an account.
  */
 static void
 leave_here(struct prune *prune)
 {
-    const bool is_in_root = strchr(prune->asked + 1, '/') == NULL;
+    const bool is_in_root = prune->levels && strchr(prune->asked + 1, '/') == NULL;
 
     if (prune->here.is_directory && !is_in_root) {
         enter(prune, true);

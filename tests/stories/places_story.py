@@ -386,6 +386,27 @@ def photos(place):
     same(tree(place.path("b")), {b"2019": None, b"2019/a.jpg": b"mine"})
 
 
+def beside_photos(place):
+    """After `accept`, the backup shares the directory with somebody's files."""
+    os.makedirs(place.path("b/album/empty"))
+    os.mkdir(place.path("b/zoo"))
+    for name in ("1.jpg", "album/2.jpg", "zoo/3.jpg"):
+        with open(place.path("b", name), "w") as file:
+            file.write("mine")
+    theirs = tree(place.path("b"))
+    place.configure([backup("b", place.path("b"))], knarr=QUICK)
+    place.start()
+    place.write(ROOT + "a", "one")
+    is_down(place, "b", "that are not knarr's")
+    for when in ("without our account", "beside our account"):
+        place.knarr("accept", "b")
+        place.in_sync()
+        same(place.status("b")["held"], 0, when)
+    has(place.knarr("prune", "b", "--yes"), "0 files are removed")
+    place.in_sync()
+    same(tree(place.path("b")), {**theirs, **tree(place.path("data/viking"))})
+
+
 def mirror(place):
     """As rclone or rsync made it, before knarr was there."""
     os.makedirs(place.path("data/viking/default/resources"))
@@ -559,6 +580,7 @@ stories = [
     ("a running server compares a healthy backup when told", compared_when_told),
     ("older files are left out where the configuration says so, and counted", older_files_are_left_out),
     ("files that are not knarr's are left alone", photos),
+    ("and are never held or pruned", beside_photos),
     ("a mirror that another program made is taken over", mirror),
     ("a backup with another name goes on", another_name),
     ("two backups that changed places are down", swapped),

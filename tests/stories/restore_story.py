@@ -169,6 +169,22 @@ def while_serving(place):
     same(place.stop(), 0)
 
 
+def account_vanished(place):
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    shutil.rmtree(place.path("data/viking/default"))
+    place.knarr("accept", "b")  # so the next start compares the backup
+    place.start()
+    until(lambda: place.status("b")["missing"] == 3, "each file is noticed")
+    place.in_sync()
+    listed = json.loads(place.knarr("prune", "b", "--json"))
+    same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
+    has(place.knarr("restore", "b", "--missing"), "restored 3 files")
+    del whole[b"default/resources/nothing"]  # an empty directory
+    same(tree(place.path("data/viking")), whole)
+
+
 def set_back(place):
     """The workspace comes from yesterday's snapshot, and 'b' has the changes since."""
     place.configure([backup("b", place.path("b"))])
@@ -589,6 +605,7 @@ stories = [
     ("root restores files for the user of the server", by_root),
     ("files that are there are neither replaced nor removed", only_into_empty),
     ("with a running server, files that are missing come back", while_serving),
+    ("and so do the files of a whole account", account_vanished),
     ("and so do newer files, after the primary was set back", newer_while_serving),
     ("a part of the newer files is not all", newer_in_part),
     ("what only the backup has is listed, and removed when told", pruned),
