@@ -371,6 +371,12 @@ path_is_scope(struct view path)
 }
 
 bool
+name_shows_account(struct view name, bool is_directory)
+{
+    return is_directory && (is_one_of(name, scopes) || view_is(name, "_system"));
+}
+
+bool
 path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1])
 {
     struct view rest = path, account, below, scope;

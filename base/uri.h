@@ -40,6 +40,9 @@ enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct
 /* True for the root of an account and for scopes: both always exist as directories. */
 bool path_is_scope(struct view path);
 
+/* True if a directory at the top of a place is an account because it has this entry. */
+bool name_shows_account(struct view name, bool is_directory);
+
 /* False for paths without a URI: "/", internal names, unknown scopes. */
 bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
 

@@ -232,6 +232,40 @@ is_removed(struct restoring *all, const char *path, const char *uri)
     return pending.is_found;
 }
 
+static bool
+note_account(void *context, const struct knarr_entry *entry)
+{
+    bool *is_account = context;
+
+    *is_account |= name_shows_account(path_name(view_of(entry->uri)), entry->is_directory);
+    return !*is_account;
+}
+
+/* True for an entry at the top that is no account, as in cli/knarrd/foreign.h. */
+static bool
+is_foreign(const struct restoring *all, const struct knarr_entry *there)
+{
+    struct knarr_result result;
+    bool is_account = false;
+
+    if (strchr(there->uri + 1, '/'))
+        return false;
+    if (!there->is_directory)
+        return true;
+    if (knarr_list_copy(all->reader->knarr, all->backup, there->uri, false, note_account,
+            &is_account, &result) != KNARR_DONE)
+        is_account = true;
+    knarr_result_clear(&result);
+    return !is_account;
+}
+
+static void
+tell_foreign(const char *path)
+{
+    text_print(stdout, path);
+    puts(" is no account, and is left out");
+}
+
 static bool compare(void *context, const struct knarr_entry *there);
 
 static void
@@ -257,6 +291,10 @@ compare(void *context, const struct knarr_entry *there)
 
     if (strcmp(there->uri, "/") == 0) {
         compare_all_in(all, "/");
+        return true;
+    }
+    if (is_foreign(all, there)) {
+        tell_foreign(there->uri);
         return true;
     }
     if (!act_for(all, there->uri, uri))

@@ -154,6 +154,8 @@ run_restore(struct call *call)
             is_missing = true;
         else if (strcmp(call->arguments[i], "--newer") == 0)
             is_newer = true;
+        else if (strcmp(call->arguments[i], "--force") == 0)
+            return become_server(call); /* no client can write outside an account */
         else if (count++ < 2)
             words[count - 1] = call->arguments[i];
     if (is_missing != is_newer && (count == 1 || count == 2) && call_is_served())
@@ -218,7 +220,7 @@ const struct command server_commands[] = {
         -1, become_server },
     { "verify", "[--content] [--json]", "Compare every backup with the primary; changes nothing.",
         no_options, 0, -1, become_server },
-    { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]]",
+    { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]",
         "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
         0, -1, run_restore },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",

@@ -3,6 +3,7 @@
 #include "actors/walk.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarrd/foreign.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -37,9 +38,16 @@ turn(struct copying *all)
 }
 
 static bool
-next_wanted(const struct copier *copier, struct walk *walk)
+next_wanted(const struct copier *copier, struct walk *walk, bool tells_foreign)
 {
     while (walk_next(walk) == WALK_ENTRY) {
+        if (!copier->takes_foreign &&
+            foreign_is(copier->listed.kind, copier->listed.backend, walk)) {
+            if (tells_foreign && copier->has_skipped)
+                copier->has_skipped(copier->context, walk->path);
+            walk_prune(walk);
+            continue;
+        }
         if (!copier->is_wanted || copier->is_wanted(copier->context, walk->path, &walk->entry))
             return true;
     }
@@ -54,7 +62,7 @@ copy_all(struct copying *all, struct walk *walk)
         !(copier->source.kind->traits & copier->target.kind->traits & ENDS_AT_ONCE);
     const size_t most = is_late ? COPIES : 1;
 
-    while (all->outcome == DONE && next_wanted(copier, walk)) {
+    while (all->outcome == DONE && next_wanted(copier, walk, false)) {
         copier_begin(all, walk->path, &walk->entry);
         while (all->busy == most)
             turn(all);
@@ -201,7 +209,7 @@ copier_count(const struct copier *self, uint64_t *files, uint64_t *bytes, struct
         return outcome;
     }
     walk_init(walk, self->listed.kind, self->listed.backend, self->start, view_of(""));
-    while (next_wanted(self, walk)) {
+    while (next_wanted(self, walk, true)) {
         *files += !walk->entry.is_directory;
         *bytes += walk->entry.is_directory ? 0 : walk->entry.size;
     }

@@ -28,6 +28,9 @@ struct copier {
     bool takes_newer;          /* a newer file replaces the target's file */
     bool adds_none;            /* copy only files that the target already has */
     bool is_whole;             /* existing directories get the source's mode and time, too */
+    bool takes_foreign;        /* also copy entries at the top that are no accounts */
+    /* Called by copier_count() for each foreign entry that is left out; may be NULL. */
+    void (*has_skipped)(void *context, const char *path);
     /* NULL: copy all files. */
     bool (*is_wanted)(void *context, const char *path, const struct entry *);
     /*

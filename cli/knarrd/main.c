@@ -217,13 +217,15 @@ do_restore(struct conf **conf, const struct options *options, poptContext words)
         .uri = uri,
         .is_missing = options->is_missing,
         .is_newer = options->is_newer,
-        .is_in_place = options->is_in_place };
+        .is_in_place = options->is_in_place,
+        .is_forced = options->is_forced };
     struct report report = { CAUSE_NONE, "" };
 
     if (!how.name || poptPeekArg(words) || how.is_missing + how.is_newer + how.is_in_place > 1 ||
         (how.uri && !how.is_missing && !how.is_newer)) {
         fprintf(stderr,
-            "usage: knarrd restore NAME [--in-place | --missing [URI] | --newer [URI]]\n");
+            "usage: knarrd restore NAME [--in-place | --missing [URI] | --newer [URI]] "
+            "[--force]\n");
         return EXIT_USAGE;
     }
     return finish(restore(*conf, &how, &report), &report);
@@ -333,7 +335,9 @@ main(int argc, const char **argv)
         { "content", 0, POPT_ARG_NONE, &options.reads_content, 0,
             "compare every byte, too (verify)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
-            "give up redirected files that the old place alone has (accept)", NULL },
+            "give up redirected files that the old place alone has (accept); also copy files of no "
+            "account (restore)",
+            NULL },
         { "missing", 0, POPT_ARG_NONE, &options.is_missing, 0,
             "copy only files that the primary has not (restore)", NULL },
         { "newer", 0, POPT_ARG_NONE, &options.is_newer, 0,

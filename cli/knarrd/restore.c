@@ -75,6 +75,16 @@ has_copied(void *context, uint64_t bytes, bool is_end)
         progress_add(&self->progress, bytes);
 }
 
+static void
+has_skipped(void *context, const char *path)
+{
+    const struct restore *self = context;
+
+    text_print(stdout, path);
+    printf(" is no account, and is left out. To copy it, too: knarr restore %s --missing --force\n",
+        self->backup->name);
+}
+
 static enum outcome
 check_room(const struct restore *self, uint64_t bytes, struct report *report)
 {
@@ -286,6 +296,8 @@ restore(struct conf *conf, const struct restore_options *options, struct report 
     self.copier = (struct copier){ .start = path,
         .takes_newer = options->is_newer,
         .is_whole = !options->is_missing && !options->is_newer,
+        .takes_foreign = options->is_forced,
+        .has_skipped = has_skipped,
         .is_wanted = is_wanted,
         .has_copied = has_copied,
         .context = &self };

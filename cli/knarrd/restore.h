@@ -29,6 +29,7 @@ struct restore_options {
     const char *uri;           /* copy files at and below this URI; NULL: all files */
     bool is_missing, is_newer; /* for a primary that already has files */
     bool is_in_place;
+    bool is_forced; /* also copy entries at the top that are no accounts */
 };
 
 enum outcome restore(struct conf *, const struct restore_options *, struct report *);

@@ -10,6 +10,7 @@
 #include "backends/tiered.h"
 #include "backends/waited.h"
 #include "base/memory.h"
+#include "cli/knarrd/foreign.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/restore_internal.h"
 #include "conf/policy.h"
@@ -123,7 +124,9 @@ find_redirected(struct restore *self, const struct conf_backend *backup,
     if (outcome == DONE) {
         walk_init(walk, side.kind, side.backend, "/", view_of(""));
         while (walk_next(walk) == WALK_ENTRY)
-            if (!walk->entry.is_directory &&
+            if (foreign_is(side.kind, side.backend, walk))
+                walk_prune(walk);
+            else if (!walk->entry.is_directory &&
                 is_target(self, backup, walk->path, walk->entry.size) &&
                 !is_on_primary(primary, walk->path))
                 add(maps, walk->path, backup->name);

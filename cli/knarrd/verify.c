@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarrd/child.h"
+#include "cli/knarrd/foreign.h"
 #include "cli/knarrd/identity.h"
 
 #include <errno.h>
@@ -343,8 +344,8 @@ is_clear(const struct comparison *self)
 }
 
 /*
- * A directory in the root that the primary does not have is no account of ours.  It may hold somebody's
- * photos, so it is named, and is no difference.
+ * An entry in the root that is no account may be somebody's photos.  The entry is named, and is no
+ * difference.
  */
 static bool
 pass_over_unknown(struct comparison *self)
@@ -352,7 +353,7 @@ pass_over_unknown(struct comparison *self)
     struct walk *walk = &self->copy.walk;
     uint64_t uncounted = 0;
 
-    if (!walk->entry.is_directory || strchr(walk->path + 1, '/'))
+    if (!foreign_is(self->copy.waited, self->copy.walked, walk))
         return false;
     tell(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
     walk_prune(walk);

@@ -304,6 +304,29 @@ def comes_back(place, name):
     same(place.stop(), 0)
 
 
+def beside_photos(place):
+    """The backup shares its directory with somebody's files, and no catalog knows the accounts."""
+    two(place)
+    fill(place)
+    place.start()
+    place.write(ROOT + "a", "of another account", "--account", "acme", "--wait")
+    place.in_sync()
+    whole = tree(place.path("b"))
+    os.mkdir(place.path("b/My album"))
+    for name in ("1.jpg", "My album/2.jpg"):
+        with open(place.path("b", name), "w") as file:
+            file.write("mine")
+    has(place.knarr("verify"), 'unknown    b  "/1.jpg"', 'unknown    b  "/My album"')
+    has(place.knarr("restore", "b", "--newer"), "/1.jpg is no account", "/My album is no account", "restored 0 files")
+    same(place.stop(), 0)
+    lose(place, catalog=True)
+    has(place.knarr("restore", "b"), "/1.jpg is no account", "/My album is no account", "restored 4 files",
+        "knarr restore b --missing --force")
+    same(tree(place.path("data/viking")), whole)
+    has(place.knarr("restore", "b", "--missing", "--force"), "restored 2 files")
+    same(tree(place.path("data/viking")), tree(place.path("b")))
+
+
 def interrupted(place):
     """Ctrl-C, kill -9, a full disk: no server starts with a part of the files, and the same command goes on."""
     two(place)
@@ -610,6 +633,7 @@ stories = [
     ("a part of the newer files is not all", newer_in_part),
     ("what only the backup has is listed, and removed when told", pruned),
     ("and nothing else is removed", pruned_with_care),
+    ("files beside the accounts are named, and restored only when told", beside_photos),
     ("a restore that was interrupted goes on", interrupted),
     ("a disk that is too small is told before the work", too_small),
     ("a backup that is none is told, and not touched", no_backup),
