@@ -3,8 +3,10 @@
  * them to the primary.  Every other restore needs a stopped server, and the server's program does
  * the work.
  *
- *     --missing    the server knows the files that disappeared from the primary's disk
- *     --newer      the client compares the backup with the primary, directory by directory
+ * The client compares the backup with the primary, directory by directory:
+ *
+ *     --missing    files that the server once wrote, and that disappeared from the primary's disk
+ *     --newer      also held files, and files with a later time on the backup
  *
  * A restored file keeps its time on the backup, so an interrupted restore can simply start again.
  */
@@ -18,6 +20,7 @@
 #include "cli/knarr/progress.h"
 #include "cli/knarr/text.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,7 +38,12 @@ struct restoring {
     char below[PATH_BYTES_MAX + 1];
     struct file *files;
     uint64_t count, bytes, restored, failed;
-    bool is_over; /* the backup does not answer any more */
+    char **noticed; /* sorted paths that the server lists as missing */
+    size_t noticed_count;
+    uint64_t left_out; /* --missing: files that are held, or have a pending change */
+    bool takes_newer;
+    bool is_quiet; /* only counts, and prints nothing */
+    bool is_over;  /* the backup does not answer any more */
     struct progress progress;
 };
 
@@ -61,6 +69,8 @@ tell_failed(struct restoring *all, const struct knarr_result *result)
 {
     all->failed++;
     all->is_over |= strcmp(result->cause, "timeout") == 0;
+    if (all->is_quiet)
+        return;
     progress_end(&all->progress);
     call_refused(result);
 }
@@ -82,6 +92,60 @@ act_for(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
     free(options.account);
     options.account = view_dup(account);
     return call_connect(all->writer);
+}
+
+/* ---- the server's records of a file that the primary lacks ----------------------------------- */
+
+static bool
+note_missing(void *context, const struct knarr_target *target)
+{
+    struct restoring *all = context;
+
+    if (strcmp(target->op, "missing") != 0)
+        return true;
+    all->noticed = memory_resize(all->noticed, (all->noticed_count + 1) * sizeof *all->noticed);
+    all->noticed[all->noticed_count++] = memory_copy(target->path, strlen(target->path));
+    return true;
+}
+
+static int
+by_text(const void *one, const void *other)
+{
+    return strcmp(*(const char *const *) one, *(const char *const *) other);
+}
+
+struct record {
+    const char *path, *backup;
+    bool is_pending, is_in_sync;
+};
+
+static bool
+note_record(void *context, const struct knarr_target *target)
+{
+    struct record *record = context;
+
+    if (strcmp(target->path, record->path) != 0)
+        return false;
+    if (strcmp(target->backup, record->backup) == 0)
+        *(target->in_sync ? &record->is_in_sync : &record->is_pending) = true;
+    return true;
+}
+
+/*
+ * A pending change may be a removal that has not reached the backup yet.  A file is in sync only if
+ * the last recorded change wrote the file, so a held file is neither pending nor in sync.
+ */
+static bool
+may_come_back(struct restoring *all, const char *path, const char *uri)
+{
+    struct record record = { .path = path, .backup = all->backup };
+    struct knarr_result result;
+
+    if (all->noticed && bsearch(&path, all->noticed, all->noticed_count, sizeof path, by_text))
+        return true;
+    knarr_status(all->writer->knarr, uri, NULL, NULL, note_record, &record, &result);
+    knarr_result_clear(&result);
+    return !record.is_pending && (record.is_in_sync || all->takes_newer);
 }
 
 /* ---- one file ------------------------------------------------------------------------------ */
@@ -148,7 +212,14 @@ static void
 restore_one(struct restoring *all, const struct file *file)
 {
     struct knarr_result result;
+    char uri[URI_BYTES_MAX + 1];
 
+    if (!all->takes_newer && act_for(all, file->path, uri) &&
+        !may_come_back(all, file->path, uri)) {
+        all->left_out++; /* a client changed the path after the comparison */
+        progress_add_file(&all->progress);
+        return;
+    }
     put_back(all, file, &result);
     if (result.outcome != KNARR_DONE)
         tell_failed(all, &result);
@@ -172,65 +243,14 @@ restore_all(struct restoring *all)
     printf("restored %s file%s, %s, from '%s' in %s\n", text_count(all->restored, files),
         all->restored == 1 ? "" : "s", text_size(all->progress.done, size), all->backup,
         text_duration(clock_ms() - all->progress.began_ms, time));
+    if (all->left_out > 0)
+        printf("%s left out: held, or with a pending change. To copy held files, too: knarr "
+               "restore %s --newer\n",
+            text_count(all->left_out, files), all->backup);
     return all->failed > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
-/* ---- files that are missing on the primary -------------------------------------------------- */
-
-static bool
-note_missing(void *context, const struct knarr_target *target)
-{
-    struct restoring *all = context;
-    char uri[URI_BYTES_MAX + 1];
-
-    if (strcmp(target->op, "missing") == 0 && path_to_uri(view_of(target->path), uri) &&
-        (strcmp(target->path, all->below) == 0 ||
-            path_is_under(view_of(target->path), view_of(all->below))))
-        add_file(all, target->path, target->size, KNARR_CREATE);
-    return true;
-}
-
-static enum exit_code
-find_missing(struct restoring *all)
-{
-    enum exit_code code = EXIT_DONE;
-    struct knarr_result result;
-
-    if (knarr_extras(all->reader->knarr, all->backup, note_missing, all, &result) != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
-}
-
-/* ---- files that are newer on the backup ------------------------------------------------------ */
-
-struct pending {
-    const char *path, *backup;
-    bool is_found;
-};
-
-static bool
-note_pending(void *context, const struct knarr_target *target)
-{
-    struct pending *pending = context;
-
-    if (strcmp(target->path, pending->path) != 0)
-        return false;
-    pending->is_found |= !target->in_sync && strcmp(target->backup, pending->backup) == 0;
-    return true;
-}
-
-/* True if a client removed the file, but the removal has not reached the backup yet. */
-static bool
-is_removed(struct restoring *all, const char *path, const char *uri)
-{
-    struct pending pending = { path, all->backup, false };
-    struct knarr_result result;
-
-    knarr_status(all->writer->knarr, uri, NULL, NULL, note_pending, &pending, &result);
-    knarr_result_clear(&result);
-    return pending.is_found;
-}
+/* ---- the comparison ------------------------------------------------------------------------- */
 
 static bool
 note_account(void *context, const struct knarr_entry *entry)
@@ -279,6 +299,21 @@ compare_all_in(struct restoring *all, const char *path)
     knarr_result_clear(&result);
 }
 
+/* --missing judges each file of a directory; --newer must skip a directory that is being removed. */
+static void
+compare_missing(struct restoring *all, const struct knarr_entry *there, const char *uri)
+{
+    const bool is_wanted =
+        (there->is_directory && !all->takes_newer) || may_come_back(all, there->uri, uri);
+
+    if (!is_wanted)
+        all->left_out += !all->takes_newer;
+    else if (there->is_directory)
+        compare_all_in(all, there->uri);
+    else
+        add_file(all, there->uri, there->size, KNARR_CREATE);
+}
+
 /* Lists the next directory from inside the callback: between two pages, the connection is free. */
 static bool
 compare(void *context, const struct knarr_entry *there)
@@ -294,7 +329,8 @@ compare(void *context, const struct knarr_entry *there)
         return true;
     }
     if (is_foreign(all, there)) {
-        tell_foreign(there->uri);
+        if (!all->is_quiet)
+            tell_foreign(there->uri);
         return true;
     }
     if (!act_for(all, there->uri, uri))
@@ -303,27 +339,46 @@ compare(void *context, const struct knarr_entry *there)
     is_missing = result.outcome != KNARR_DONE && strcmp(result.cause, "not_found") == 0;
     if (result.outcome != KNARR_DONE && !is_missing)
         tell_failed(all, &result);
-    else if (is_missing && is_removed(all, there->uri, uri))
-        ; /* do not restore a removed file */
-    else if (there->is_directory && (is_missing || here.is_directory))
+    else if (is_missing)
+        compare_missing(all, there, uri);
+    else if (there->is_directory && here.is_directory)
         compare_all_in(all, there->uri);
-    else if (is_missing || (!here.is_directory && there->mtime_ns > here.mtime_ns))
-        add_file(all, there->uri, there->size, is_missing ? KNARR_CREATE : KNARR_REPLACE);
+    else if (all->takes_newer && !here.is_directory && there->mtime_ns > here.mtime_ns)
+        add_file(all, there->uri, there->size, KNARR_REPLACE);
     knarr_result_clear(&result);
     return !all->is_over;
 }
 
-static enum exit_code
-find_newer(struct restoring *all)
+/* False: the comparison could not begin. */
+static bool
+find_files(struct restoring *all)
 {
-    enum exit_code code = EXIT_DONE;
+    struct knarr *reader = all->reader->knarr;
     struct knarr_result result;
+    bool is_done;
 
-    if (knarr_list_copy(all->reader->knarr, all->backup, all->below, true, compare, all, &result) !=
-        KNARR_DONE)
-        code = call_refused(&result);
+    if (knarr_extras(reader, all->backup, note_missing, all, &result) == KNARR_DONE) {
+        if (all->noticed)
+            qsort(all->noticed, all->noticed_count, sizeof *all->noticed, by_text);
+        knarr_result_clear(&result);
+        knarr_list_copy(reader, all->backup, all->below, true, compare, all, &result);
+    }
+    is_done = result.outcome == KNARR_DONE;
+    if (!is_done)
+        tell_failed(all, &result);
     knarr_result_clear(&result);
-    return code;
+    return is_done;
+}
+
+static void
+forget_files(struct restoring *all)
+{
+    for (uint64_t i = 0; i < all->count; i++)
+        free(all->files[i].path);
+    free(all->files);
+    for (size_t i = 0; i < all->noticed_count; i++)
+        free(all->noticed[i]);
+    free(all->noticed);
 }
 
 struct state {
@@ -383,21 +438,57 @@ enum exit_code
 restore_served(struct call *call, const char *backup, const char *uri, bool takes_newer)
 {
     struct call reader = { .command = call->command };
-    struct restoring all = { .writer = call, .reader = &reader, .backup = backup };
+    struct restoring all = { .writer = call,
+        .reader = &reader,
+        .backup = backup,
+        .takes_newer = takes_newer };
     enum exit_code code;
 
     if (!call_connect(&reader))
         return reader.status;
-    code = !find_start(&all, uri) ? EXIT_FAILED
-        : takes_newer             ? find_newer(&all)
-                                  : find_missing(&all);
-    if (code == EXIT_DONE)
-        code = restore_all(&all);
+    code = find_start(&all, uri) && find_files(&all) ? restore_all(&all) : EXIT_FAILED;
     if (code == EXIT_DONE && takes_newer && !uri)
         code = use_again(&all);
-    for (uint64_t i = 0; i < all.count; i++)
-        free(all.files[i].path);
-    free(all.files);
+    forget_files(&all);
     knarr_close(&reader.knarr);
     return code;
+}
+
+/* ---- a report without a restore -------------------------------------------------------------- */
+
+/* Compares from inside the callback: the page has arrived, so the connection is free. */
+static bool
+tell_missing_of(void *context, const struct knarr_lag *lag)
+{
+    struct call *reader = context, writer = { .command = reader->command };
+    char *backup = memory_copy(lag->backup, strlen(lag->backup));
+    struct restoring all = { .writer = &writer,
+        .reader = reader,
+        .backup = backup,
+        .below = "/",
+        .is_quiet = true };
+
+    if (strcmp(lag->state, "down") != 0 && strcmp(lag->kind, "memory") != 0 && find_files(&all) &&
+        all.count > 0)
+        printf("%" PRIu64 " %s missing on the primary and %s on '%s': knarr restore %s --missing\n",
+            all.count, all.count == 1 ? "file is" : "files are", all.count == 1 ? "is" : "are",
+            backup, backup);
+    forget_files(&all);
+    knarr_close(&writer.knarr);
+    free(backup);
+    return true;
+}
+
+void
+restore_tell_missing(struct call *call)
+{
+    char *account = options.account; /* `call` still uses the name */
+    struct knarr_result result;
+
+    options.account = NULL;
+    options.wait = 0; /* the further connections wait for no backup */
+    knarr_status(call->knarr, NULL, NULL, tell_missing_of, NULL, call, &result);
+    knarr_result_clear(&result);
+    free(options.account);
+    options.account = account;
 }

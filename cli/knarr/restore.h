@@ -9,5 +9,7 @@
  * NULL: all files.
  */
 enum exit_code restore_served(struct call *, const char *backup, const char *uri, bool takes_newer);
+/* Prints for each backup the number of files that --missing would restore.  Needs a connection. */
+void restore_tell_missing(struct call *);
 
 #endif

@@ -200,6 +200,8 @@ run_arrange(struct call *call)
     else
         code = call_refused(&result);
     knarr_result_clear(&result);
+    if (code == EXIT_DONE && options.wait && !options.json)
+        restore_tell_missing(call);
     return code;
 }
 

@@ -56,7 +56,8 @@ struct comparison {
     struct doubt doubts[DOUBTS_MAX];
     size_t doubt_count;
     uint64_t files, missing, extra, different;
-    json_t *paths; /* or NULL */
+    uint64_t only_there; /* extra files that the primary lacks */
+    json_t *paths;       /* or NULL */
     char *pieces[2];
     enum outcome outcome;
     struct report *report;
@@ -109,6 +110,9 @@ print_summary(const struct comparison *self, const char *failure)
         printf("%s: %" PRIu64 " files, %" PRIu64 " missing, %" PRIu64 " extra, %" PRIu64
                " different\n",
             backup_of(self)->name, self->files, self->missing, self->extra, self->different);
+    if (self->only_there > 0)
+        printf("%s: if the primary lost the extra files: knarr restore %s --missing\n",
+            backup_of(self)->name, backup_of(self)->name);
 }
 
 /* ---- one path -------------------------------------------------------------------------------- */
@@ -223,6 +227,7 @@ judge(struct comparison *self, struct doubt *doubt)
         if (how)
             tell(self, &self->different, "different", doubt->path, how);
     } else if (doubt->there.is_there && !is_redirected(self, doubt->path, there)) {
+        self->only_there += !doubt->here.is_there && !there->is_directory;
         tell(self, &self->extra, "extra", doubt->path, doubt->here.is_there ? "excluded" : "");
     }
 }

@@ -169,6 +169,29 @@ def while_serving(place):
     same(place.stop(), 0)
 
 
+def unnoticed(place):
+    """No comparison has met the files.  A removal is pending, and a file is only on the backup: both stay away."""
+    two_that_fail(place)
+    place.write(ROOT + "removed/x", "x")
+    place.write(ROOT + "gone", "x")
+    place.in_sync()
+    primary = place.path("data/viking/default/resources/")
+    os.remove(primary + "a")
+    shutil.rmtree(primary + "d")
+    with open(place.path("b/default/resources/held"), "w"):
+        pass
+    advice = "knarr restore b --missing"
+    has(place.knarr("verify", code=1), advice)
+    has(place.knarr("plan", "--apply", "--wait"), "3 files are missing on the primary and are on 'b': " + advice)
+    place.in_sync()
+    place.say("b.control", "change fail refused permission_denied")
+    place.knarr("rm", ROOT + "gone")
+    place.knarr("rm", "-r", ROOT + "removed")
+    has(place.knarr("restore", "b", "--missing"), "restored 3 files", "3 left out")
+    same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
+    place.say("b.control", "")
+
+
 def account_vanished(place):
     two(place)
     fill(place)
@@ -180,7 +203,8 @@ def account_vanished(place):
     place.in_sync()
     listed = json.loads(place.knarr("prune", "b", "--json"))
     same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
-    has(place.knarr("restore", "b", "--missing"), "restored 3 files")
+    has(place.knarr("restore", "b", "--newer", ROOT + "a"), "restored 1 file")
+    has(place.knarr("restore", "b", "--missing"), "restored 2 files")
     del whole[b"default/resources/nothing"]  # an empty directory
     same(tree(place.path("data/viking")), whole)
 
@@ -628,6 +652,7 @@ stories = [
     ("root restores files for the user of the server", by_root),
     ("files that are there are neither replaced nor removed", only_into_empty),
     ("with a running server, files that are missing come back", while_serving),
+    ("also before a comparison has noticed them, but no removed or held file", unnoticed),
     ("and so do the files of a whole account", account_vanished),
     ("and so do newer files, after the primary was set back", newer_while_serving),
     ("a part of the newer files is not all", newer_in_part),
