@@ -41,7 +41,8 @@ static void
 print_sum(const struct extras *self)
 {
     if (self->held + self->missing == 0)
-        printf("'%s' has no file that the primary does not have.\n", self->backup);
+        printf("'%s' has no file that the primary does not have, as far as the server knows.\n",
+            self->backup);
     if (self->held > 0)
         printf("%" PRIu64
                " held: the primary never had them. To remove them: knarr prune %s --yes\n",
@@ -51,6 +52,7 @@ print_sum(const struct extras *self)
                " missing on the primary, though no client removed them. To get them back: "
                "knarr restore %s --missing\n",
             self->missing, self->backup);
+    puts("This list is from the last comparison. To look at the backup now: knarr verify");
 }
 
 void

@@ -5,6 +5,22 @@
 #include "cli/knarr/extras.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/server.h"
+#include "cli/knarr/text.h"
+
+#include <string.h>
+
+static bool
+tell_down(void *context, const struct knarr_lag *lag)
+{
+    const struct call *call = context;
+
+    if (strcmp(lag->backup, call->arguments[0]) != 0 || strcmp(lag->state, "down") != 0)
+        return true;
+    printf("'%s' is down, so its present files are unknown: ", call->arguments[0]);
+    text_print(stdout, lag->reason);
+    putchar('\n');
+    return true;
+}
 
 static enum exit_code
 list_extras(struct call *call, const char *name)
@@ -13,6 +29,10 @@ list_extras(struct call *call, const char *name)
     struct knarr_result result;
     struct extras list;
 
+    if (!options.json) {
+        knarr_status(call->knarr, NULL, NULL, tell_down, NULL, call, &result);
+        knarr_result_clear(&result);
+    }
     extras_begin(&list, name, options.json);
     knarr_extras(call->knarr, name, extras_print, &list, &result);
     extras_end(&list, result.outcome == KNARR_DONE);

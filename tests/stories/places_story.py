@@ -261,6 +261,7 @@ def backup_is_away(place):
     place.start()
     place.write(ROOT + "b", "two")
     is_down(place, "b", "there is nothing of 'b' at", "knarr accept b")
+    has(place.knarr("prune", "b"), "'b' is down", "there is nothing of 'b' at", "from the last comparison")
     same(os.listdir(place.path("b")), [])
     os.rmdir(place.path("b"))
     os.rename(place.path("away"), place.path("b"))
