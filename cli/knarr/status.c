@@ -35,7 +35,8 @@ print_others(const struct knarr_lag *lag)
     const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
 
     if (lag->older > 0)
-        printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64 " older files are left\n",
+        printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64
+               " older files and directories are left\n",
             100 * (lag->older - left) / lag->older, left, lag->older);
     if (lag->left_out > 0)
         printf("    %" PRIu64 " older %s left out: \"history\": false\n", lag->left_out,

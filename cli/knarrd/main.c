@@ -221,8 +221,12 @@ do_restore(struct conf **conf, const struct options *options, poptContext words)
         .is_forced = options->is_forced };
     struct report report = { CAUSE_NONE, "" };
 
-    if (!how.name || poptPeekArg(words) || how.is_missing + how.is_newer + how.is_in_place > 1 ||
-        (how.uri && !how.is_missing && !how.is_newer)) {
+    if (how.uri && !how.is_missing && !how.is_newer) {
+        fprintf(stderr, "knarrd: a URI needs --missing or --newer: knarr restore %s --missing %s\n",
+            name, uri);
+        return EXIT_USAGE;
+    }
+    if (!how.name || poptPeekArg(words) || how.is_missing + how.is_newer + how.is_in_place > 1) {
         fprintf(stderr,
             "usage: knarrd restore NAME [--in-place | --missing [URI] | --newer [URI]] "
             "[--force]\n");

@@ -376,6 +376,17 @@ def older_files_are_left_out(place):
     same(len(files_in(place.path("b/default/resources"))), 4)
 
 
+def filling_is_counted(place):
+    place.configure([])
+    place.start()
+    place.write(ROOT + "old", "x")
+    same(place.stop(), 0)
+    control = place.say("b.control", "put fail retry io path=old")
+    place.configure([flaky("b", place.path("b"), control)], knarr=QUICK)
+    place.start()
+    until(lambda: "of 3 older files and directories are left" in place.knarr("sync", "status"), "all are counted")
+
+
 def photos(place):
     os.makedirs(place.path("b/2019"))
     with open(place.path("b/2019/a.jpg"), "w") as file:
@@ -580,6 +591,7 @@ stories = [
     ("a running server uses a new disk when told", new_disk_while_it_runs),
     ("a running server compares a healthy backup when told", compared_when_told),
     ("older files are left out where the configuration says so, and counted", older_files_are_left_out),
+    ("a new backup counts the older files and their directories", filling_is_counted),
     ("files that are not knarr's are left alone", photos),
     ("and are never held or pruned", beside_photos),
     ("a mirror that another program made is taken over", mirror),

@@ -398,6 +398,7 @@ def no_backup(place):
     has(place.refused("restore", "b"), "no backup of a workspace")
     same(os.listdir(place.path("b")), ["photo"])
     same(place.run("restore").returncode, 2)
+    has(place.refused("restore", "b", ROOT + "a", code=2), "knarr restore b --missing " + ROOT + "a")
 
 
 def in_place(place):
