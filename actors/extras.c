@@ -12,6 +12,7 @@
 #include "actors/journal_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/uri.h"
 
@@ -60,6 +61,16 @@ is_changing(const struct journal *self, const char *path)
     return false;
 }
 
+/* The catalog may lose the row in a crash. The journal's note then lets a start find the file. */
+static void
+hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    LOG(WARN, "version_set_aside", "backup=%s as=%s", self->backups[backup].name, log_quote(path));
+    catalog_held_put(self->catalog,
+        &(struct catalog_held){ .backup = self->ids[backup], .path = path, .size = size });
+    journal_note_owed(self, backup, PUT, path, 0);
+}
+
 void
 on_extra(void *arg, struct envelope *envelope)
 {
@@ -71,7 +82,9 @@ on_extra(void *arg, struct envelope *envelope)
     if (backup >= self->backup_count)
         return;
     path = view_dup(m->path);
-    if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
+    if (m->set_aside)
+        hold_aside(self, backup, path, m->size);
+    else if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
         ledger_overtaken(self->ledger, backup, m->attempt);
     else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
         ledger_resync(self->ledger, backup, path, journal_done_seq(self));

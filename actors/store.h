@@ -30,6 +30,8 @@
 #include "backends/backend.h"
 #include "conf/conf.h"
 
+#define ASIDE_INFIX ".aside-" /* in the name of a version that was set aside; see store_aside.c */
+
 /*
  * The store starts even if a backup cannot be opened. Until the place opens, every APPLY is
  * answered with the reason. After a failed flush, changes that were not durable get RETRY, and the

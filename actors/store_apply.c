@@ -16,6 +16,7 @@ apply_free(struct apply *apply)
     held_drop(&apply->held);
     prune_free(&apply->prune);
     absence_free(&apply->absence);
+    aside_free(&apply->newer);
     body_clear(&apply->body);
     free(apply->path);
     free(apply->to);

@@ -5,6 +5,7 @@
  *     FETCH of no bytes ──▶ CHUNK  equal copy        done
  *                                  different mode    set the mode
  *                                  different file    CONFLICT; the journal orders a copy
+ *                                  newer file        the same, after store_aside.c
  *                                  gone on primary   done
  */
 
@@ -29,6 +30,29 @@ difference(const struct apply *apply)
             .mode = there->mode });
 }
 
+/* Within the precision of the place's times. */
+static bool
+is_newer_here(const struct apply *apply)
+{
+    const struct entry *here = &apply->lookup.entry;
+    const struct entry there = { .size = here->size,
+        .mtime_ns = apply->change.mtime_ns,
+        .has_no_mode = true };
+
+    return apply->change.kind == PUT && !here->is_directory && here->mtime_ns > there.mtime_ns &&
+        entry_difference(here, &there);
+}
+
+void
+compare_differs(struct apply *apply)
+{
+    struct report report;
+
+    report_set(&report, RETRY, CAUSE_CONFLICT, "%s: %s is not what the primary has",
+        apply->store->opened.name, path_excerpt(apply->path).text);
+    apply_end(apply, RETRY, &report);
+}
+
 static void
 set_mode(struct apply *apply)
 {
@@ -46,7 +70,6 @@ on_compared(struct lookup *lookup, enum outcome outcome, const struct report *re
     const bool is_nothing = outcome != DONE &&
         (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
     const char *differs = outcome == DONE ? difference(apply) : NULL;
-    struct report other;
 
     if (differs && strcmp(differs, "mode") == 0) {
         set_mode(apply);
@@ -56,9 +79,10 @@ on_compared(struct lookup *lookup, enum outcome outcome, const struct report *re
         apply_end(apply, outcome, report);
         return;
     }
-    report_set(&other, RETRY, CAUSE_CONFLICT, "%s: %s is not what the primary has",
-        apply->store->opened.name, path_excerpt(apply->path).text);
-    apply_end(apply, RETRY, &other);
+    if (differs && is_newer_here(apply))
+        aside_start(apply);
+    else
+        compare_differs(apply);
 }
 
 /* A file that was removed meanwhile, or is excluded, needs no copy. */

@@ -28,7 +28,7 @@ enum {
     PARTS_AHEAD = 5, /* multipart upload: the parts being sent, and the next part */
 };
 
-static void
+void
 tell_fetch(struct apply *apply, const char *path, uint64_t length)
 {
     struct store *self = apply->store;
@@ -44,6 +44,7 @@ tell_fetch(struct apply *apply, const char *path, uint64_t length)
                 .offset = apply->fetched,
                 .length = length,
                 .version = apply->version,
+                .plain = apply->newer != NULL,
             },
         },
         NULL);
@@ -336,7 +337,9 @@ fetch_heard(struct store *self, struct envelope *envelope)
         return; /* the change failed while the CHUNK was in transit */
     apply->is_fetching = false;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (apply->compares)
+    if (apply->newer)
+        aside_heard(apply, m, envelope_body(envelope), &report);
+    else if (apply->compares)
         compare_heard(apply, m, &report);
     else if (apply->absence)
         absence_heard(apply->absence, m->outcome, &report, (uint32_t) m->mode);

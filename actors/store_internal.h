@@ -9,6 +9,7 @@
  *     store_apply.c   one change: waiting, running, ended
  *     store_fetch.c   fetches the current content from the primary
  *     store_compare.c checks whether a copy is already equal
+ *     store_aside.c   gives a newer version on the backup a second name
  *     store_intake.c  logs a change first if a client waits for the change
  *     store_keep.c    content that this backup keeps instead of the primary
  *     store_sweep.c   removes kept content that is no longer needed
@@ -45,6 +46,7 @@ struct apply {
     bool *has_ended;         /* set if the change ends while begin() runs; else NULL */
     struct prune *prune;     /* APPLY_PRUNE, else NULL */
     struct absence *absence; /* the primary does not have the path */
+    struct newer *newer;     /* store_aside.c, else NULL */
     struct lookup lookup;    /* APPLY_KEEP, APPLY_NOTE */
     struct change link;      /* links content that is already kept here */
     char kept[KEPT_PATH_BYTES];
@@ -145,6 +147,7 @@ void applies_advance(struct store *);
 /* store_fetch.c */
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
+void tell_fetch(struct apply *, const char *path, uint64_t length);
 void fetch_anew(struct apply *); /* from the first byte */
 /* Like fetch_anew, after the backend has found a wrong hash. false: the content was incomplete. */
 bool fetch_unnamed(struct apply *);
@@ -157,6 +160,13 @@ bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
 
 /* store_compare.c */
 void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
+void compare_differs(struct apply *); /* end the comparison: the journal has the file copied */
+
+/* store_aside.c */
+void aside_start(struct apply *); /* apply.lookup has found a newer file */
+void aside_heard(struct apply *, const struct message_chunk *, struct body *take,
+    const struct report *);
+void aside_free(struct newer **);
 
 /* store_keep.c */
 void keep_start(struct apply *); /* an APPLY_KEEP */

@@ -208,7 +208,7 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
     transfer->reading = (struct reading){ .offset = fetch->offset,
         .length = fetch->length,
         .if_version = fetch->version,
-        .takes_sealed = strcmp(transfer->mailbox, "store/0") != 0 };
+        .takes_sealed = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
     ask(self, transfer, fetch->path);
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/world.h"
 
+#include "actors/store.h"
 #include "base/memory.h"
 #include "tests/sim/arena.h"
 #include "tests/sim/clock.h"
@@ -77,12 +78,28 @@ new_sight(void)
     return sight;
 }
 
+/* No client wrote the name of a version that was set aside. At the end, `prune` must remove it. */
+static void
+drop_set_aside(struct snapshot *seen)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < seen->count; i++)
+        if (strstr(seen->at[i].path, ASIDE_INFIX))
+            free(seen->at[i].path);
+        else
+            seen->at[count++] = seen->at[i];
+    seen->count = count;
+}
+
 static void
 see(unsigned place, struct snapshot *kept)
 {
     struct snapshot seen = { 0 };
 
     look_at(place, &seen);
+    if (place > 0)
+        drop_set_aside(&seen);
     world_keep(kept, &seen);
 }
 

@@ -83,6 +83,7 @@ def an_openviking_workspace(place):
     for name in ("had", "lagging", "quarantined", "prepared", "unheard"):
         put(in_primary(place, "default/resources", name + ".txt"), name)
         put(place.path("b1/default/resources", name + ".txt"), "b1's")
+    os.utime(place.path("b1/default/resources/had.txt"), (1, 1))  # a newer version would be set aside
     put(place.path("b1/default/resources/removed.txt"), "b1's")
     put(place.path("b1/default/resources/old/x.txt"), "b1's")
     put(in_primary(place, "default/resources/new/x.txt"), "moved")

@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 
+from encryption_story import configure as encrypt
 from support import (PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, replace, same, tree,
                      until)
 
@@ -435,6 +436,84 @@ def mirror(place):
     same(tree(place.path("b/default/resources")), {b"a": b"one", b"b": b"two", b"only": b"here"})
 
 
+def edit(path, content):
+    """As another program does: the file gets a later time."""
+    later_ns = os.stat(path).st_mtime_ns + 5 * 10**9
+    with open(path, "wb") as file:
+        file.write(content)
+    os.utime(path, ns=(later_ns, later_ns))
+
+
+def held(place, name):
+    return [file["uri"] for file in json.loads(place.knarr("prune", name, "--json"))]
+
+
+def newer_in_a_mirror(place):
+    """Only a newer file with other bytes is set aside. A name without room for the suffix keeps its file."""
+    large = os.urandom(3 << 20)
+    files = {"longer": b"one", "large": large + b"1", "touched": large, "older": b"one", "n" * 250: b"one"}
+    os.makedirs(place.path("data/viking/default/resources"))
+    for name, content in files.items():
+        with open(place.path("data/viking/default/resources", name), "wb") as file:
+            file.write(content)
+    shutil.copytree(place.path("data/viking"), place.path("b"))
+    for name, content in ("longer", b"newer"), ("large", large + b"2"), ("touched", large), ("n" * 250, b"two"):
+        edit(place.path("b/default/resources", name), content)
+    edit(place.path("data/viking/default/resources/older"), b"two")
+    place.configure([backup("b", place.path("b"))], knarr=QUICK)
+    place.start()
+    until(lambda: "is newer than on the primary, and stays" in place.said(), "the long name fails")
+    same(content_of(place.path("b/default/resources", "n" * 250)), b"two")
+    place.write(ROOT + "n" * 250, "three", "--wait")
+    place.in_sync()
+    aside = held(place, "b")
+    same([content_of(place.path("b/default/resources", uri[len(ROOT):])) for uri in aside], [large + b"2", b"newer"])
+    has(place.said(), "version_set_aside backup=b", aside[1][len(ROOT):])
+    same(place.stop(), 0)
+    same(held(place, "b"), aside)
+    place.start()
+    has(place.knarr("prune", "b", "--yes"), "2 files are removed")
+    place.in_sync()
+    same(tree(place.path("b")), tree(place.path("data/viking")))
+
+
+def newer_is_set_aside(place, *names):
+    """The workspace is set back to a snapshot, and the operator accepts the backups of its configuration."""
+    place.start()
+    place.write(ROOT + "a", "one", "--wait")
+    same(place.stop(), 0)
+    shutil.copytree(place.path("data"), place.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+    place.start()
+    place.write(ROOT + "a", "two", "--wait")
+    place.write(ROOT + "same", "same", "--wait")
+    same(place.stop(), 0)
+    shutil.copy(place.path("data/viking/default/resources/same"), place.path("snapshot/viking/default/resources"))
+    os.utime(place.path("snapshot/viking/default/resources/same"), (10**9, 10**9))
+    shutil.rmtree(place.path("data"))
+    os.rename(place.path("snapshot"), place.path("data"))
+    place.start()
+    for name in names:
+        is_down(place, name, "it was set back")
+    for name in names:
+        place.knarr("accept", name)
+    for name in names:
+        until(lambda: place.status(name)["held"] > 0, "%s holds the newer version" % name)
+    place.in_sync()
+    same(place.knarr("read", ROOT + "a"), "one")
+    for name in names:
+        [uri] = held(place, name)
+        has(uri, ROOT + "a.aside-")
+    has(place.knarr("restore", name, "--newer", uri), "restored 1 file")
+    same(place.knarr("read", uri), "two")
+    place.in_sync()
+    place.knarr("verify", "--content")
+
+
+def accepted(place):
+    encrypt(place)
+    newer_is_set_aside(place, "plain", "sealed")
+
+
 def another_name(place):
     with_one_write(place, backup("old", place.path("b")))
     place.configure([backup("new", place.path("b"))])
@@ -595,6 +674,8 @@ stories = [
     ("files that are not knarr's are left alone", photos),
     ("and are never held or pruned", beside_photos),
     ("a mirror that another program made is taken over", mirror),
+    ("a newer version in a mirror is set aside, listed and pruned", newer_in_a_mirror),
+    ("accept sets a newer version aside, also an encrypted one, and restore brings it back", accepted),
     ("a backup with another name goes on", another_name),
     ("two backups that changed places are down", swapped),
     ("a primary that was set back leaves a newer backup alone", set_back),

@@ -228,6 +228,7 @@ def made_whole(place):
     for name in ("a", "gone"):
         with open(place.path("b1/default/resources", name), "w") as file:
             file.write("old")
+    os.utime(place.path("b1/default/resources/a"), (1, 1))  # a newer version would be set aside
     for serves in (backup("b1", place.path("b1")), reading(backup("b1", place.path("b1"))),
                    reading(backup("b1", place.path("b1")), write=False),
                    reading(backup("b1", place.path("b1")))):

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from disk_story import Mounted
 from encryption_story import configure as encrypt
 from encryption_story import finds_nothing
+from places_story import newer_is_set_aside
 from redirect_story import ZIP, away, extensions, redirecting, seen
 from remote_story import FAR, Worker
 from s3_story import store
@@ -610,6 +611,21 @@ def worker_was_not_asked(place):
     same(worker.stop(), 0)
 
 
+def aside_in_bucket(place):
+    with Ceph() as service:
+        place.configure([store(service)])
+        newer_is_set_aside(place, "store")
+        same(place.stop(), 0)
+
+
+def aside_at_worker(place):
+    place.configure([FAR])
+    worker = Worker(place)
+    newer_is_set_aside(place, "far")
+    same(place.stop(), 0)
+    same(worker.stop(), 0)
+
+
 def encrypted(place):
     """What comes from a plain backup is encrypted, too; without the key nothing is changed."""
     encrypt(place)
@@ -676,6 +692,8 @@ stories = [
     ("a worker brings the files back", from_worker),
     ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
     ("an encrypted backup does", encrypted),
+    ("a version that was set aside comes back from a bucket", aside_in_bucket),
+    ("and from a worker", aside_at_worker),
     ("redirected files are there as before", redirected),
 ]
 
