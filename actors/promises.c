@@ -251,6 +251,26 @@ compare_less(struct journal *self, struct op *op)
     }
 }
 
+/* A file that vanished from the primary may have its last copy on a backup. */
+static enum outcome
+check_base(struct journal *self, const struct op *op, struct report *report)
+{
+    struct catalog_version version;
+    unsigned backup;
+
+    if (op->targets == 0 || !catalog_version_get(self->catalog, op->path, &version) ||
+        version.kind == MKDIR)
+        return DONE;
+    backup = (unsigned) __builtin_ctzll(op->targets);
+    journal_owe(self, backup, PUT, op->path, 0); /* the store reports the file as missing */
+    if (op->stage)
+        journal_keep_stage(self, journal_done_seq(self), op->stage);
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "The file is missing on the primary, though no client removed it. Get it back with knarr "
+        "restore %s --missing, or write the whole file: %s",
+        self->backups[backup].name, op->path);
+}
+
 void
 on_commit(void *arg, struct envelope *envelope)
 {
@@ -267,6 +287,8 @@ on_commit(void *arg, struct envelope *envelope)
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     else if (op->kind == STUB)
         outcome = away_check(self, op, &report);
+    else if (m->lacks_base)
+        outcome = check_base(self, op, &report);
     if (outcome == DONE) {
         admit(self, op);
         return;

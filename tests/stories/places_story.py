@@ -514,6 +514,22 @@ def accepted(place):
     newer_is_set_aside(place, "plain", "sealed")
 
 
+def append_to_a_vanished_file(place):
+    with_one_write(place, backup("b", place.path("b")))
+    os.remove(place.path("data/viking/default/resources/a"))
+    place.start()
+    for content in "more", "more" * 20000:
+        has(place.refused("write", ROOT + "a", "--content", content, "--append"), "knarr restore b --missing", ROOT + "a")
+    same(content_of(place.path("b/default/resources/a")), b"one")
+    until(lambda: not os.listdir(place.path("data/viking/.knarr-stage")), "the large content is removed")
+    until(lambda: place.status("b")["missing"] == 1, "the file is reported")
+    place.knarr("restore", "b", "--missing")
+    place.write(ROOT + "a", "more", "--append", "--wait")
+    same(content_of(place.path("b/default/resources/a")), b"onemore")
+    place.knarr("rm", ROOT + "a")
+    place.write(ROOT + "a", "anew", "--append", "--wait")
+
+
 def another_name(place):
     with_one_write(place, backup("old", place.path("b")))
     place.configure([backup("new", place.path("b"))])
@@ -676,6 +692,7 @@ stories = [
     ("a mirror that another program made is taken over", mirror),
     ("a newer version in a mirror is set aside, listed and pruned", newer_in_a_mirror),
     ("accept sets a newer version aside, also an encrypted one, and restore brings it back", accepted),
+    ("an append to a file that vanished from the primary does not replace the last copy", append_to_a_vanished_file),
     ("a backup with another name goes on", another_name),
     ("two backups that changed places are down", swapped),
     ("a primary that was set back leaves a newer backup alone", set_back),
