@@ -5,7 +5,7 @@
 #
 #     region A   server, client      keeps the primary
 #     region B   worker-b            on a volume, small enough to be filled
-#     region C   worker-c, store-c   on an S3 server, without files of more than 1 MiB
+#     region C   store-c             an S3 server that the server drives, without files of more than 1 MiB
 #
 # A region is a container that holds a network, and those who live there share it.  `wan` is the
 # router between them: it delays, loses and holds back packets as conf/ways says, until it is told otherwise.  docker/rig
@@ -88,15 +88,6 @@ services:
     network_mode: service:region-b
     volumes: ["b:/var/lib/knarr", "keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
     depends_on: { keys: { condition: service_completed_successfully }, region-b: { condition: service_started } }
-
-  worker-c:
-    <<: *knarr
-    container_name: knarr-rig-worker-c
-    command: knarr-worker --config /etc/openviking/region-c.conf
-    healthcheck: { disable: true }
-    network_mode: service:region-c
-    volumes: ["keys:/etc/knarr:ro", "./conf:/etc/openviking:ro", "clock:/clock:ro"]
-    depends_on: { keys: { condition: service_completed_successfully }, store-c: { condition: service_started } }
 
   store-c:
     <<: *tools

@@ -8,8 +8,8 @@ import time
 from engine import must
 from world import until
 
-PARTS = ("worker-b", "worker-c", "store-c", "server")
-KNARR = ("server", "worker-b", "worker-c")
+PARTS = ("worker-b", "store-c", "server")
+KNARR = ("server", "worker-b")
 IMAGE_MB = 32  # docs/OPERATIONS.md has it, too
 
 

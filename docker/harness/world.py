@@ -134,6 +134,6 @@ class World:
 
     def last_words(self):
         """Of each part, without what is routine."""
-        for part in ("server", "worker-b", "worker-c", "store-c", "wan"):
+        for part in ("server", "worker-b", "store-c", "wan"):
             log = run("docker", "logs", "--tail", "15", "%s-%s" % (PROJECT, part)).stdout
             yield "%s:\n%s" % (part, re.sub("(?m)^", "    ", log.rstrip()))

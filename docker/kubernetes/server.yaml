@@ -19,8 +19,7 @@ data:
           "backups": {
             "sync_type": "async",
             "items": [
-              { "name": "region-b", "backend": "remote" },
-              { "name": "region-c", "backend": "remote" }
+              { "name": "region-b", "backend": "remote" }
             ]
           }
         }

@@ -285,18 +285,21 @@ class Swift(Service):
 
     key = "ci:ci"
 
+    address = "127.0.0.1"  # of the S3 endpoint
+
     def start(self):
         self.servers = []
         self.port, account, container, things, cache = free_ports(5)
         os.makedirs(os.path.join(self.path, "srv/d1"))
         self.make_rings({"account": account, "container": container, "object": things})
-        common = "bind_ip = 127.0.0.1\nworkers = 0\nuser = %s\nswift_dir = %s\nlog_level = ERROR\n" % (
+        common = "workers = 0\nuser = %s\nswift_dir = %s\nlog_level = ERROR\n" % (
             "root" if os.geteuid() == 0 else os.environ.get("USER", "nobody"), self.path)
         self.spawn("memcached", *(["-u", "root"] if os.geteuid() == 0 else []), "-l", "127.0.0.1", "-p", str(cache),
                    "-U", "0", "-m", "32")
         for name, port in (("account", account), ("container", container), ("object", things)):
             self.spawn("swift-%s-server" % name, self.file(name + ".conf", """[DEFAULT]
-%sbind_port = %d
+%sbind_ip = 127.0.0.1
+bind_port = %d
 devices = %s/srv
 mount_check = false
 fallocate_reserve = 0
@@ -314,14 +317,15 @@ use = egg:swift#%s
             "versioned_writes": "use = egg:swift#versioned_writes\nallow_object_versioning = true\n",
         }
         self.spawn("swift-proxy-server", self.file("proxy.conf", """[DEFAULT]
-%sbind_port = %d
+%sbind_ip = %s
+bind_port = %d
 [pipeline:main]
 pipeline = %s proxy-server
 [app:proxy-server]
 use = egg:swift#proxy
 allow_account_management = true
 account_autocreate = true
-%s""" % (common, self.port, filters, "".join(
+%s""" % (common, self.address, self.port, filters, "".join(
             "[filter:%s]\n%s" % (name, special.get(name, "use = egg:swift#%s\n" % name)) for name in filters.split()))))
         wait_for(self.port)
 

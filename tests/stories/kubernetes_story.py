@@ -20,16 +20,13 @@ from support import content_of, has, main, same, until
 EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docker/kubernetes")
 IMAGE_COMMAND = ["knarrd"]
 SECRETS = """
-kubectl() # create secret generic NAME [--from-file PATH | --from-literal KEY=VALUE]...
+kubectl() # create secret generic NAME [--from-file PATH]...
 {
     into=secrets/$4
     mkdir -p "$into"
     shift 4
     while [ $# -gt 0 ]; do
-        case $1 in
-            --from-file) if [ -d "$2" ]; then cp "$2"/* "$into"; else cp "$2" "$into"; fi ;;
-            --from-literal) printf %s "${2#*=}" >"$into/${2%%=*}" ;;
-        esac
+        if [ -d "$2" ]; then cp "$2"/* "$into"; else cp "$2" "$into"; fi
         shift 2
     done
 }
@@ -82,10 +79,7 @@ class Pod:
         return [self.here(container, word) for word in container.get("command", IMAGE_COMMAND)]
 
     def environment(self):
-        secrets = [self.place.path("secrets", one["secretRef"]["name"]) for one in self.container.get("envFrom", [])]
-        return {**self.place.environment(), "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf"),
-                **{name: content_of(os.path.join(secret, name)).decode() for secret in secrets
-                   for name in os.listdir(secret)}}
+        return {**self.place.environment(), "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
 
     def start(self):
         for name, text in self.conf["data"].items():
@@ -105,15 +99,13 @@ def example(place):
     elsewhere = {"*:1934": "*:%d" % clients, "*:1935": "*:%d" % workers,
                  "STORAGE.EXAMPLE.COM:1935": "127.0.0.1:%d" % workers}
     make_secrets(place)
-    server, *others = [Pod(place, manifest, elsewhere) for manifest in ("server", "worker-volume", "worker-store")]
+    server, worker = [Pod(place, manifest, elsewhere) for manifest in ("server", "worker-volume")]
     server.start()
     until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "it is ready")
-    for worker in others:
-        worker.start()
+    worker.start()
     done = server.run("knarr", "write", "viking://resources/a", "--content", "hello", "--acks", "1")
     same(done.returncode, 0, done.stderr)
-    same(content_of(os.path.join(others[0].directory("data"), "region-b/default/resources/a")), b"hello")
-    until(lambda: "worker_joined backup=region-c" in place.said(), "the other region's worker is let in")
+    same(content_of(os.path.join(worker.directory("data"), "region-b/default/resources/a")), b"hello")
 
 
 main([("the example for Kubernetes runs as its manifests say", example)])
