@@ -2,7 +2,6 @@
 
 #include "actors/curve.h"
 #include "actors/hub_internal.h"
-#include "actors/lease.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -111,7 +110,6 @@ hub_open(const struct hub_args *args, struct report *report)
 
     keys_begin(self, args->curve_dir);
     self->all_vacant_until_ms = clock_ms() + VACANT_MS;
-    self->unknown_until_ms = args->is_successor ? clock_ms() + FENCED_MS : 0;
     self->handles = zsock_new(ZMQ_ROUTER);
     self->workers = zsock_new(ZMQ_ROUTER);
     assert(self->handles && self->workers);

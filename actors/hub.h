@@ -28,7 +28,6 @@ struct hub_args {
     const char *curve_dir; /* or NULL */
     /* "ipc://...": other programs of this user may use places through it; or NULL. */
     const char *own_endpoint;
-    bool is_successor; /* workers may still be doing what another hub asked */
 };
 
 /* Listens when it returns. */

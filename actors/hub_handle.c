@@ -60,46 +60,6 @@ forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
         envelope_message(envelope), envelope_body(envelope));
 }
 
-/* Who changes something waits for those that may still be doing so. */
-static bool
-may_use(const struct hub *self, const struct mount *mount, const struct session *session)
-{
-    return session && (mount->worker == 0 || mount->worker == session->instance) &&
-        (mount->is_reader || may_change(self, mount, session));
-}
-
-/* Whom it waits for. */
-static bool
-may_come(const struct hub *self, const struct mount *mount)
-{
-    return session_for(self, mount->backup, mount->worker) ||
-        (mount->worker == 0 && is_vacant(self, mount->backup));
-}
-
-/* It hears of itself first, and then of all others that have the place.  False: it has ended. */
-static bool
-tell_joined(struct hub *self, const struct mount *mount, const struct session *session)
-{
-    return message_send(zsock_resolve(self->handles), body_view(&mount->peer),
-        &(struct message){ .tag = JOINED,
-            .joined = { session->instance, session == mount->session } },
-        NULL);
-}
-
-static void
-seat(struct hub *self, struct mount *mount, struct session *session)
-{
-    const struct session *other;
-
-    mount->session = session;
-    tell_joined(self, mount, session);
-    DL_FOREACH(self->sessions, other)
-    {
-        if (other != session && !other->leaves && strcmp(other->backup, mount->backup) == 0)
-            tell_joined(self, mount, other);
-    }
-}
-
 static struct mount *
 mount_of(const struct hub *self, struct view peer)
 {
@@ -107,7 +67,7 @@ mount_of(const struct hub *self, struct view peer)
 
     DL_FOREACH(self->mounts, mount)
     {
-        if (!mount->is_closed && view_equal(body_view(&mount->peer), peer))
+        if (view_equal(body_view(&mount->peer), peer))
             break;
     }
     return mount;
@@ -118,7 +78,6 @@ mount_new(struct hub *self, const struct envelope *envelope)
 {
     const struct message_mount *m = &envelope_message(envelope)->mount;
     struct mount *mount = mount_of(self, envelope_peer(envelope));
-    struct session *session;
 
     if (mount)
         mount_free(self, mount);
@@ -126,25 +85,10 @@ mount_new(struct hub *self, const struct envelope *envelope)
     body_copy(&mount->peer, envelope_peer(envelope));
     mount->backup = view_dup(m->backup);
     mount->channel = ++self->next_channel;
-    mount->worker = m->worker;
-    mount->is_reader = m->reader;
-    mount->crew = m->crew;
     mount->is_beside = m->beside;
     DL_APPEND(self->mounts, mount);
-    session = session_for(self, mount->backup, mount->worker);
-    if (may_use(self, mount, session))
-        seat(self, mount, session);
+    mount->session = session_for(self, mount->backup);
     return mount;
-}
-
-/* Where there are no locks, others wait until the worker has heard that, too. */
-static void
-mount_close(struct hub *self, struct mount *mount)
-{
-    if (!mount->session || mount->session->holds || mount->is_reader)
-        mount_free(self, mount);
-    else
-        mount->is_closed = true;
 }
 
 /* Who did not ask for that opens it anew, as if the worker were lost. */
@@ -153,11 +97,7 @@ on_closed(struct hub *self, struct mount *mount, const struct message_closed *m)
 {
     char *reason = view_dup(m->reason);
 
-    fence_new(self, mount->session, m->settles_ms);
-    if (mount->is_closed)
-        mount_free(self, mount);
-    else
-        tell_lost(self, mount, reason);
+    tell_lost(self, mount, reason);
     free(reason);
 }
 
@@ -173,7 +113,7 @@ handle_hear(struct hub *self, struct envelope **envelope)
         return;
     if (mount->session) {
         forward(self, mount, *envelope);
-    } else if (!mount->is_lost && !may_come(self, mount)) {
+    } else if (!mount->is_lost && !is_vacant(self, mount->backup)) {
         tell_absent(self, mount);
     } else if (!mount->is_lost) {
         held = memory_new(sizeof *held);
@@ -182,7 +122,7 @@ handle_hear(struct hub *self, struct envelope **envelope)
         DL_APPEND(mount->held, held);
     }
     if (tag == UNMOUNT)
-        mount_close(self, mount);
+        mount_free(self, mount);
 }
 
 void
@@ -199,8 +139,7 @@ handle_answer(struct hub *self, const struct session *session, struct parcel *pa
     }
     if (mount && message && message->tag == CLOSED)
         on_closed(self, mount, &message->closed);
-    else if (mount && message && !mount->is_closed &&
-        strcmp(message_speaker(message->tag), "WORKER") == 0)
+    else if (mount && message && strcmp(message_speaker(message->tag), "WORKER") == 0)
         message_send(zsock_resolve(self->handles), body_view(&mount->peer), message,
             envelope_body(envelope));
     envelope_close(&envelope);
@@ -213,10 +152,9 @@ handles_serve(struct hub *self, struct session *session)
 
     DL_FOREACH(self->mounts, mount)
     {
-        if (mount->session || mount->is_lost || strcmp(mount->backup, session->backup) != 0 ||
-            !may_use(self, mount, session))
+        if (mount->session || mount->is_lost || strcmp(mount->backup, session->backup) != 0)
             continue;
-        seat(self, mount, session);
+        mount->session = session;
         while (mount->held) {
             struct held *held = mount->held;
 
@@ -228,57 +166,24 @@ handles_serve(struct hub *self, struct session *session)
     }
 }
 
-bool
-handles_use(const struct hub *self, const struct session *session)
-{
-    const struct mount *mount;
-
-    DL_FOREACH(self->mounts, mount)
-    {
-        if (mount->session == session && !mount->is_closed)
-            return true;
-    }
-    return false;
-}
-
-void
-handles_join(struct hub *self, const struct session *session)
-{
-    struct mount *mount;
-
-    DL_FOREACH(self->mounts, mount)
-    {
-        if (mount->session && !mount->is_closed && mount->session != session &&
-            strcmp(mount->backup, session->backup) == 0)
-            tell_joined(self, mount, session);
-    }
-}
-
-void
-handles_leave(struct hub *self, const struct session *session)
-{
-    struct mount *mount;
-
-    DL_FOREACH(self->mounts, mount)
-    {
-        if (mount->session && !mount->is_closed && strcmp(mount->backup, session->backup) == 0)
-            message_send(zsock_resolve(self->handles), body_view(&mount->peer),
-                &(struct message){ .tag = LEAVES, .leaves = { session->instance } }, NULL);
-    }
-}
-
 void
 handles_lose(struct hub *self, const struct session *session, const char *reason)
 {
-    struct mount *mount, *next;
+    struct mount *mount;
 
-    DL_FOREACH_SAFE(self->mounts, mount, next)
+    DL_FOREACH(self->mounts, mount)
     {
-        if (mount->session == session && mount->is_closed)
-            mount_free(self, mount);
-        else if (mount->session == session)
+        if (mount->session == session)
             tell_lost(self, mount, reason);
     }
+}
+
+/* A message to a handle fails if the process of the handle has ended. */
+static bool
+is_connected(struct hub *self, const struct mount *mount)
+{
+    return message_send(zsock_resolve(self->handles), body_view(&mount->peer),
+        &(struct message){ .tag = JOINED, .joined = { mount->session->instance, true } }, NULL);
 }
 
 /* Another program may have been killed, and then nobody says so. */
@@ -287,11 +192,11 @@ look_after(struct hub *self, struct mount *mount)
 {
     struct session *session = mount->session;
 
-    if (!mount->is_beside || mount->is_closed || !session || tell_joined(self, mount, session))
+    if (!mount->is_beside || !session || is_connected(self, mount))
         return;
     link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
         &(struct message){ .tag = UNMOUNT, .unmount = { view_of(mount->backup) } }, NULL);
-    mount_close(self, mount);
+    mount_free(self, mount);
 }
 
 static void
@@ -317,7 +222,7 @@ handles_tick(struct hub *self)
 
     DL_FOREACH(self->mounts, mount)
     {
-        if (!mount->session && !mount->is_lost && !may_come(self, mount))
+        if (!mount->session && !mount->is_lost && !is_vacant(self, mount->backup))
             tell_absent(self, mount);
     }
 }

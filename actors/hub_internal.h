@@ -7,7 +7,6 @@
  *     hub.c           its loop
  *     hub_handle.c    who uses places
  *     hub_session.c   workers, who have them
- *     hub_fence.c     and who may still be at work where they are gone
  *     hub_keys.c      and who may have which backup
  */
 
@@ -28,10 +27,7 @@ struct session {
     char *key; /* the worker's, where there are keys; else NULL */
     uint64_t instance, heard_ms, beat_ms;
     uint64_t arrived, arrived_ms; /* what was there at the last look, and since when */
-    bool holds;   /* the place has locks: nobody waits for what it may still do there */
-    bool shares;  /* others may have the place, too */
-    bool leaves;  /* and are to be asked instead */
-    bool is_free; /* nobody asks it any more, and it was told */
+    bool has_rival;               /* a second worker was refused, and the log says so */
 };
 
 /* What was asked before a worker came. */
@@ -45,12 +41,10 @@ struct mount {
     struct mount *prev, *next;
     struct body peer;
     char *backup;
-    uint64_t channel, worker;
+    uint64_t channel;
     struct session *session; /* or NULL: it waits for one, or was told that it is lost */
-    uint64_t crew;
-    bool is_lost, is_reader;
+    bool is_lost;
     bool is_beside; /* another program's */
-    bool is_closed; /* and the worker has not said so yet */
     struct held *held;
 };
 
@@ -58,13 +52,6 @@ struct mount {
 struct vacancy {
     struct vacancy *prev, *next;
     uint64_t until_ms;
-    char backup[];
-};
-
-/* Something that this worker did may still come: no other one gets the place until then. */
-struct fence {
-    struct fence *prev, *next;
-    uint64_t until_ms, instance;
     char backup[];
 };
 
@@ -82,9 +69,7 @@ struct hub {
     pthread_mutex_t order_mutex;
     uint64_t next_channel;
     uint64_t all_vacant_until_ms; /* workers that were there before come back by then */
-    uint64_t unknown_until_ms;    /* those of another hub may still be at work */
     struct vacancy *vacancies;
-    struct fence *fences;
     unsigned strays; /* told so since the last tick */
     struct session *sessions;
     struct mount *mounts;
@@ -99,15 +84,8 @@ void handles_lose(struct hub *, const struct session *, const char *reason);
 void handles_tick(struct hub *); /* nobody came for some of them */
 void handles_free(struct hub *);
 
-bool handles_use(const struct hub *, const struct session *);
-/* Whoever has this place already is told that there is one more. */
-void handles_join(struct hub *, const struct session *);
-/* This one is to be asked for nothing more, if there are others. */
-void handles_leave(struct hub *, const struct session *);
-
 /* hub_session.c */
-/* Who has its place; of several, the one with this instance, or if that is 0 the first that stays. */
-struct session *session_for(const struct hub *, const char *backup, uint64_t instance);
+struct session *session_for(const struct hub *, const char *backup); /* or NULL */
 void session_hear(struct hub *, struct parcel *);
 /* May its place be taken soon?  Then who has something to ask there waits. */
 bool is_vacant(const struct hub *, const char *backup);
@@ -115,16 +93,6 @@ void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
 /* What waited for bandwidth goes; after how long there is more to do, at most this. */
 int sessions_pump(struct hub *, int timeout_ms);
-
-/* hub_fence.c */
-void fence_new(struct hub *, const struct session *, uint64_t lasts_ms);
-/* May one that is gone still be changing something there?  Not if only it can. */
-bool is_fenced(const struct hub *, const char *backup, uint64_t instance);
-/* May whoever has this mount change something there through this worker? */
-bool may_change(const struct hub *, const struct mount *, const struct session *);
-/* Who waited for others to be through is served. */
-void place_serve(struct hub *, const char *backup);
-void fences_tick(struct hub *, uint64_t now_ms);
 
 enum { REASON_BYTES = 512 };
 

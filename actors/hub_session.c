@@ -21,18 +21,16 @@ enum {
 };
 
 struct session *
-session_for(const struct hub *self, const char *backup, uint64_t instance)
+session_for(const struct hub *self, const char *backup)
 {
-    struct session *session, *found = NULL;
+    struct session *session;
 
     DL_FOREACH(self->sessions, session)
     {
-        if (strcmp(session->backup, backup) != 0 || (instance && session->instance != instance))
-            continue;
-        if (!found || found->leaves)
-            found = session;
+        if (strcmp(session->backup, backup) == 0)
+            break;
     }
-    return found;
+    return session;
 }
 
 bool
@@ -76,20 +74,12 @@ session_free(struct hub *self, struct session *session)
     free(session);
 }
 
-/* Something that it did may still come for so long. */
 static void
-session_end(struct hub *self, struct session *session, const char *reason, uint64_t settles_ms)
+session_end(struct hub *self, struct session *session, const char *reason)
 {
     LOG(WARN, "worker_lost", "backup=%s reason=%s", session->backup, log_quote(reason));
-    fence_new(self, session, settles_ms);
     handles_lose(self, session, reason);
     session_free(self, session);
-}
-
-static void
-session_lose(struct hub *self, struct session *session, const char *reason)
-{
-    session_end(self, session, reason, FENCED_MS);
 }
 
 /* What libzmq knows of the connection; or NULL. */
@@ -154,8 +144,6 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->backup = view_dup(m->backup);
     session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
     session->instance = m->instance;
-    session->holds = m->holds;
-    session->shares = m->shares;
     session->heard_ms = session->arrived_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
     link_begin(&session->link, draw(), m->packs, m->rate);
@@ -163,7 +151,6 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     log_joined(session, parcel, m->program);
     answer_hail(self, parcel, session, "");
     handles_serve(self, session);
-    handles_join(self, session);
     message_send(zsock_resolve(outlet_socket(&self->journal)), view_of(""),
         &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
 }
@@ -188,33 +175,28 @@ is_there(struct hub *self, struct session *session)
         link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
 
-/* Why this worker may not have the place now; or NULL. */
-static const char *
-refusal(struct hub *self, const char *backup, const struct message_hail *m)
+/* Log once for each session: the second worker tries again twice a second. */
+static void
+log_rival(struct session *session, const struct parcel *parcel)
 {
-    struct session *other = session_for(self, backup, 0);
+    const char *address = property_of(parcel, "Peer-Address");
 
-    if (m->protocol != PROTOCOL)
-        return "the server speaks another version of the protocol";
-    if (other && other->instance != m->instance && !(m->shares && other->shares) &&
-        (!m->holds || is_there(self, other)))
-        return "another worker has this backup";
-    if (!m->holds && is_fenced(self, backup, m->instance))
-        return "one that had it may still be at work";
-    return NULL;
+    if (session->has_rival)
+        return;
+    session->has_rival = true;
+    LOG(WARN, "second_worker", "backup=%s address=%s", session->backup,
+        log_quote(address ? address : ""));
 }
 
-/* Nobody waits until they are given up: whoever has the place now sees whether they still do something there. */
-static void
-follow_gone(struct hub *self, const char *backup)
+/* Why the server cannot use a worker of this kind; or NULL. */
+static const char *
+refusal(const struct message_hail *m)
 {
-    struct session *session, *next;
-
-    DL_FOREACH_SAFE(self->sessions, session, next)
-    {
-        if (strcmp(session->backup, backup) == 0 && !is_there(self, session))
-            session_end(self, session, "another one has come", 0);
-    }
+    if (m->protocol != PROTOCOL)
+        return "the server speaks another version of the protocol";
+    if (m->shares && !m->holds) /* an older worker with the backend "s3" */
+        return "a worker cannot have a bucket: configure the bucket at the server";
+    return NULL;
 }
 
 /*
@@ -245,32 +227,43 @@ has_session(const struct hub *self, const struct parcel *parcel)
     return false;
 }
 
+/*
+ * A new session ends the older session of the backup.  But a worker that still answers keeps the
+ * backup; else two workers would evict each other for ever.
+ */
+static void
+admit(struct hub *self, const struct parcel *parcel, struct session *older,
+    const struct message_hail *m)
+{
+    const bool is_same = older && older->instance == m->instance;
+
+    if (is_same && older->link.session == m->session) {
+        door_welcome(self->door, parcel->connection);
+        session_resume(self, parcel, older, m->heard);
+    } else if (older && !is_same && is_there(self, older)) {
+        log_rival(older, parcel);
+        answer_hail(self, parcel, NULL, "another worker has this backup");
+    } else if (!has_session(self, parcel) && !(is_same && came_late(self, parcel, older, m))) {
+        door_welcome(self->door, parcel->connection);
+        if (older)
+            session_end(self, older, is_same ? "it began anew" : "another one has come");
+        session_new(self, parcel, m);
+    }
+}
+
 static void
 on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
 {
     char *backup = view_dup(m->backup);
-    struct session *session = session_for(self, backup, m->instance);
-    const bool resumes = session && session->link.session == m->session;
-    const bool is_old =
-        !resumes && (has_session(self, parcel) || (session && came_late(self, parcel, session, m)));
-    const char *reason = resumes ? NULL : refusal(self, backup, m);
+    const char *reason = refusal(m);
     char why[REASON_BYTES];
 
-    if (!keys_allow(self, key_of(parcel), backup, why)) {
+    if (!keys_allow(self, key_of(parcel), backup, why))
         LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
-    } else if (reason) {
+    else if (reason)
         answer_hail(self, parcel, NULL, reason);
-    } else if (!is_old) {
-        door_welcome(self->door, parcel->connection);
-        if (!session && m->holds)
-            follow_gone(self, backup);
-        if (resumes)
-            session_resume(self, parcel, session, m->heard);
-        else if (session)
-            session_end(self, session, "it began anew", 0);
-        if (!resumes)
-            session_new(self, parcel, m);
-    }
+    else
+        admit(self, parcel, session_for(self, backup), m);
     free(backup);
 }
 
@@ -297,54 +290,7 @@ on_farewell(struct hub *self, const struct parcel *parcel, const struct message_
     if (!session)
         return;
     add_vacancy(self, session->backup);
-    session_end(self, session, "it ended", m->settles_ms);
-}
-
-/* It may end as soon as nobody asks it for anything, if there are others who can be asked. */
-static void
-session_release(struct hub *self, struct session *session)
-{
-    bool is_used;
-
-    if (!session->leaves || session->is_free)
-        return;
-    is_used = handles_use(self, session);
-    if (is_used && !session_for(self, session->backup, 0)->leaves)
-        return;
-    session->is_free = true;
-    link_say(&session->link, zsock_resolve(self->workers), &session->peer, 0,
-        &(struct message){ .tag = RELEASED,
-            .released = { view_of(
-                is_used ? "nobody can take over" : "nobody asks for anything any more") } },
-        NULL);
-}
-
-static void
-on_leave(struct hub *self, struct session *session, const struct message_leave *m)
-{
-    char *reason = view_dup(m->reason);
-
-    session->leaves = true;
-    LOG(INFO, "worker_leaves", "backup=%s reason=%s", session->backup, log_quote(reason));
-    free(reason);
-    handles_leave(self, session);
-    session_release(self, session);
-}
-
-/* Channel 0 is the hub's. */
-static void
-session_say(struct hub *self, struct session *session, struct parcel *parcel)
-{
-    struct envelope *envelope;
-
-    if (parcel->channel != 0) {
-        handle_answer(self, session, parcel);
-        return;
-    }
-    envelope = parcel_open(parcel);
-    if (envelope && envelope_message(envelope)->tag == LEAVE && !session->leaves)
-        on_leave(self, session, &envelope_message(envelope)->leave);
-    envelope_close(&envelope);
+    session_end(self, session, "it ended");
 }
 
 void
@@ -370,11 +316,11 @@ session_hear(struct hub *self, struct parcel *parcel)
     if (session)
         session->heard_ms = clock_ms();
     if (arrival == GARBLED) {
-        session_lose(self, session, "what the worker says makes no sense");
+        session_end(self, session, "what the worker says makes no sense");
         return;
     }
     if (arrival == ARRIVED)
-        session_say(self, session, parcel);
+        handle_answer(self, session, parcel);
     if (session && link_owes(&session->link))
         link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
@@ -414,21 +360,19 @@ sessions_tick(struct hub *self)
 
     DL_FOREACH_SAFE(self->sessions, session, next)
     {
-        session_release(self, session);
         if (now < session->beat_ms + BEAT_MS)
             continue;
         session->beat_ms = now;
         if (now >= session->heard_ms + LOST_MS)
-            session_lose(self, session, "the worker does not answer");
+            session_end(self, session, "the worker does not answer");
         else if (is_deaf(session, now))
-            session_lose(self, session, "the worker does not say what it has heard");
+            session_end(self, session, "the worker does not say what it has heard");
         else if (!keys_allow(self, session->key, session->backup, why))
-            session_lose(self, session, "its key was revoked");
+            session_end(self, session, "its key was revoked");
         else /* one that has hung up may be dialling again */
             link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
     }
     self->strays = 0;
-    fences_tick(self, now);
     while (self->vacancies && now >= self->vacancies->until_ms)
         vacancy_free(self, self->vacancies);
 }
@@ -436,7 +380,6 @@ sessions_tick(struct hub *self)
 void
 sessions_free(struct hub *self)
 {
-    fences_tick(self, UINT64_MAX);
     while (self->sessions)
         session_free(self, self->sessions);
     while (self->vacancies)

@@ -8,39 +8,61 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <utlist.h>
 
 enum {
     SPACE_MS = 5000,
+    UNWATCHED_MS = 100,  /* between two turns, if the caller cannot poll the channel */
     ADDRESS_BYTES = 128, /* the kernel accepts shorter paths of sockets only */
 };
 
 /* ---- saying ---------------------------------------------------------------------------- */
 
-void
-remote_say(struct backend *self, struct seat *seat, const struct message *message,
-    struct body *take_body)
+static void
+send_mount(struct backend *self)
 {
-    struct message_mount mount = self->mount;
+    self->is_mounted = true;
+    message_send(zsock_resolve(self->channel), view_of(""),
+        &(struct message){ .tag = MOUNT, .mount = self->mount }, NULL);
+    self->may_have = true;
+}
 
-    if (!seat->is_mounted) {
-        seat->is_mounted = true;
-        mount.worker = seat->worker;
-        mount.beside = strcmp(self->hub, HUB_ENDPOINT) != 0; /* a server has it, too */
-        message_send(zsock_resolve(seat->hub), view_of(""),
-            &(struct message){ .tag = MOUNT, .mount = mount }, NULL);
-    }
-    message_send(zsock_resolve(seat->hub), view_of(""), message, take_body);
-    seat->may_have = true; /* sending, too, may take note of what has come */
+void
+remote_say(struct backend *self, const struct message *message, struct body *take_body)
+{
+    if (!self->is_mounted)
+        send_mount(self);
+    message_send(zsock_resolve(self->channel), view_of(""), message, take_body);
+    self->may_have = true; /* a send may consume the event that announces a message */
+}
+
+static void
+disconnect(struct backend *self)
+{
+    if (self->is_mounted)
+        remote_say(self, &(struct message){ .tag = UNMOUNT, .unmount = { view_of(self->name) } },
+            NULL);
+    zsock_destroy(&self->channel);
+    self->is_mounted = self->may_have = false;
+}
+
+void
+remote_reconnect(struct backend *self)
+{
+    disconnect(self);
+    self->channel = zsock_new(ZMQ_DEALER);
+    assert(self->channel);
+    zsock_set_sndhwm(self->channel, 0); /* credit limits the data under way */
+    zsock_set_rcvhwm(self->channel, 0);
+    zsock_set_linger(self->channel, LINGER_MS);
+    zsock_connect(self->channel, "%s", self->hub);
 }
 
 struct call *
-call_new(struct backend *self, struct seat *seat, enum call_kind kind, void *asked)
+call_new(struct backend *self, enum call_kind kind, void *asked)
 {
     struct call *call = memory_new(sizeof *call);
 
     call->ticket = ++self->next_ticket;
-    call->seat = seat;
     call->kind = kind;
     call->change = asked;
     HASH_ADD(hh, self->calls, ticket, sizeof call->ticket, call);
@@ -61,30 +83,16 @@ remote_is_sound(struct backend *self, struct report *report)
 static void
 remote_flush(struct backend *self, struct flush *flush)
 {
-    struct joint *joint;
-    struct seat *seat;
     struct report report;
 
     if (!remote_is_sound(self, &report)) {
         flush->ended(flush, RETRY, &report);
         return;
     }
-    joint = memory_new(sizeof *joint);
-    joint->flush = flush;
-    DL_APPEND(self->joints, joint);
-    DL_FOREACH(self->seats, seat)
-    {
-        struct call *call;
-
-        /* On trial it may be a stranger, and who leaves may be lost already. */
-        if (seat->state != SERVES && seat->flushed == seat->changes)
-            continue;
-        call = call_new(self, seat, ASKS_FLUSH, joint);
-        joint->left++;
-        call->covers = seat->changes;
-        remote_say(self, seat, &(struct message){ .tag = FAR_FLUSH, .far_flush = { call->ticket } },
-            NULL);
-    }
+    remote_say(self,
+        &(struct message){ .tag = FAR_FLUSH,
+            .far_flush = { call_new(self, ASKS_FLUSH, flush)->ticket } },
+        NULL);
 }
 
 /* ---- questions ------------------------------------------------------------------------------ */
@@ -92,18 +100,16 @@ remote_flush(struct backend *self, struct flush *flush)
 static void
 remote_lookup(struct backend *self, struct lookup *lookup)
 {
-    struct seat *seat = seat_for(self, lookup->path);
     struct report report;
 
     if (path_check(self->name, lookup->path, &report) != DONE) {
         lookup->ended(lookup, REFUSED, &report);
         return;
     }
-    remote_say(self, seat,
+    remote_say(self,
         &(struct message){
             .tag = FAR_LOOKUP,
-            .far_lookup = { call_new(self, seat, ASKS_LOOKUP, lookup)->ticket,
-                view_of(lookup->path) },
+            .far_lookup = { call_new(self, ASKS_LOOKUP, lookup)->ticket, view_of(lookup->path) },
         },
         NULL);
 }
@@ -116,7 +122,7 @@ remote_read_on(struct backend *self, struct call *call)
     const size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
 
     call->asked = reading->got + piece;
-    remote_say(self, call->seat,
+    remote_say(self,
         &(struct message){
             .tag = FAR_READ,
             .far_read = { .ticket = call->ticket,
@@ -128,8 +134,8 @@ remote_read_on(struct backend *self, struct call *call)
         NULL);
 }
 
-void
-remote_read_at(struct backend *self, struct seat *seat, struct reading *reading)
+static void
+remote_read(struct backend *self, struct reading *reading)
 {
     struct report report;
 
@@ -138,19 +144,12 @@ remote_read_at(struct backend *self, struct seat *seat, struct reading *reading)
     if (path_check(self->name, reading->path, &report) != DONE)
         reading->ended(reading, REFUSED, &report);
     else
-        remote_read_on(self, call_new(self, seat, ASKS_READING, reading));
-}
-
-static void
-remote_read(struct backend *self, struct reading *reading)
-{
-    remote_read_at(self, seat_for(self, reading->path), reading);
+        remote_read_on(self, call_new(self, ASKS_READING, reading));
 }
 
 static void
 remote_list(struct backend *self, struct listing *listing)
 {
-    struct seat *seat = seat_for(self, listing->path);
     struct report report;
 
     listing->has_more = false;
@@ -158,10 +157,10 @@ remote_list(struct backend *self, struct listing *listing)
         listing->ended(listing, REFUSED, &report);
         return;
     }
-    remote_say(self, seat,
+    remote_say(self,
         &(struct message){
             .tag = FAR_LIST,
-            .far_list = { .ticket = call_new(self, seat, ASKS_LISTING, listing)->ticket,
+            .far_list = { .ticket = call_new(self, ASKS_LISTING, listing)->ticket,
                 .path = view_of(listing->path),
                 .after = view_of(listing->after),
                 .limit = listing->limit },
@@ -172,22 +171,15 @@ remote_list(struct backend *self, struct listing *listing)
 static int
 remote_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
 {
-    const struct seat *seat;
-    int count = 0;
-
-    DL_FOREACH(self->seats, seat)
-    {
-        const bool is_watched = count < limit;
-
-        if (is_watched)
-            fds[count++] = (struct pollfd){ (int) zsock_fd(seat->hub), POLLIN, 0 };
-        if (seat->may_have)
-            *timeout_ms = 0;
-        else if ((seat->state != SERVES || !is_watched) &&
-            (*timeout_ms < 0 || *timeout_ms > CREW_TURN_MS))
-            *timeout_ms = CREW_TURN_MS;
+    if (self->may_have)
+        *timeout_ms = 0;
+    if (limit > 0) {
+        fds[0] = (struct pollfd){ (int) zsock_fd(self->channel), POLLIN, 0 };
+        return 1;
     }
-    return count;
+    if (*timeout_ms < 0 || *timeout_ms > UNWATCHED_MS)
+        *timeout_ms = UNWATCHED_MS;
+    return 0;
 }
 
 /* The one call that is waited for. */
@@ -196,16 +188,15 @@ remote_space(struct backend *self, struct space *space, struct report *report)
 {
     const uint64_t until_ms = clock_ms() + SPACE_MS;
     struct room room = { .space = space, .report = report };
-    struct call *call = call_new(self, seat_for(self, "/"), ASKS_SPACE, &room);
+    struct call *call = call_new(self, ASKS_SPACE, &room);
 
-    remote_say(self, call->seat,
-        &(struct message){ .tag = FAR_SPACE, .far_space = { call->ticket } }, NULL);
+    remote_say(self, &(struct message){ .tag = FAR_SPACE, .far_space = { call->ticket } }, NULL);
     while (room.space && clock_ms() < until_ms) {
-        struct pollfd fds[SEATS_MAX];
+        struct pollfd fd;
         int timeout_ms = (int) (until_ms - clock_ms());
-        const int count = remote_watch(self, fds, SEATS_MAX, &timeout_ms);
+        const int count = remote_watch(self, &fd, 1, &timeout_ms);
 
-        poll(fds, (nfds_t) count, timeout_ms);
+        poll(&fd, (nfds_t) count, timeout_ms);
         remote_turn(self);
     }
     if (!room.space)
@@ -234,12 +225,12 @@ remote_open(struct backend **backend, const struct backend_args *args, struct re
     self->mount = (struct message_mount){ .backup = view_of(self->name),
         .reader = args->is_reader,
         .careless = args->is_careless,
-        .keeps_flushed = args->keeps_flushed };
+        .keeps_flushed = args->keeps_flushed,
+        .beside = strcmp(address, HUB_ENDPOINT) != 0 };
     self->hub = memory_copy(address, strlen(address));
-    seat_new(self, 0);
-    if (!args->is_reader) /* else nobody would say that the worker is another one by the first change */
-        remote_say(self, self->seats,
-            &(struct message){ .tag = FAR_SEEN, .far_seen = { .path = view_of("/") } }, NULL);
+    remote_reconnect(self);
+    if (!args->is_reader) /* so the handle notices a change of the worker before the first request */
+        send_mount(self);
     *backend = self;
     return DONE;
 }
@@ -254,9 +245,7 @@ remote_close(struct backend **backend)
         return;
     while (self->calls)
         call_free(self, self->calls);
-    while (self->joints)
-        joint_free(self, self->joints);
-    crew_free(self, &self->seats);
+    disconnect(self);
     free(self->hub);
     free(self->name);
     free(self);

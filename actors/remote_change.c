@@ -25,7 +25,7 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
     const struct change *change = call->change;
 
     call->is_sent = true;
-    remote_say(self, call->seat,
+    remote_say(self,
         &(struct message){
             .tag = FAR_CHANGE,
             .far_change = { .ticket = call->ticket,
@@ -47,7 +47,7 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
 static void
 send_bytes(struct backend *self, const struct call *call, struct body *take_body, bool is_last)
 {
-    remote_say(self, call->seat,
+    remote_say(self,
         &(struct message){ .tag = FAR_BYTES,
             .far_bytes = { .ticket = call->ticket, .last = is_last } },
         take_body);
@@ -102,8 +102,7 @@ refuse_others(struct backend *self, struct call *call)
 {
     struct report report;
 
-    remote_say(self, call->seat,
-        &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
+    remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
     report_set(&report, RETRY, CAUSE_CONFLICT, "%s: the worker has other bytes of %s", self->name,
         path_excerpt(call->change->path).text);
     call_end(self, call, RETRY, &report);
@@ -210,7 +209,7 @@ remote_begin(struct backend *self, struct change *change)
         change->ended(change, RETRY, &report);
         return;
     }
-    call = call_new(self, seat_for(self, change->path), ASKS_CHANGE, change);
+    call = call_new(self, ASKS_CHANGE, change);
     change->of_backend = call;
     call->awaits = change->kind == PUT && link_resumes(change->size);
     if (change->kind != PUT || change->size == 0 || change->size == SIZE_UNKNOWN || call->awaits)
@@ -224,8 +223,8 @@ refuse_more(struct backend *self, struct call *call)
     struct report report;
 
     if (call->is_sent)
-        remote_say(self, call->seat,
-            &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
+        remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
+            NULL);
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "%s: more bytes came for %s than were announced", self->name,
         path_excerpt(change->path).text);
@@ -281,7 +280,7 @@ remote_cancel(struct backend *self, struct change *change)
     struct call *call = change->of_backend;
 
     if (call->is_sent)
-        remote_say(self, call->seat,
-            &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
+        remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
+            NULL);
     call_free(self, call);
 }

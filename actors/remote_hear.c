@@ -7,38 +7,12 @@
 #include "base/log.h"
 #include "base/memory.h"
 
-#include <utlist.h>
-
 void
 call_free(struct backend *self, struct call *call)
 {
     call_forget_bytes(self, call);
     HASH_DEL(self->calls, call);
     free(call);
-}
-
-void
-joint_free(struct backend *self, struct joint *joint)
-{
-    DL_DELETE(self->joints, joint);
-    free(joint);
-}
-
-/* The first of them that fails says how the flush ended. */
-static void
-joint_end(struct backend *self, struct joint *joint, enum outcome outcome,
-    const struct report *report)
-{
-    if (joint->outcome == DONE && outcome != DONE) {
-        joint->outcome = outcome;
-        joint->report = *report;
-    }
-    if (--joint->left == 0) {
-        const struct joint ended = *joint;
-
-        joint_free(self, joint);
-        ended.flush->ended(ended.flush, ended.outcome, &ended.report);
-    }
 }
 
 /* ---- workers that lie ------------------------------------------------------------------- */
@@ -80,12 +54,10 @@ call_end(struct backend *self, struct call *call, enum outcome outcome, const st
     call_free(self, call);
     switch (ended.kind) {
     case ASKS_CHANGE:
-        ended.seat->changes += outcome == DONE;
-        crew_tell(self, ended.seat, ended.change);
         ended.change->of_backend = NULL;
         ended.change->ended(ended.change, outcome, report);
         break;
-    case ASKS_FLUSH: joint_end(self, ended.joint, outcome, report); break;
+    case ASKS_FLUSH: ended.flush->ended(ended.flush, outcome, report); break;
     case ASKS_LOOKUP: ended.lookup->ended(ended.lookup, outcome, report); break;
     case ASKS_READING: ended.reading->ended(ended.reading, outcome, report); break;
     case ASKS_LISTING: ended.listing->ended(ended.listing, outcome, report); break;
@@ -108,7 +80,7 @@ report_of(enum cause cause, struct view reason)
 
 /* Those that were begun before, all or one seat's; which may begin others. */
 static void
-calls_end(struct backend *self, const struct seat *seat, const struct report *report)
+calls_end(struct backend *self, const struct report *report)
 {
     const uint64_t last = self->next_ticket;
     struct call *call, *next;
@@ -116,7 +88,7 @@ calls_end(struct backend *self, const struct seat *seat, const struct report *re
     do {
         HASH_ITER(hh, self->calls, call, next)
         {
-            if (call->ticket <= last && (!seat || call->seat == seat))
+            if (call->ticket <= last)
                 break;
         }
         if (call)
@@ -129,20 +101,14 @@ calls_end(struct backend *self, const struct seat *seat, const struct report *re
  * that was asked is to be asked again, of whoever has the place then.
  */
 static void
-on_lost(struct backend *self, struct seat *seat, const struct message_lost *m)
+on_lost(struct backend *self, const struct message_lost *m)
 {
-    struct seat *before;
     struct report report;
 
     report_set(&report, RETRY, CAUSE_NETWORK, "%s: %.*s", self->name, VIEW(m->reason));
-    if (crew_spares(self, seat)) {
-        calls_end(self, seat, &report);
-        return;
-    }
     self->is_unsure = true;
-    before = crew_renew(self);
-    calls_end(self, NULL, &report);
-    crew_free(self, &before);
+    remote_reconnect(self);
+    calls_end(self, &report);
 }
 
 /* ---- hearing -------------------------------------------------------------------------------- */
@@ -241,8 +207,6 @@ on_ended(struct backend *self, struct call *call, const struct message_far_ended
     const struct report report = report_of(m->cause, m->reason);
 
     take(self, call, call->written);
-    if (call->kind == ASKS_FLUSH && m->outcome == DONE)
-        call->seat->flushed = call->covers;
     call_end(self, call, m->outcome, &report);
 }
 
@@ -280,22 +244,20 @@ answers(const struct call *call, enum message_tag tag)
 }
 
 static void
-hear(struct backend *self, struct seat *seat, struct envelope *envelope)
+hear(struct backend *self, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
     const struct view bytes = body_view(envelope_body(envelope));
     struct call *call;
 
-    if (strcmp(message_hearer(message->tag), "REMOTE") != 0)
+    if (strcmp(message_hearer(message->tag), "REMOTE") != 0 || message->tag == JOINED)
         return;
-    switch (message->tag) {
-    case LOST: on_lost(self, seat, &message->lost); return;
-    case JOINED: crew_joined(self, seat, &message->joined); return;
-    case LEAVES: crew_leaves(self, message->leaves.worker); return;
-    default: break;
+    if (message->tag == LOST) {
+        on_lost(self, &message->lost);
+        return;
     }
     call = call_named(self, message);
-    if (!call || call->seat != seat || !answers(call, message->tag)) {
+    if (!call || !answers(call, message->tag)) {
         note_unasked(self);
         return;
     }
@@ -309,31 +271,21 @@ hear(struct backend *self, struct seat *seat, struct envelope *envelope)
     }
 }
 
-/* False if all seats are others now. */
-static bool
-seat_hear(struct backend *self, struct seat *seat)
-{
-    const struct seat *const first = self->seats;
-    struct envelope *envelope;
-    int got;
-
-    seat->may_have = false;
-    while (self->seats == first &&
-        (got = message_receive(zsock_resolve(seat->hub), false, &envelope)) != 0) {
-        if (got > 0)
-            hear(self, seat, envelope);
-        envelope_close(&envelope);
-    }
-    return self->seats == first;
-}
-
+/* Stop after LOST: callers repeat their requests at once, and the hub may answer LOST again. */
 void
 remote_turn(struct backend *self)
 {
-    struct seat *seat = self->seats;
+    struct envelope *envelope;
+    bool is_lost = false;
+    int got;
 
-    while (seat && seat_hear(self, seat))
-        seat = seat->next;
-    crew_turn(self);
+    self->may_have = false;
+    while (!is_lost && (got = message_receive(zsock_resolve(self->channel), false, &envelope))) {
+        if (got > 0) {
+            is_lost = envelope_message(envelope)->tag == LOST;
+            hear(self, envelope);
+        }
+        envelope_close(&envelope);
+    }
     remote_send(self);
 }

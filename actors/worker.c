@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <openssl/rand.h>
 
-enum { TURN_MS = 50, IDLE_MS = 250, WATCHED_MAX = 64, LEAVE_MS = 5000, END_MS = 3000 };
+enum { TURN_MS = 50, IDLE_MS = 250, LOCK_AGAIN_MS = 2 };
 
 void
 worker_say(struct worker *self, uint64_t channel, const struct message *message,
@@ -44,21 +44,6 @@ worker_may_work(struct worker *self)
     return is_leased(self, self->session);
 }
 
-uint64_t
-worker_settles_ms(const struct worker *self)
-{
-    const struct backend_kind *kind = self->args->kind;
-
-    return kind->settles_ms ? kind->settles_ms(&self->args->backend, &self->landlord) : 0;
-}
-
-static bool
-still_lets(struct landlord *landlord)
-{
-    return worker_may_work(
-        (struct worker *) (void *) ((char *) landlord - offsetof(struct worker, landlord)));
-}
-
 /* Nothing of another session is done any more. */
 static void
 follow_session(struct worker *self, uint64_t session)
@@ -72,16 +57,6 @@ follow_session(struct worker *self, uint64_t session)
 /* ---- the loop --------------------------------------------------------------------------------- */
 
 static void
-on_released(struct worker *self, const struct message_released *m)
-{
-    char *reason = view_dup(m->reason);
-
-    self->is_released = true;
-    LOG(INFO, "released", "backup=%s reason=%s", self->args->backup, log_quote(reason));
-    free(reason);
-}
-
-static void
 follow_order(struct worker *self, struct envelope **envelope)
 {
     struct passage passage;
@@ -93,10 +68,7 @@ follow_order(struct worker *self, struct envelope **envelope)
     fault_point("order");
     if (!is_leased(self, passage.session)) /* to drop the last one may have taken its time */
         return;
-    if (envelope_message(*envelope)->tag == RELEASED)
-        on_released(self, &envelope_message(*envelope)->released);
-    else
-        mounts_hear(self, passage.channel, envelope);
+    mounts_hear(self, passage.channel, envelope);
 }
 
 /* False if there is more. */
@@ -118,57 +90,20 @@ follow_orders(struct worker *self)
     return false;
 }
 
-/* One that is not alone has others take over first. */
-static uint64_t
-leave(struct worker *self)
-{
-    if (!self->args->kind->seen || !self->session)
-        return 0;
-    worker_say(self, 0,
-        &(struct message){ .tag = LEAVE, .leave = { view_of("it was told to end") } }, NULL);
-    return clock_ms() + LEAVE_MS;
-}
-
 static void
 run(struct worker *self)
 {
-    struct pollfd fds[2 + WATCHED_MAX] = { { self->args->stop, POLLIN, 0 } };
-    uint64_t until_ms = UINT64_MAX;
+    struct pollfd fds[] = { { self->args->stop, POLLIN, 0 },
+        { (int) zsock_fd(self->line), POLLIN, 0 } };
 
-    while (clock_ms() < until_ms && !self->is_released) {
-        int timeout_ms = IDLE_MS, count;
-
-        if (!is_leased(self, self->session)) {
+    while (!fds[0].revents) {
+        if (!is_leased(self, self->session))
             follow_session(self, 0);
-            if (until_ms < UINT64_MAX) /* nobody is left who would release it */
-                return;
-        }
         mounts_turn(self);
-        if (!follow_orders(self))
-            timeout_ms = 0;
-        fds[1] = (struct pollfd){ (int) zsock_fd(self->line), POLLIN, 0 };
-        count = mounts_watch(self, fds + 2, WATCHED_MAX, &timeout_ms);
-        poll(fds, (nfds_t) (2 + count), timeout_ms);
-        if (fds[0].revents) {
-            until_ms = leave(self);
-            fds[0].fd = -1;
-        }
-    }
-}
-
-/* What has begun, lest a successor waits until nothing of it can come any more. */
-static void
-end_changes(struct worker *self)
-{
-    const uint64_t until_ms = clock_ms() + END_MS;
-
-    while (mounts_change(self) && worker_may_work(self) && clock_ms() < until_ms) {
-        struct pollfd fds[WATCHED_MAX];
-        int timeout_ms = IDLE_MS;
-        const int count = mounts_watch(self, fds, WATCHED_MAX, &timeout_ms);
-
-        poll(fds, (nfds_t) count, timeout_ms);
-        mounts_turn(self);
+        if (follow_orders(self))
+            poll(fds, 2, mounts_wait(self) ? LOCK_AGAIN_MS : IDLE_MS);
+        else
+            poll(fds, 2, 0);
     }
 }
 
@@ -222,20 +157,19 @@ serve(struct worker *self, struct line_args *line)
 
     assert(thread);
     run(self);
-    end_changes(self);
     mounts_drop(self);
-    line->settles_ms = worker_settles_ms(self);
     zactor_destroy(&thread);
 }
 
 enum outcome
 worker_run(const struct worker_args *args, struct report *report)
 {
-    struct worker worker = { .args = args, .landlord = { still_lets } };
+    struct worker worker = { .args = args };
     struct line_args line = { .worker = args, .lease = &worker.lease };
     struct backend *held = NULL;
-    enum outcome outcome = share_look(args, &line.has_locks, report);
+    enum outcome outcome = lock_check(args, report);
 
+    assert(args->kind->traits & ENDS_AT_ONCE);
     if (outcome == DONE)
         outcome = hold_place(args, &held, report);
     if (outcome != DONE) {

@@ -147,18 +147,6 @@ on_flush(struct mount *mount, uint64_t ticket)
         on_flushed(&job->flush, RETRY, &mount->down);
 }
 
-/* ---- changes of others ---------------------------------------------------------------------------- */
-
-static void
-on_seen(struct mount *mount, const struct message_far_seen *m)
-{
-    char *path = view_dup(m->path);
-
-    if (mount->backend && kind_of(mount)->seen)
-        kind_of(mount)->seen(mount->backend, path, m->gone);
-    free(path);
-}
-
 void
 change_hear(struct mount *mount, const struct message *message, struct body *body)
 {
@@ -168,8 +156,6 @@ change_hear(struct mount *mount, const struct message *message, struct body *bod
         on_bytes(mount, &message->far_bytes, body);
     else if (message->tag == FAR_FLUSH)
         on_flush(mount, message->far_flush.ticket);
-    else if (message->tag == FAR_SEEN)
-        on_seen(mount, &message->far_seen);
     else
         cancel(mount, message->far_cancel.ticket);
 }

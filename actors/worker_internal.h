@@ -7,7 +7,7 @@
  *     worker.c          the loop of the place
  *     worker_line.c     the connection, in a thread of its own
  *     worker_mount.c    handles that the server has here
- *     worker_share.c    whether they may work at the place, where others may have it, too
+ *     worker_lock.c     the lock that keeps a successor waiting for an evicted worker
  *     worker_change.c   what they are to change
  *     worker_resume.c   what came of large files before the server was lost
  *     worker_ask.c      what they are asked
@@ -35,13 +35,10 @@ struct passage {
 
 struct worker {
     const struct worker_args *args;
-    struct landlord
-        landlord; /* for handles: the place is the worker's as long as the lease holds */
     struct lease lease;
     zsock_t *line;
     uint64_t session; /* that the mounts are of */
     uint64_t changes; /* that were begun: each has a number of its own, over all sessions */
-    bool is_released; /* nobody asks it for anything any more */
     struct mount *mounts;
 };
 
@@ -52,8 +49,6 @@ struct line_args {
     struct lease *lease;
     zsock_t *place;
     uint64_t instance;
-    bool has_locks;      /* the place: nobody works there behind its successor's back */
-    uint64_t settles_ms; /* known when this is to end: see worker_settles_ms() */
 };
 
 void line_main(zsock_t *pipe, void *line_args);
@@ -62,9 +57,6 @@ void line_main(zsock_t *pipe, void *line_args);
 
 /* To the handle at the other end of this channel. */
 void worker_say(struct worker *, uint64_t channel, const struct message *, struct body *take_body);
-
-/* So long something may still be done at the place that was asked through handles that are closed. */
-uint64_t worker_settles_ms(const struct worker *);
 
 /* Still, or again: whoever was frozen may have been given up. */
 bool worker_may_work(struct worker *);
@@ -104,7 +96,6 @@ struct mount {
     uint64_t channel;
     struct backend_args args;
     struct backend *backend; /* or NULL */
-    bool joins;              /* others that have the place */
     bool is_beside;          /* others that change something there */
     uint64_t patient_ms;     /* until then it waits for those before it */
     struct order *orders;    /* that wait, too */
@@ -137,13 +128,13 @@ struct job *put_resume(struct mount *, const struct message_far_change *);
 void put_tell_has(struct job *);
 void put_note(struct job *, struct view bytes); /* that came */
 
-/* worker_share.c */
-void share_begin(struct mount *, const struct message_mount *);
-/* Sees whether it is up by now; true: it may be in a moment. */
-bool share_waits(struct mount *);
-void share_leave(struct mount *);
-/* Can this worker have its place, as far as can be told before a server asks for anything? */
-enum outcome share_look(const struct worker_args *, bool *has_locks, struct report *);
+/* worker_lock.c */
+void lock_begin(struct mount *, const struct message_mount *);
+/* Try to get the lock.  True: the mount is not up yet, and its orders should wait. */
+bool lock_waits(struct mount *);
+void lock_release(struct mount *);
+/* At the start: check that the place opens, and that no other program has an exclusive lock. */
+enum outcome lock_check(const struct worker_args *, struct report *);
 
 /* worker_change.c */
 void change_hear(struct mount *, const struct message *, struct body *);
@@ -159,8 +150,7 @@ void mount_close(struct worker *, struct mount *);
 /* Nothing that was asked is done any more. */
 void mounts_leave(struct worker *); /* but may be asked again */
 void mounts_drop(struct worker *);
-bool mounts_change(const struct worker *); /* something, right now */
-int mounts_watch(const struct worker *, struct pollfd *, int limit, int *timeout_ms);
+bool mounts_wait(const struct worker *); /* true: orders wait for the lock */
 void mounts_turn(struct worker *);
 
 #endif

@@ -24,8 +24,7 @@ enum {
     BEAT_MS = 1000,
     QUIET_MS = 2000, /* then another connection may do better: TCP tries ever more seldom */
     AGAIN_MS = 500,
-    /* What a place that cannot be locked was asked may still be done there: the next session waits for it. */
-    SETTLE_MS = 5000,
+    COMPLAIN_MS = 60000,
     LINGER_MS = 500,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
     HANDSHAKE_MS = 4000, /* six times there and back */
@@ -34,7 +33,6 @@ enum {
 struct line {
     const struct worker_args *args;
     struct lease *lease;
-    bool has_locks;
     uint64_t instance;
     zsock_t *server; /* or NULL */
     zsock_t *place;
@@ -42,7 +40,8 @@ struct line {
     uint64_t heard_ms;   /* the server; clock_awake_ms() */
     uint64_t dialled_ms; /* likewise */
     uint64_t beat_ms, dial_ms;
-    bool is_admitted; /* on this connection; if not, it was hailed and has not answered yet */
+    uint64_t complain_ms; /* the next refusal is not logged before this time */
+    bool is_admitted;     /* on this connection; if not, it was hailed and has not answered yet */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
@@ -60,8 +59,6 @@ hang_up(struct line *self)
 static void
 forget_session(struct line *self)
 {
-    if (self->link.session && !self->has_locks)
-        self->dial_ms = clock_ms() + SETTLE_MS;
     atomic_store(&self->lease->session, 0);
     link_end(&self->link);
 }
@@ -95,8 +92,7 @@ hail(struct line *self)
                 .instance = self->instance,
                 .session = self->link.session,
                 .heard = self->link.heard,
-                .holds = self->has_locks,
-                .shares = self->args->kind->seen != NULL,
+                .holds = true,
                 .packs = self->args->packs,
                 .rate = self->args->rate },
         });
@@ -140,17 +136,19 @@ static void
 on_admit(struct line *self, const struct message_admit *m)
 {
     const bool is_same = m->session == self->link.session;
-    const bool must_settle = self->link.session && !self->has_locks;
 
-    if (m->session == 0)
+    if (m->session == 0 && clock_ms() >= self->complain_ms) {
         LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->args->server, VIEW(m->reason));
+        self->complain_ms = clock_ms() + COMPLAIN_MS;
+    }
     if (!is_same || m->session == 0)
         forget_session(self);
-    if (m->session == 0 || (!is_same && must_settle)) {
+    if (m->session == 0) {
         hang_up(self);
         return;
     }
     self->is_admitted = true;
+    self->complain_ms = 0;
     if (is_same) {
         link_resume(&self->link, zsock_resolve(self->server), NULL, m->heard);
         return;
@@ -279,12 +277,12 @@ send_more(struct line *self)
 }
 
 static void
-say_farewell(struct line *self, uint64_t settles_ms)
+say_farewell(struct line *self)
 {
     if (!self->is_admitted)
         return;
     link_hail(zsock_resolve(self->server), NULL,
-        &(struct message){ .tag = FAREWELL, .farewell = { self->link.session, settles_ms } });
+        &(struct message){ .tag = FAREWELL, .farewell = { .session = self->link.session } });
     zsock_set_linger(self->server, LINGER_MS);
 }
 
@@ -294,7 +292,6 @@ line_main(zsock_t *pipe, void *arg)
     const struct line_args *args = arg;
     struct line self = { .args = args->worker,
         .lease = args->lease,
-        .has_locks = args->has_locks,
         .instance = args->instance,
         .place = args->place };
     zmq_pollitem_t items[] = { { zsock_resolve(pipe), -1, ZMQ_POLLIN, 0 },
@@ -309,7 +306,7 @@ line_main(zsock_t *pipe, void *arg)
         zmq_poll(items, self.server ? 3 : 2, send_more(&self));
     }
     pass_answers(&self);
-    say_farewell(&self, args->settles_ms);
+    say_farewell(&self);
     link_end(&self.link);
     zsock_destroy(&self.server);
     OPENSSL_thread_stop(); /* czmq does not wait for more than this function */

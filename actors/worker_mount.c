@@ -5,11 +5,8 @@
 
 #include "base/memory.h"
 
-#include <limits.h>
 #include <utlist.h>
 #include <xxhash.h>
-
-enum { AGAIN_MS = 2 }; /* that orders wait for the place */
 
 struct job *
 job_new(struct mount *mount, enum message_tag tag, uint64_t ticket, struct view path,
@@ -85,38 +82,32 @@ mount_close(struct worker *worker, struct mount *mount)
     free(mount);
 }
 
-static bool
-open_place(struct mount *mount)
-{
-    if (kind_of(mount)->open(&mount->backend, &mount->args, &mount->down) != DONE)
-        mount->backend = NULL;
-    return mount->backend;
-}
-
 /*
  * If the place cannot be opened, whoever wants it looks again whether it is the right one.  Of who joins, that is
  * looked at now and then.
  */
-static void
+static struct mount *
 mount_open(struct worker *worker, uint64_t channel, const struct message_mount *m)
 {
     struct mount *mount = memory_new(sizeof *mount);
 
     mount->worker = worker;
     mount->channel = channel;
-    share_begin(mount, m);
+    lock_begin(mount, m);
     mount->args = worker->args->backend;
     mount->args.is_reader = m->reader;
     mount->args.is_careless = m->careless;
     mount->args.is_shared = true;
-    mount->args.landlord = &worker->landlord;
     mount->args.keeps_flushed = m->keeps_flushed;
     DL_APPEND(worker->mounts, mount);
-    if (open_place(mount) || mount->joins)
-        return;
+    if (kind_of(mount)->open(&mount->backend, &mount->args, &mount->down) == DONE)
+        return mount;
+    mount->backend = NULL;
     worker_say(worker, channel,
-        &(struct message){ .tag = CLOSED, .closed = { 0, view_of(mount->down.text) } }, NULL);
+        &(struct message){ .tag = CLOSED, .closed = { .reason = view_of(mount->down.text) } },
+        NULL);
     mount_close(worker, mount);
+    return NULL;
 }
 
 void
@@ -129,23 +120,6 @@ mounts_leave(struct worker *worker)
         if (!mount_leave(mount))
             mount_close(worker, mount);
     }
-}
-
-bool
-mounts_change(const struct worker *worker)
-{
-    const struct mount *mount;
-    const struct job *job;
-
-    if (worker->args->kind->traits & ENDS_AT_ONCE) /* what is left there waits for more bytes */
-        return false;
-    DL_FOREACH(worker->mounts, mount)
-    {
-        for (job = mount->jobs; job; job = job->hh.next)
-            if (job->tag == FAR_CHANGE)
-                return true;
-    }
-    return false;
 }
 
 void
@@ -176,8 +150,7 @@ hear(struct mount *mount, struct envelope *envelope)
     case FAR_CHANGE:
     case FAR_BYTES:
     case FAR_CANCEL:
-    case FAR_FLUSH:
-    case FAR_SEEN: change_hear(mount, message, envelope_body(envelope)); break;
+    case FAR_FLUSH: change_hear(mount, message, envelope_body(envelope)); break;
     case FAR_LOOKUP:
     case FAR_READ:
     case FAR_LIST:
@@ -191,23 +164,13 @@ hear_orders(struct mount *mount)
 {
     struct order *order;
 
-    if (!mount->orders || share_waits(mount))
+    if (!mount->orders || lock_waits(mount))
         return;
     LL_FOREACH(mount->orders, order)
     {
         hear(mount, order->envelope);
     }
     mount_forget_orders(mount);
-}
-
-static void
-unmount(struct worker *worker, uint64_t channel, struct mount *mount)
-{
-    if (mount)
-        mount_close(worker, mount);
-    worker_say(worker, channel,
-        &(struct message){ .tag = CLOSED, .closed = { worker_settles_ms(worker), view_of("") } },
-        NULL);
 }
 
 void
@@ -217,15 +180,15 @@ mounts_hear(struct worker *worker, uint64_t channel, struct envelope **envelope)
     struct mount *mount = mount_of(worker, channel);
     struct order *order;
 
-    if (message->tag == MOUNT && !mount && !mount_return(worker, channel, &message->mount))
-        mount_open(worker, channel, &message->mount);
-    if (message->tag == UNMOUNT) {
-        unmount(worker, channel, mount);
-    } else if (!mount) {
+    if (message->tag == MOUNT && !mount)
+        mount = mount_return(worker, channel, &message->mount);
+    if (message->tag == MOUNT && !mount)
+        mount = mount_open(worker, channel, &message->mount);
+    if (!mount)
         return;
-    } else if (!mount->backend && !(message->tag == FAR_READ && open_place(mount))) {
-        hear(mount, *envelope);
-    } else if (mount->orders || share_waits(mount)) {
+    if (message->tag == UNMOUNT) {
+        mount_close(worker, mount);
+    } else if (mount->orders || lock_waits(mount)) {
         order = memory_new(sizeof *order);
         order->envelope = *envelope;
         *envelope = NULL;
@@ -235,27 +198,17 @@ mounts_hear(struct worker *worker, uint64_t channel, struct envelope **envelope)
     }
 }
 
-/* ---- kinds that end later ------------------------------------------------------------------------- */
-
-int
-mounts_watch(const struct worker *worker, struct pollfd *fds, int limit, int *timeout_ms)
+bool
+mounts_wait(const struct worker *worker)
 {
     const struct mount *mount;
-    int count = 0;
 
     DL_FOREACH(worker->mounts, mount)
     {
-        int own_ms = -1;
-
-        if (mount->orders && *timeout_ms > AGAIN_MS)
-            *timeout_ms = AGAIN_MS;
-        if (!mount->backend || !worker->args->kind->watch || count == limit)
-            continue;
-        count += worker->args->kind->watch(mount->backend, fds + count, limit - count, &own_ms);
-        if (own_ms >= 0 && own_ms < *timeout_ms)
-            *timeout_ms = own_ms;
+        if (mount->orders)
+            return true;
     }
-    return count;
+    return false;
 }
 
 void
@@ -267,7 +220,5 @@ mounts_turn(struct worker *worker)
     DL_FOREACH(worker->mounts, mount)
     {
         hear_orders(mount);
-        if (mount->backend && worker->args->kind->turn)
-            worker->args->kind->turn(mount->backend);
     }
 }

@@ -42,7 +42,7 @@ mount_leave(struct mount *mount)
     struct job *job, *next;
     bool has_any = false;
 
-    if (!mount->backend || mount->is_unsure || !(kind_of(mount)->traits & ENDS_AT_ONCE))
+    if (mount->is_unsure)
         return false;
     HASH_ITER(hh, mount->jobs, job, next)
     {
@@ -55,7 +55,7 @@ mount_leave(struct mount *mount)
             rename_job(job, LEFT_TICKET | job->change.seq);
     }
     mount_forget_orders(mount);
-    share_leave(mount);
+    lock_release(mount);
     mount->channel = NO_CHANNEL;
     mount->left_ms = clock_ms();
     return has_any;
@@ -72,7 +72,7 @@ mount_return(struct worker *worker, uint64_t channel, const struct message_mount
             mount->args.is_careless != m->careless || mount->args.keeps_flushed != m->keeps_flushed)
             continue;
         mount->channel = channel;
-        share_begin(mount, m);
+        lock_begin(mount, m);
         return mount;
     }
     return NULL;

@@ -296,12 +296,8 @@ struct backend_kind {
      */
     enum outcome (*renew)(struct backend *, const char *path, const char *owner, struct report *);
 
-    /*
-     * Report a change by another process that shares the place: a directory may now exist at this
-     * path. With `is_gone`, all cached knowledge of the path and the paths below is invalid. NULL:
-     * the place cannot be shared.
-     */
-    void (*seen)(struct backend *, const char *path, bool is_gone);
+    /* Another process may have changed the place: drop cached directories.  NULL: there is no cache. */
+    void (*forget)(struct backend *);
 
     /*
      * So long something may still be done at this place that handles of this landlord had begun when they

@@ -245,15 +245,6 @@ local_space(struct backend *self, struct space *space, struct report *report)
     return DONE;
 }
 
-/* A cached open directory may have been moved or removed. */
-static void
-local_seen(struct backend *self, const char *path, bool is_gone)
-{
-    (void) path;
-    (void) is_gone;
-    parents_forget(self);
-}
-
 static int
 local_directory(struct backend *self)
 {
@@ -277,5 +268,5 @@ const struct backend_kind backend_local = {
     .space = local_space,
     .directory = local_directory,
     .patch = local_patch,
-    .seen = local_seen,
+    .forget = parents_forget,
 };

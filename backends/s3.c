@@ -141,17 +141,6 @@ s3_space(struct backend *self, struct space *space, struct report *report)
     return DONE;
 }
 
-static void
-s3_seen(struct backend *self, const char *path, bool is_gone)
-{
-    struct report report;
-    char *key = key_of(self, path, false, &report);
-
-    if (key)
-        folder_doubt(self, key, is_gone);
-    free(key);
-}
-
 static int
 s3_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
 {
@@ -180,7 +169,6 @@ const struct backend_kind backend_s3 = {
     .read = s3_read,
     .list = s3_list,
     .space = s3_space,
-    .seen = s3_seen,
     .settles_ms = doubts_settle_ms,
     .watch = s3_watch,
     .turn = s3_turn,

@@ -78,5 +78,9 @@ read_worker(struct reader *self, json_t *json)
     if (conf->backup_count > 0 && conf->backups[0].kind &&
         strcmp(conf->backups[0].kind, "remote") == 0)
         complain(self, &(struct spot){ &spot, "backend", 0 },
-            "a worker has the place itself: 'local', 's3' or 'memory'");
+            "a worker has the place itself: 'local' or 'memory'");
+    if (conf->backup_count > 0 && conf->backups[0].kind && strcmp(conf->backups[0].kind, "s3") == 0)
+        complain(self, &(struct spot){ &spot, "backend", 0 },
+            "a worker cannot have a bucket: configure the bucket at the server, as an 's3' backup "
+            "with the same name");
 }

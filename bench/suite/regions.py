@@ -1,5 +1,4 @@
-"""F1: a backup in another region, against what people copy with, over the same link.
-F2: a bucket that two workers have, on a service that takes its time."""
+"""F1: a backup in another region, against what people copy with, over the same link."""
 
 import json
 import os
@@ -12,15 +11,12 @@ from suite.server import Server
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))),
                                 'tests', 'services'))
-from proxy import Proxy  # noqa: E402
 from regions import Regions  # noqa: E402
-from services import Ceph  # noqa: E402
 
 KIB, MIB = 1 << 10, 1 << 20
 PORT = 1935
 DELAY_MS, LINK_MBIT = 50, 200  # there, or back
 TREE, LARGE = 10000, 512 * MIB
-SLOW_MS, AT_ONCE = 50, 4  # for each request of a slow store; of one worker
 FAR = {'name': 'far', 'backend': 'remote'}
 
 
@@ -32,16 +28,6 @@ def f1(bench):
         net.link('home', 'far', rate_mbit=LINK_MBIT)
         yield from large(bench, net, place)
     yield from beside(bench)
-
-
-def f2(bench):
-    def slowly(ask):
-        time.sleep(SLOW_MS / 1000)
-        return ask()
-
-    with Ceph() as store, Proxy(store) as slow:
-        slow.judge = lambda method, path: slowly
-        yield shared(bench, slow)
 
 
 def command(programs, place, *words):
@@ -196,14 +182,9 @@ def worker_beside(bench, place, name, backup):
                             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def written(bench, place, server, count, size, workers=()):
+def written(bench, place, server, count, size):
     """So many writes, until the backup has them too; and what the server's processor did for each."""
     server.load('fill', 'first', count=1, drains='yes')
-    if len(workers) > 1:
-        until = time.monotonic() + 60
-        while 'place_shared' not in open(server.log).read():
-            assert time.monotonic() < until, 'the workers do not share'
-            time.sleep(0.05)
     before, began = server.cpu_seconds(), time.monotonic()
     server.load('fill', 'all', threads=16, count=count, size=size)
     server.drain()
@@ -211,7 +192,7 @@ def written(bench, place, server, count, size, workers=()):
     return {'rate': count / seconds, 'cpu_us': (server.cpu_seconds() - before) * 1e6 / count}
 
 
-def by_workers(bench, count, size, *backups):
+def by_worker(bench, count, size, backup):
     def run(_):
         place = bench.image.directory(bench.unique('beside'))
         os.makedirs(os.path.join(place, 'keys'))
@@ -220,14 +201,12 @@ def by_workers(bench, count, size, *backups):
         with Server(bench.programs, place, backups=0, items=[FAR], knarr={
                 'worker_endpoint': f'tcp://127.0.0.1:{PORT}', 'worker_curve_dir': os.path.join(place, 'keys')}) as server:
             command(bench.programs, place, 'worker', 'allow', 'far', os.path.join(place, 'key'))
-            workers = [worker_beside(bench, place, f'worker-{i}', backup(place))
-                       for i, backup in enumerate(backups)]
+            worker = worker_beside(bench, place, 'worker', backup(place))
             try:
-                return written(bench, place, server, count, size, workers)
+                return written(bench, place, server, count, size)
             finally:
-                for worker in workers:
-                    worker.terminate()
-                    worker.wait()
+                worker.terminate()
+                worker.wait()
     return run
 
 
@@ -242,22 +221,7 @@ def beside(bench):
         with Server(bench.programs, bench.image.directory(bench.unique('inside'))) as server:
             return written(bench, server.place, server, count, 4 * KIB)
 
-    results = interleave(bench.rounds(5), bench.image.settle, by_workers(bench, count, 4 * KIB, directory), inside)
+    results = interleave(bench.rounds(5), bench.image.settle, by_worker(bench, count, 4 * KIB, directory), inside)
     told = f'{count:,} writes of 4 KiB and their copies, a worker on this machine ÷ a backup in the server, '
     yield row('F1', told + 'rate', results, number('rate'), 0.7)
     yield row('F1', told + "the server's CPU of each", results, number('cpu_us'), 1.0, at_most=True)
-
-
-def shared(bench, store):
-    """Each path is one worker's, by chance.  Of 200 writes one of the two may well get 115, which makes it 1.7; so there
-    are as many at any scale."""
-    count = 1000
-
-    def bucket(place):
-        return {'backend': 's3', 's3': {'bucket': store.bucket, 'endpoint': store.url, 'access_key': store.key,
-                                        'secret_key': store.secret, 'prefix': os.path.basename(place),
-                                        'connections': AT_ONCE}}
-
-    sides = [by_workers(bench, count, 16 * KIB, *[bucket] * workers) for workers in (2, 1)]
-    return row('F2', f'{count:,} writes of 16 KiB to a store that takes {SLOW_MS} ms for each, two workers ÷ one, rate',
-               interleave(bench.rounds(5), bench.image.settle, *sides), number('rate'), 1.8)

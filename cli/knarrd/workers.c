@@ -3,25 +3,12 @@
 #include "actors/remote.h"
 #include "backends/waited.h"
 #include "base/clock.h"
-#include "base/disk.h"
 #include "base/memory.h"
 
 #include <poll.h>
 
 /* A worker needs time to notice the loss of its server, and to connect again from far away. */
 enum { COMING_MS = 12000, AGAIN_MS = 100 };
-
-/* True if a server has used the workspace before, perhaps until now. */
-static bool
-has_journal(const struct conf *conf)
-{
-    char *path = memory_print("%s/.knarr/journal", conf->workspace);
-    struct stat found;
-    const bool is_there = disk->statat(AT_FDCWD, path, &found) == 0;
-
-    free(path);
-    return is_there;
-}
 
 static void
 tell_order(struct hub *hub, const struct conf *conf)
@@ -47,8 +34,7 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
     }
     self->hub = hub_open(&(struct hub_args){ .endpoint = conf->worker_endpoint,
                              .curve_dir = conf->worker_curve_dir,
-                             .own_endpoint = self->address,
-                             .is_successor = has_journal(conf) },
+                             .own_endpoint = self->address },
         report);
     if (self->hub)
         tell_order(self->hub, conf);

@@ -1,10 +1,9 @@
-/* A place that a worker has, over tcp, or two of them: the contract. */
+/* A place that a worker has, over tcp: the contract. */
 
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
 #include "actors/hub.h"
-#include "actors/place.h"
 #include "actors/remote_internal.h"
 #include "actors/worker.h"
 #include "backends/waited.h"
@@ -16,57 +15,51 @@
 #include <pthread.h>
 #include <sys/file.h>
 #include <unistd.h>
-#include <utlist.h>
 
 static struct hub *hub;
 static char endpoint[64];
 
-/* The workers that have the place of this test. */
-static struct worker {
+/* The worker that has the place of this test. */
+static struct {
     pthread_t thread;
     struct worker_args args;
     int stop[2];
-} workers[2];
-static unsigned worker_count; /* of them; 0: there is no place */
-static char *worker_place;
+} worker;
+static char *worker_place;                     /* NULL: no worker runs */
 static const struct backend_kind *worker_kind; /* NULL: "local" */
 
 static void *
-worker_main(void *worker)
+worker_main(void *args)
 {
     struct report report;
 
-    check(worker_run(&((struct worker *) worker)->args, &report) == DONE);
+    check(worker_run(args, &report) == DONE);
     return NULL;
 }
 
 static void
-workers_start(const char *place, unsigned count)
+worker_start(const char *place)
 {
     worker_place = memory_copy(place, strlen(place));
-    for (worker_count = 0; worker_count < count; worker_count++) {
-        struct worker *worker = &workers[worker_count];
-
-        check(pipe(worker->stop) == 0);
-        worker->args = (struct worker_args){ .server = endpoint,
-            .backup = "subject",
-            .kind = worker_kind ? worker_kind : backend_kind_find("local"),
-            .backend = { .name = "worker", .place = worker_place },
-            .stop = worker->stop[0] };
-        check(pthread_create(&worker->thread, NULL, worker_main, worker) == 0);
-    }
+    check(pipe(worker.stop) == 0);
+    worker.args = (struct worker_args){ .server = endpoint,
+        .backup = "subject",
+        .kind = worker_kind ? worker_kind : backend_kind_find("local"),
+        .backend = { .name = "worker", .place = worker_place },
+        .stop = worker.stop[0] };
+    check(pthread_create(&worker.thread, NULL, worker_main, &worker.args) == 0);
 }
 
 static void
-workers_end(void)
+worker_end(void)
 {
-    for (unsigned i = 0; i < worker_count; i++)
-        close(workers[i].stop[1]);
-    while (worker_count > 0) {
-        pthread_join(workers[--worker_count].thread, NULL);
-        close(workers[worker_count].stop[0]);
-    }
+    if (!worker_place)
+        return;
+    close(worker.stop[1]);
+    pthread_join(worker.thread, NULL);
+    close(worker.stop[0]);
     free(worker_place);
+    worker_place = NULL;
 }
 
 /* The one before may be gone only when this one is asked for. */
@@ -92,7 +85,7 @@ end_hub(void)
 }
 
 static void
-have_workers(struct backend_args *args, unsigned count)
+have_worker(struct backend_args *args)
 {
     struct report report;
 
@@ -107,22 +100,16 @@ have_workers(struct backend_args *args, unsigned count)
         atexit(end_hub); /* before czmq's and libcrypto's own, which are there by now */
     }
     check(hub);
-    if (worker_count > 0)
+    if (worker_place)
         return;
-    workers_start(args->place, count);
+    worker_start(args->place);
     await_worker(args);
-}
-
-static void
-have_worker(struct backend_args *args)
-{
-    have_workers(args, 1);
 }
 
 static void
 place_remove(const char *place)
 {
-    workers_end();
+    worker_end();
     folder_remove(place);
 }
 
@@ -132,105 +119,6 @@ static const struct subject subject = { .kind = "local",
     .place_remove = place_remove,
     .complete = have_worker,
     .steps = 200 };
-
-/* ---- two workers for one directory ------------------------------------------------------------ */
-
-static bool
-is_shared(const struct backend *backend)
-{
-    const struct seat *seat;
-    unsigned count = 0;
-
-    DL_FOREACH(backend->seats, seat)
-    {
-        count += seat->state == SERVES;
-    }
-    return count == 2;
-}
-
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    (void) lookup;
-    if (outcome != DONE)
-        fprintf(stderr, "%s\n", report->text);
-    check(outcome == DONE);
-}
-
-/* They know each other by the marker; which the tests, that know what is there, are not to find. */
-static enum outcome
-open_shared(struct backend **backend, const struct backend_args *args, struct report *report)
-{
-    struct lookup lookup = { .path = "/", .ended = on_looked };
-    char *marker = memory_print("%s" PLACE_MARKER, args->place);
-    const uint64_t until_ms = clock_ms() + 10000;
-    FILE *file = fopen(marker, "w");
-
-    check(file && fputs("this", file) >= 0 && fclose(file) == 0);
-    check(remote_kind.open(backend, args, report) == DONE);
-    remote_kind.lookup(*backend, &lookup);
-    while (!is_shared(*backend)) {
-        check(clock_ms() < until_ms);
-        poll(NULL, 0, 1);
-        remote_kind.turn(*backend);
-    }
-    check(unlink(marker) == 0);
-    free(marker);
-    return DONE;
-}
-
-static struct backend_kind shared_kind;
-
-static void
-have_two(struct backend_args *args)
-{
-    shared_kind = remote_kind;
-    shared_kind.open = open_shared;
-    have_workers(args, 2);
-}
-
-static const struct subject shared = { .kind = "local",
-    .wrapper = &shared_kind,
-    .place_new = folder_new_quick,
-    .place_remove = place_remove,
-    .complete = have_two,
-    .steps = 200 };
-
-static bool is_flushed;
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    (void) flush;
-    (void) report;
-    is_flushed = outcome == DONE;
-}
-
-/* The hub drops what is said to it: it would never answer. */
-static void
-a_flush_does_not_wait_for_a_worker_that_was_lost_on_trial(void)
-{
-    struct backend_args args = { .name = "subject", .place = folder_new_quick() };
-    struct flush flush = { on_flushed };
-    struct backend *backend;
-    struct report report;
-    struct seat *lost;
-    uint64_t until_ms;
-
-    have_two(&args);
-    check(open_shared(&backend, &args, &report) == DONE);
-    lost = backend->seats->next;
-    remote_say(backend, lost,
-        &(struct message){ .tag = UNMOUNT, .unmount = { view_of("subject") } }, NULL);
-    lost->state = ON_TRIAL;
-    check(crew_spares(backend, lost));
-    remote_kind.flush(backend, &flush);
-    for (until_ms = clock_ms() + 10000; !is_flushed; backend_turn(&remote_kind, backend))
-        check(clock_ms() < until_ms);
-    remote_kind.close(&backend);
-    place_remove(args.place);
-    free((char *) (uintptr_t) args.place);
-}
 
 /* ---- other programs ------------------------------------------------------------------------------ */
 
@@ -352,14 +240,10 @@ a_place_that_a_worker_could_not_open_is_opened_anew(void)
 
 /* ---- the contract --------------------------------------------------------------------------------- */
 
-#define SENTENCE(name, sentence)    \
-    static void name(void)          \
-    {                               \
-        contract_##name(&subject);  \
-    }                               \
-    static void name##_shared(void) \
-    {                               \
-        contract_##name(&shared);   \
+#define SENTENCE(name, sentence)   \
+    static void name(void)         \
+    {                              \
+        contract_##name(&subject); \
     }
 #include "tests/backends/support/contract.def"
 
@@ -368,10 +252,7 @@ static const struct test tests[] = {
     { "who is killed leaves no lock", who_is_killed_leaves_no_lock },
     { "a place that a worker could not open is opened anew",
         a_place_that_a_worker_could_not_open_is_opened_anew },
-    { "a flush does not wait for a worker that was lost on trial",
-        a_flush_does_not_wait_for_a_worker_that_was_lost_on_trial },
-#define SENTENCE(name, sentence) \
-    { sentence, name }, { "with two workers: " sentence, name##_shared },
+#define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
 };
 

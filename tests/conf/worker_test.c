@@ -48,6 +48,11 @@ what_is_wrong_is_said(void)
             "1: server_key: missing" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"remote\"}}",
             "2: backup.backend: a worker has the place itself" },
+        { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"s3\", \"s3\": {"
+          "\"bucket\": \"knarr\", \"region\": \"r\", \"access_key\": \"k\", \"secret_key\": "
+          "\"s\"}}}",
+            "2: backup.backend: a worker cannot have a bucket: configure the bucket at the "
+            "server" },
         { "{" SERVER ",\n\"sevrer\": 1, \"backup\": {\"name\": \"a\", " PLACE "}}", "2: sevrer: " },
     };
 

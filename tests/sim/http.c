@@ -16,7 +16,6 @@
 #include "tests/sim/service.h"
 #include "tests/sim/threads.h"
 #include "tests/sim/trace.h"
-#include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 
 #include <assert.h>
@@ -28,7 +27,7 @@
 
 #define NEVER UINT64_MAX
 
-enum { MS_NS = 1000000, LATE_MS = 4000, SEGMENT_BYTES = 1448 /* of TCP */ };
+enum { MS_NS = 1000000, LATE_MS = 4000 };
 
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
@@ -39,11 +38,9 @@ struct http {
 struct request {
     struct request *prev, *next;
     struct http *http; /* NULL: nobody waits for its end */
-    unsigned site;     /* who asked */
     struct http_call *call;
     struct asked asked;
     struct answer answer;
-    uint64_t sent_ns; /* later than it was begun, if who asks was frozen meanwhile */
     uint64_t done_ns; /* it is carried out; NEVER: it is not, or has been */
     uint64_t ends_ns;
     uint64_t until_ns; /* who asked waits no longer */
@@ -117,7 +114,7 @@ requests_end(bool surely)
 
     requests_pass();
     while ((request = next_done(NEVER - 1))) {
-        if (surely || (random_chance(&world->random, 500) && request->sent_ns <= sim_now_ns()))
+        if (surely || random_chance(&world->random, 500))
             carry_out(request);
         else
             request->done_ns = NEVER;
@@ -140,8 +137,6 @@ static void come_late(struct request *);
 static void
 give_up(struct request *request)
 {
-    if (request->sent_ns > sim_now_ns())
-        request->done_ns = NEVER;
     if (request->done_ns != NEVER) {
         request->ends_ns = sim_now_ns();
         if (random_chance(&world->random, 500))
@@ -150,19 +145,6 @@ give_up(struct request *request)
             request->done_ns = NEVER;
     }
     leave(request);
-}
-
-void
-requests_leave(unsigned site)
-{
-    struct request *request, *next;
-
-    requests_pass();
-    DL_FOREACH_SAFE(requests, request, next)
-    {
-        if (request->http && request->site == site)
-            give_up(request);
-    }
 }
 
 /* ---- what may go wrong ---------------------------------------------------------------------------- */
@@ -211,7 +193,6 @@ send_twice(struct request *request)
 
     asked_read(&first->asked, request->call);
     first->asked.came_ns = request->asked.came_ns;
-    first->site = request->site;
     first->ends_ns = request->ends_ns;
     first->until_ns = request->until_ns;
     come_late(first);
@@ -316,17 +297,13 @@ plan(struct request *request)
 {
     const struct device *device = sim_device(request->asked.place);
     const uint64_t own_ms = request->call->stall_ms;
-    const uint64_t sleeps_ns = is_change(request) ? workers_sleep() : 0;
-    const uint64_t now_ns = sim_now_ns() + sleeps_ns;
+    const uint64_t now_ns = sim_now_ns();
     const uint64_t stall_ms = own_ms > 0 ? own_ms : request->http->stall_ms;
     const bool is_bad = device->bad_until_ns > now_ns;
 
-    request->sent_ns = now_ns;
     request->until_ns = now_ns + stall_ms * MS_NS;
     request->done_ns = now_ns + way_ns();
     request->asked.came_ns = sim_date_ns() + request->done_ns - sim_now_ns();
-    if (request->asked.body.length > SEGMENT_BYTES) /* whoever was halted had sent its head */
-        request->asked.came_ns -= sleeps_ns;
     if (is_bad)
         request->done_ns += device->slow_ns;
     if (is_bad && device->hangs_until_ns > request->done_ns)
@@ -369,7 +346,6 @@ http_begin(struct http *http, struct http_call *call)
     call->got = 0;
     call->answer.length = 0;
     request->http = http;
-    request->site = sim_site();
     request->call = call;
     asked_read(&request->asked, call);
     if (is_change(request) && sim_disk_at_change)

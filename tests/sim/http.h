@@ -9,8 +9,6 @@
 
 /* What has been carried out by now, is. */
 void requests_pass(void);
-/* A machine has: what that had asked for may be carried out late, or never. */
-void requests_leave(unsigned site);
 /* The server has ended: what it had asked for is carried out now or never; all of it `surely` is. */
 void requests_end(bool surely);
 

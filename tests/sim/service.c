@@ -232,21 +232,12 @@ age_s(const struct asked *asked, const char *signed_at)
     return (int64_t) (asked->came_ns / 1000000000) - timegm(&parts);
 }
 
-/* A signature in the query says how long it is good; as long as services may understand that. */
 static const char *
 refusal(const struct asked *asked)
 {
-    char *signed_at = asked_value(asked, "X-Amz-Date"), *good_s;
-    const int64_t age = age_s(asked, signed_at ? signed_at : asked_header(asked, "x-amz-date"));
-    bool has_ended;
+    const int64_t age = age_s(asked, asked_header(asked, "x-amz-date"));
 
-    if (!signed_at)
-        return age > SKEW_MAX_S || age < -SKEW_MAX_S ? "RequestTimeTooSkewed" : NULL;
-    good_s = asked_value(asked, "X-Amz-Expires");
-    has_ended = age > strtol(good_s, NULL, 10);
-    free(signed_at);
-    free(good_s);
-    return has_ended ? "AccessDenied" : NULL;
+    return age > SKEW_MAX_S || age < -SKEW_MAX_S ? "RequestTimeTooSkewed" : NULL;
 }
 
 void

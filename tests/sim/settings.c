@@ -235,6 +235,7 @@ choose_stores(struct settings *s, uint64_t seed)
     if (!random_chance(&random, 200))
         return;
     s->in_buckets = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
+    s->far &= ~s->in_buckets; /* the server drives a bucket itself */
     choose_service(s, &random);
 }
 
@@ -276,14 +277,13 @@ settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
 }
 
 static void
-choose_crews(struct settings *s, uint64_t seed)
+choose_second_workers(struct settings *s, uint64_t seed)
 {
     struct random random;
 
     random_seed(&random, seed, 'D');
     if (random_chance(&random, 300))
-        s->shared = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & s->far &
-            ~s->in_buckets;
+        s->shared = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & s->far;
 }
 
 void
@@ -300,7 +300,7 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
     choose_memory(s, seed);
     choose_workers(s, seed, workers_per_mille);
     choose_stores(s, seed);
-    choose_crews(s, seed);
+    choose_second_workers(s, seed);
 }
 
 /* In a bucket it would wait for answers, and nobody is there yet to bring them. */

@@ -45,8 +45,8 @@ struct settings {
     bool packs;          /* what is said to workers */
     uint64_t far_ns;     /* how long that takes, about */
     uint64_t far_rate;   /* bytes a second that it may take; 0: any */
-    unsigned shared;     /* likewise: two workers of one machine have its directory */
-    unsigned in_buckets; /* likewise: an object store has it; if it is far, too, for two workers */
+    unsigned shared;     /* likewise: a second worker waits to take over its directory */
+    unsigned in_buckets; /* likewise: an object store has it */
     uint64_t answer_ns;  /* of that, about */
     unsigned slips;      /* a bit for each kind that happens there */
     uint64_t slips_per_mille, page_keys, stall_ms, connections;
@@ -101,8 +101,8 @@ bool settings_may_lack(const struct settings *, unsigned place);
 
 /* settings_conf.c: the server's configuration, as text; free() it. */
 char *settings_conf(const struct settings *);
-/* And where a bucket is; `asker` tells processes apart, which know nothing of each other. */
-char *settings_bucket_conf(const struct settings *, unsigned backup, unsigned asker);
+/* And where a bucket is. */
+char *settings_bucket_conf(const struct settings *, unsigned backup);
 void settings_print(const struct settings *, FILE *);
 
 #endif

@@ -28,14 +28,14 @@ redirects_conf(const struct settings *s)
 }
 
 char *
-settings_bucket_conf(const struct settings *s, unsigned backup, unsigned asker)
+settings_bucket_conf(const struct settings *s, unsigned backup)
 {
-    return memory_print("\"backend\": \"s3\", \"s3\": {\"endpoint\": \"http://store%u\", "
+    return memory_print("\"backend\": \"s3\", \"s3\": {\"endpoint\": \"http://store0\", "
                         "\"bucket\": \"b%u\", \"prefix\": \"" OBJECTS_PREFIX "\", "
                         "\"access_key\": \"key\", \"secret_key\": \"secret\", "
                         "\"stall_ms\": %" PRIu64 ", \"connections\": %" PRIu64
                         ", \"disable_batch_delete\": %s, \"directory_marker_mode\": \"%s\"}",
-        asker, backup, s->stall_ms, s->connections, s->deletes_singly ? "true" : "false",
+        backup, s->stall_ms, s->connections, s->deletes_singly ? "true" : "false",
         s->fills_markers ? "nonempty" : "empty");
 }
 
@@ -49,7 +49,7 @@ place_conf(const struct settings *s, unsigned backup)
     if (settings_is_far(s, backup))
         return memory_print("\"backend\": \"remote\"");
     if (settings_is_in_bucket(s, backup))
-        return settings_bucket_conf(s, backup, 0);
+        return settings_bucket_conf(s, backup);
     return memory_print("\"backend\": \"local\", \"local\": {\"local_dir\": \"/d%u/copy\"}",
         backup);
 }
@@ -106,7 +106,7 @@ settings_conf(const struct settings *s)
 {
     char *items = backups_conf(s), *redirects = redirects_conf(s), *sizes = sizes_conf(s);
     char *text, *acks;
-    char *primary = settings_is_in_bucket(s, 0) ? settings_bucket_conf(s, 0, 0)
+    char *primary = settings_is_in_bucket(s, 0) ? settings_bucket_conf(s, 0)
                                                 : memory_print("\"backend\": \"local\"");
 
     acks = s->is_sync

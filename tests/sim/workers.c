@@ -1,11 +1,8 @@
 #include "tests/sim/workers.h"
 
 #include "actors/worker.h"
-#include "base/memory.h"
-#include "conf/conf.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/disk.h"
-#include "tests/sim/http.h"
 #include "tests/sim/network.h"
 #include "tests/sim/sockets.h"
 #include "tests/sim/trace.h"
@@ -15,56 +12,27 @@
 #include <inttypes.h>
 #include <poll.h>
 
-enum { MS_NS = 1000000, AGAIN_MS = 1000, CHANGES_MAX = 12, GIVEN_UP_MS = 15000 };
+enum { MS_NS = 1000000, AGAIN_MS = 1000, CHANGES_MAX = 12 };
 
 static struct {
     char name[8], place[16];
     uint64_t changes_left; /* until it ends; 0: nobody has planned that */
     bool is_cut;           /* then: the power, and not only the program */
     uint64_t starts_ms;    /* later, after that */
-    uint64_t sleeps_ms;    /* before it sends its next change; 0: nobody has planned that */
-    uint64_t asleep_until_ns;
-    zsock_t *ear, *stop; /* something in `stop` has the program end by itself */
+    zsock_t *ear, *stop;   /* something in `stop` has the program end by itself */
 } workers[SITES_MAX];
 
-/* A bucket may have another worker, on a machine of its own, and a directory one beside the first. */
+/* A directory may have a second worker on the same machine, which waits for the first to fail. */
 static unsigned
 backup_of(unsigned site)
 {
     return site > SCRIPT_BACKUPS_MAX ? site - SCRIPT_BACKUPS_MAX : site;
 }
 
-/* As the worker's own configuration has it. */
-static struct bucket *
-read_bucket(unsigned backup)
-{
-    static unsigned askers;
-    char *place = settings_bucket_conf(&world->settings, backup, ++askers);
-    char *text = memory_print("{\"storage\": {\"workspace\": \"/d0/data\", \"agfs\": {"
-                              "\"backend\": \"local\", \"backups\": {\"items\": ["
-                              "{\"name\": \"b%u\", %s}]}}}}",
-        backup, place);
-    struct conf_problems problems = { 0 };
-    struct bucket *bucket;
-    struct conf *conf;
-
-    if (conf_parse(&conf, text, strlen(text), "worker", &problems) != DONE)
-        abort();
-    bucket = bucket_hold(conf->backups[0].bucket);
-    bucket->part_bytes = bucket->copy_bytes = world->settings.part_bytes; /* as parts.c has it */
-    conf_problems_free(&problems);
-    conf_free(&conf);
-    free(place);
-    free(text);
-    return bucket;
-}
-
 static bool
 has_two(unsigned backup)
 {
-    return settings_is_far(&world->settings, backup) &&
-        (settings_is_in_bucket(&world->settings, backup) ||
-            settings_is_shared(&world->settings, backup));
+    return settings_is_shared(&world->settings, backup);
 }
 
 /* One of two may be told to end. */
@@ -89,10 +57,6 @@ serve_once(unsigned site)
     };
     struct report report = { CAUSE_NONE, "" };
 
-    if (settings_is_in_bucket(&world->settings, backup_of(site))) {
-        args.kind = backend_kind_find("s3");
-        args.backend.bucket = read_bucket(backup_of(site));
-    }
     if (has_two(backup_of(site)))
         prepare_to_leave(site, &args);
     sim_trace("the worker of %s starts", args.backup);
@@ -100,7 +64,6 @@ serve_once(unsigned site)
     sim_trace("the worker of %s ended: %s", args.backup, report.text);
     zsock_destroy(&workers[site].stop);
     zsock_destroy(&workers[site].ear);
-    bucket_free(&args.backend.bucket);
 }
 
 static void
@@ -149,10 +112,8 @@ workers_calm(void)
     for (unsigned i = 1; i < SITES_MAX; i++) {
         sim_far_part(i, 0);
         sim_far_delay(i, MS_NS);
-        if (workers[i].asleep_until_ns <= sim_now_ns()) /* else others have its work soon */
-            sim_site_freeze(i, 0);
+        sim_site_freeze(i, 0);
         workers[i].changes_left = 0;
-        workers[i].sleeps_ms = 0;
     }
 }
 
@@ -194,13 +155,6 @@ workers_disturb_machine(uint64_t chance, uint64_t lasts_ms)
 
     if (site == 0)
         return;
-    if (chance % 3 == 0 && settings_is_in_bucket(&world->settings, backup_of(site)) &&
-        chance / 3 % 2 == 0) {
-        workers[site].sleeps_ms = GIVEN_UP_MS + lasts_ms; /* others have begun by then */
-        return;
-    }
-    if (chance % 3 == 0 && workers[site].asleep_until_ns > sim_now_ns())
-        return; /* it is frozen already */
     if (chance % 3 == 0) {
         sim_trace("b%u: the worker is frozen for %" PRIu64 " ms", site, lasts_ms);
         sim_site_freeze(site, sim_now_ns() + lasts_ms * MS_NS);
@@ -217,21 +171,6 @@ workers_disturb_machine(uint64_t chance, uint64_t lasts_ms)
     workers[site].changes_left = 1 + chance / 3 % CHANGES_MAX;
 }
 
-uint64_t
-workers_sleep(void)
-{
-    const unsigned site = sim_site();
-    const uint64_t ms = workers[site].sleeps_ms;
-
-    if (ms == 0)
-        return 0;
-    sim_trace("b%u: the worker is frozen for %" PRIu64 " ms, before that is sent", site, ms);
-    workers[site].sleeps_ms = 0;
-    workers[site].asleep_until_ns = sim_now_ns() + ms * MS_NS;
-    sim_site_freeze(site, workers[site].asleep_until_ns);
-    return ms * MS_NS;
-}
-
 void
 workers_change(void)
 {
@@ -242,14 +181,11 @@ workers_change(void)
     sim_trace("b%u: %s", site, workers[site].is_cut ? "POWER CUT" : "KILL");
     sim_site_end(site);
     sim_far_end(site, !workers[site].is_cut);
-    requests_leave(site);
     workers[site].stop = NULL;
-    if (!settings_is_in_bucket(&world->settings, backup_of(site))) {
-        sim_disk_release(site);
-        if (workers[site].is_cut) {
-            sim_disk_cut(site);
-            world->is_damaged = true;
-        }
+    sim_disk_release(site);
+    if (workers[site].is_cut) {
+        sim_disk_cut(site);
+        world->is_damaged = true;
     }
     start(site, random_below(&world->random, 10 * AGAIN_MS));
     sim_thread_yield();

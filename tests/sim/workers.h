@@ -21,11 +21,6 @@ void workers_calm(void);  /* nothing happens to them any more */
 void workers_disturb_network(uint64_t chance, uint64_t lasts_ms);
 void workers_disturb_machine(uint64_t chance, uint64_t lasts_ms);
 
-/*
- * Who asks a service for a change may be frozen when it is decided, and before it is sent: for how long, in ns.
- */
-uint64_t workers_sleep(void);
-
 /* A disk is about to be changed: the machine whose turn it is may end here, and then this does not return. */
 void workers_change(void);
 

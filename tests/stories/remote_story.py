@@ -151,6 +151,46 @@ def frozen_and_replaced(place):
         time.sleep(0.05)
 
 
+def frozen_in_a_rename(place):
+    """The successor changes nothing until the frozen worker has finished its rename, or is killed."""
+    place.configure([FAR])
+    place.start()
+    for end in (signal.SIGCONT, signal.SIGKILL):
+        first = Worker(place, environment={"KNARR_FAULT": "call=rename path=/resources/f when=1 do=freeze"})
+        place.write(ROOT + "a", str(end), "--wait")
+        frozen = place.said().count("fault: freeze")
+        second = Worker(place, name="other")
+        for i in range(20):
+            place.write(ROOT + "f%d" % i, "during %d" % end)
+        until(lambda: place.said().count("fault: freeze") > frozen, "the first worker is frozen")
+        until(lambda: "a worker that was lost" in place.status("far").get("reason", ""), "the second worker waits")
+        for i in range(20):
+            place.write(ROOT + "f%d" % i, "after %d" % end)
+        first.process.send_signal(end)
+        place.in_sync()
+        equal(place)
+        time.sleep(1)
+        equal(place)
+        first.stop(signal.SIGKILL)
+        same(second.stop(), 0)
+
+
+def second_worker(place):
+    """Both logs name the conflict.  The second worker gets the backup when the first worker ends."""
+    place.configure([FAR])
+    place.start()
+    first = Worker(place)
+    place.write(ROOT + "a", "1", "--wait")
+    Worker(place, name="other")
+    until(lambda: "another worker has this backup" in place.said(), "the second worker is refused")
+    has(place.said(), "second_worker backup=far")
+    place.write(ROOT + "b", "2", "--wait")
+    same(first.stop(), 0)
+    place.write(ROOT + "c", "3")
+    place.in_sync()
+    equal(place)
+
+
 def sealed(place):
     """Encrypted before it leaves: the worker has no key, and there is no plain text at its place."""
     configure(place, {**FAR, "operations": [{"operation": "read", "priority": 1},
@@ -902,6 +942,8 @@ if __name__ == "__main__":
         ("a worker that is away costs nobody anything", away),
         ("kill -9 of the worker and of the server loses nothing", killed),
         ("a worker that was frozen does nothing behind anybody's back", frozen_and_replaced),
+        ("a worker that is frozen in a rename delays its successor, and harms no file", frozen_in_a_rename),
+        ("a second worker is refused until the first worker ends", second_worker),
         ("a worker needs no keys of encrypted files", sealed),
         ("a backup becomes a worker's, and another one gets it with an empty place", moved_and_replaced),
         ("a worker whose disk is not mounted gets nothing", not_mounted),

@@ -11,7 +11,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from encryption_story import configure, put
 from proxy import Proxy
-from remote_story import FAR, Worker
 from s3_story import MIB, ROOT, content, not_sent_again, notes, on, store
 from services import Ceph, Swift
 from support import PATIENCE_SECONDS, backup, has, main, same, until
@@ -42,17 +41,6 @@ def labelled(place, service):
             place.in_sync()
         found = labels(service, name)
         same((found["knarr-seq"], found["knarr-xxh3"], found["knarr-part-bytes"]), told, name)
-
-
-def labelled_far_away(place, service):
-    """A worker puts them there with what the server knows of them."""
-    place.configure([FAR])
-    place.start()
-    Worker(place, backup=store(service, "far", s3=PARTS))
-    receipt = json.loads(place.knarr("put", "-", ROOT + "large", "--wait", "--json", stdin=os.urandom(12 * MIB)))
-    found = labels(service, "large")
-    same((found["knarr-seq"], found["knarr-xxh3"]), (str(receipt["seq"]), receipt["hash"]))
-    has(place.knarr("verify", "--content"), "far: 1 files, 0 missing, 0 extra, 0 different")
 
 
 def misnamed(place, service):
@@ -219,7 +207,6 @@ def left_uploads(place, service):
 stories = [
     ("each object says which change made it, and its hash", on(Ceph, labelled)),
     ("and so in a store of other people's making", on(Swift, labelled)),
-    ("and so where a worker has the store", on(Ceph, labelled_far_away)),
     ("no object says a hash that it has not", on(Ceph, misnamed)),
     ("nor that of what was encrypted", on(Ceph, sealed)),
     ("verify names what is missing, too much, or different", on(Ceph, compared)),

@@ -26,7 +26,7 @@ directory_of(const struct mount *mount)
 }
 
 static enum outcome
-begin(struct mount *mount, int directory)
+take_lock(struct mount *mount, int directory)
 {
     if (mount->args.is_reader)
         return DONE;
@@ -38,32 +38,15 @@ begin(struct mount *mount, int directory)
         mount->args.place);
 }
 
-static enum outcome
-join(struct mount *mount, int directory)
-{
-    if (disk->lock(directory, LOCK_EX) == 0) {
-        disk->lock(directory, LOCK_UN);
-        return report_set(&mount->down, RETRY, CAUSE_NOT_FOUND,
-            "the others have another directory than %.200s", mount->args.place);
-    }
-    if (disk->lock(directory, LOCK_SH) != 0)
-        return report_set(&mount->down, RETRY, CAUSE_BUSY, "another process has %.200s",
-            mount->args.place);
-    if (mount->args.is_reader)
-        disk->lock(directory, LOCK_UN);
-    return DONE;
-}
-
 void
-share_begin(struct mount *mount, const struct message_mount *m)
+lock_begin(struct mount *mount, const struct message_mount *m)
 {
-    mount->joins = m->worker != 0;
     mount->is_beside = m->beside;
     mount->patient_ms = clock_ms() + PATIENCE_MS;
 }
 
 void
-share_leave(struct mount *mount)
+lock_release(struct mount *mount)
 {
     const int directory = directory_of(mount);
 
@@ -73,25 +56,26 @@ share_leave(struct mount *mount)
 }
 
 bool
-share_waits(struct mount *mount)
+lock_waits(struct mount *mount)
 {
     int directory;
 
-    if (mount->is_up || !mount->backend)
+    if (mount->is_up)
         return false;
     directory = directory_of(mount);
-    mount->is_up =
-        directory < 0 || (mount->joins ? join(mount, directory) : begin(mount, directory)) == DONE;
+    mount->is_up = directory < 0 || take_lock(mount, directory) == DONE;
+    if (mount->is_up && kind_of(mount)->forget) /* another worker may have renamed directories */
+        kind_of(mount)->forget(mount->backend);
     if (mount->is_up &&
         !worker_may_work(mount->worker)) { /* others may have been there before it */
-        share_leave(mount);
+        lock_release(mount);
         return true;
     }
     return !mount->is_up && clock_ms() < mount->patient_ms;
 }
 
 enum outcome
-share_look(const struct worker_args *args, bool *has_locks, struct report *report)
+lock_check(const struct worker_args *args, struct report *report)
 {
     struct backend_args shared = args->backend;
     struct backend *backend;
@@ -109,8 +93,7 @@ share_look(const struct worker_args *args, bool *has_locks, struct report *repor
     if (outcome != DONE)
         return outcome;
     directory = args->kind->directory ? args->kind->directory(backend) : -1;
-    *has_locks = directory >= 0;
-    if (*has_locks && disk->lock(directory, LOCK_SH) != 0)
+    if (directory >= 0 && disk->lock(directory, LOCK_SH) != 0)
         outcome =
             report_set(report, RETRY, CAUSE_BUSY, "another process has %s", args->backend.place);
     args->kind->close(&backend);
