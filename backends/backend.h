@@ -216,14 +216,6 @@ is_sealing(const struct sealed_args *args)
     return args->keys && !args->is_plain;
 }
 
-/* Whose the place is that a handle works at, where it may be another process's by now. */
-struct landlord {
-    bool (*still_lets)(struct landlord *);
-};
-
-/* What is decided while it is ours may be done so much later, and no more: a place that cannot be locked refuses it. */
-enum { CHANGE_GOOD_MS = 5000 };
-
 /* The arguments of open(): strings from the configuration, already validated. */
 struct backend_args {
     const char *name;   /* for reports: the backup's name or "primary" */
@@ -232,9 +224,8 @@ struct backend_args {
     bool is_reader;     /* only lookup, read and list will be called */
     bool is_trial;      /* only inspect: open() leaves no files and removes no files */
     bool is_careless;   /* durability "process": flush need not reach the disk */
-    bool is_shared;     /* other processes may change other paths of the place */
-    struct landlord *landlord; /* asked before each change of such a place; NULL: it is ours */
-    bool is_primary; /* backups copy this place: a failed change must not take effect later */
+    bool is_shared;     /* local, at a worker: other handles may have unfinished files there */
+    bool is_primary;    /* backups copy this place: a failed change must not take effect later */
     /*
      * After a power cut, a replaced file has the complete flushed content or the complete new
      * content. A file that was created, or removed and created again, since the last flush may be
@@ -298,12 +289,6 @@ struct backend_kind {
 
     /* Another process may have changed the place: drop cached directories.  NULL: there is no cache. */
     void (*forget)(struct backend *);
-
-    /*
-     * So long something may still be done at this place that handles of this landlord had begun when they
-     * were closed; 0, or NULL: nothing.
-     */
-    uint64_t (*settles_ms)(const struct backend_args *, const struct landlord *);
 
     /* NULL with ENDS_AT_ONCE. watch() names the events to poll for; turn() handles the events. */
     int (*watch)(struct backend *, struct pollfd *, int limit, int *timeout_ms);

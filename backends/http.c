@@ -1,7 +1,6 @@
 #include "backends/http.h"
 
 #include "base/clock.h"
-#include "base/fault.h"
 
 #include <assert.h>
 #include <curl/curl.h>
@@ -165,8 +164,6 @@ on_sending(void *context, char *to, char *from, int to_port, int from_port)
 
     (void) to, (void) from, (void) to_port, (void) from_port;
     transfer->call->sent++;
-    if (transfer->call->method != HTTP_GET && transfer->call->method != HTTP_HEAD)
-        fault_point("sending");
     return CURL_PREREQFUNC_OK;
 }
 

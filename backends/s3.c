@@ -42,8 +42,6 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
                                                             : FIRST_WINDOW;
     self->random = clock_ns() | 1;
     self->opened_ns = clock_wall_ns();
-    self->is_shared = args->is_shared;
-    self->landlord = args->landlord;
     self->is_sealed = is_sealing(&args->sealed);
     self->is_primary = args->is_primary;
     self->claims = claims_new();
@@ -169,7 +167,6 @@ const struct backend_kind backend_s3 = {
     .read = s3_read,
     .list = s3_list,
     .space = s3_space,
-    .settles_ms = doubts_settle_ms,
     .watch = s3_watch,
     .turn = s3_turn,
 };

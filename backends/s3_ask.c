@@ -31,7 +31,6 @@ enum {
     BACKOFF_MS = 50,
     LATER_MAX_S = 300, /* limit for Retry-After */
     ANSWER_MAX = 16 << 20,
-    NOT_OURS_MS = 1000,          /* by then whoever knows it has closed this handle */
     WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
 };
 
@@ -106,7 +105,8 @@ path_of(const struct backend *self, const struct ask *ask)
 
 /* A signature in the headers is valid for some minutes. */
 static void
-sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing)
+sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing,
+    const char *session_token)
 {
     char time[S3_TIME_BYTES], *authorization;
 
@@ -116,29 +116,13 @@ sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *sig
         s3_hash(ask->body, ask->hash);
     ask_header(ask, "x-amz-content-sha256", "%s", ask->hash);
     ask_header(ask, "x-amz-date", "%s", time);
-    if (signing->session_token)
-        ask_header(ask, "x-amz-security-token", "%s", signing->session_token);
+    if (session_token)
+        ask_header(ask, "x-amz-security-token", "%s", session_token);
     signing->headers = ask->headers;
     signing->header_count = ask->header_count;
     authorization = s3_authorization(signing);
     ask_header(ask, "authorization", "%s", authorization);
     free(authorization);
-}
-
-/* A signature in the query does not cover the body. */
-static char *
-sign_query(struct ask *ask, struct s3_signing *signing)
-{
-    char hash[S3_MD5_BASE64_BYTES];
-
-    if (ask->method == HTTP_PUT && ask->body.length > 0) {
-        s3_md5_base64(ask->body, hash);
-        drop_header(ask, "content-md5");
-        ask_header(ask, "content-md5", "%s", hash);
-    }
-    signing->headers = ask->headers;
-    signing->header_count = ask->header_count;
-    return fence_sign(ask, signing);
 }
 
 /* Every attempt is signed again. */
@@ -150,28 +134,23 @@ write_request(struct backend *self, struct ask *ask)
         0 };
     const struct identity *identity = bucket->access_key ? &own : &self->identity;
     const char *scheme = strncmp(bucket->server, "https", 5) == 0 ? "https" : "http";
-    char *path = path_of(self, ask), *signed_query = NULL;
+    char *path = path_of(self, ask);
     struct s3_signing signing = { .method = http_methods[ask->method],
         .path = path,
         .query = ask->query ? ask->query : "",
         .region = bucket->region,
         .access_key = identity->access_key,
-        .secret_key = identity->secret_key,
-        .session_token = identity->session_token };
+        .secret_key = identity->secret_key };
 
     ask->identity_number = self->identity_number;
     ask->skew_s = self->skew_s;
     ask_header(ask, "host", "%s", self->host);
-    if (fence_concerns(self, ask))
-        signing.query = signed_query = sign_query(ask, &signing);
-    else
-        sign_headers(self, ask, &signing);
+    sign_headers(self, ask, &signing, identity->session_token);
     ask->lines = memory_new((ask->header_count + 1) * sizeof *ask->lines);
     for (size_t i = 0; i < ask->header_count; i++)
         ask->lines[i] = memory_print("%s: %s", ask->headers[i].name, ask->headers[i].value);
     ask->url = memory_print("%s://%s%s%s%s", scheme, self->host, path, *signing.query ? "?" : "",
         signing.query);
-    free(signed_query);
     free(path);
 }
 
@@ -278,9 +257,7 @@ tell(struct ask *ask, enum outcome outcome, const struct report *report)
 static bool
 repeats(struct backend *self, struct ask *ask, const struct refusal *refusal)
 {
-    if (fence_signs_anew(self, ask) && may_repeat(self, ask, 0)) {
-        rest(self, ask, 0);
-    } else if (identity_refused(self, ask, refusal) && may_repeat(self, ask, 0)) {
+    if (identity_refused(self, ask, refusal) && may_repeat(self, ask, 0)) {
         rest(self, ask, 0);
     } else if ((refusal->how & SKEWED) && refusal_sets_clock(self, ask) &&
         may_repeat(self, ask, 0)) {
@@ -305,8 +282,6 @@ on_ended(struct http_call *call, enum outcome outcome, const struct report *repo
     self->running_count--;
     ask->tries++;
     doubt_lost(self, ask, outcome);
-    if (ask->http.status > 0)
-        fence_hear(self, ask);
     if (outcome == RETRY && may_repeat(self, ask, COST_OF_SILENCE)) {
         rest(self, ask, wait_ms(self, ask));
         return;
@@ -334,11 +309,6 @@ static void
 run(struct backend *self, struct ask *ask)
 {
     forget_try(ask);
-    ask->begun_ms = clock_awake_ms();
-    if (fence_concerns(self, ask) && !fence_enter(self, ask)) {
-        rest(self, ask, NOT_OURS_MS);
-        return;
-    }
     write_request(self, ask);
     ask->state = ASK_RUNNING;
     ask->number = ++self->last_number;

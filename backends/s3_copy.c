@@ -12,8 +12,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { MIB = 1 << 20, SHORT_BYTES = 16 * MIB /* copied quickly */ };
-
 static void copy_next(struct copy *);
 static void copy_whole(struct copy *);
 
@@ -363,23 +361,11 @@ on_source(struct ask *ask, enum outcome outcome, const struct report *report)
 
 /* ---- beginning and end ---------------------------------------------------------------------- */
 
-/*
- * A worker's copy must not come to its end when others have its paths (s3_fence.c).  So what takes long makes
- * parts, two at least, and a short request an object of them.
- */
-static uint64_t
-part_bytes_of(const struct backend *self, uint64_t size)
-{
-    const uint64_t half = (size / 2 / MIB + 1) * MIB, most = self->bucket->copy_bytes;
-
-    return self->landlord && size > SHORT_BYTES && half < most ? half : most;
-}
-
 void
 copy_begin(struct backend *self, struct copy *copy)
 {
     copy->place = self;
-    copy->part_bytes = part_bytes_of(self, copy->size);
+    copy->part_bytes = self->bucket->copy_bytes;
     if (copy->size <= copy->part_bytes) {
         copy_whole(copy);
     } else if (copy->has_label) {
@@ -401,9 +387,6 @@ copy_end(struct copy *copy)
             query_of("uploadId", copy->upload, (char *) NULL));
     if (copy->note_key)
         ask_aside(copy->place, HTTP_DELETE, copy->note_key, NULL);
-    if (copy->takes_source)
-        ask_aside(copy->place, HTTP_DELETE, copy->from, NULL);
-    copy->takes_source = false;
     for (unsigned i = 0; i < LABELS; i++)
         copy_relabel(copy, i, NULL);
     free(copy->from);

@@ -17,11 +17,10 @@ struct doubt {
     char key[];
 };
 
-/* The doubts of a bucket, shared by all handles of one landlord, including future handles. */
+/* The doubts of a bucket, shared by all handles, including future handles. */
 struct place {
     struct place *next;
     struct bucket *bucket;
-    const struct landlord *landlord;
     struct doubt *doubts;
 };
 
@@ -30,13 +29,13 @@ static pthread_mutex_t places_guard = PTHREAD_MUTEX_INITIALIZER;
 
 /* The caller holds places_guard. */
 static struct place *
-find(const struct bucket *bucket, const struct landlord *landlord)
+find(const struct bucket *bucket)
 {
     struct place *place;
 
     LL_FOREACH(places, place)
     {
-        if (place->landlord == landlord && strcmp(place->bucket->server, bucket->server) == 0 &&
+        if (strcmp(place->bucket->server, bucket->server) == 0 &&
             strcmp(place->bucket->name, bucket->name) == 0 &&
             strcmp(place->bucket->prefix, bucket->prefix) == 0)
             break;
@@ -47,12 +46,11 @@ find(const struct bucket *bucket, const struct landlord *landlord)
 static struct place *
 place_of(struct backend *self)
 {
-    struct place *place = find(self->bucket, self->landlord);
+    struct place *place = find(self->bucket);
 
     if (!place) {
         place = memory_new(sizeof *place);
         place->bucket = bucket_hold(self->bucket);
-        place->landlord = self->landlord;
         LL_PREPEND(places, place);
     }
     return place;
@@ -133,23 +131,6 @@ doubt_given_up(struct backend *self, const struct ask *ask)
         add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }
 
-uint64_t
-doubts_settle_ms(const struct backend_args *args, const struct landlord *landlord)
-{
-    const uint64_t now_ms = clock_ms();
-    uint64_t until_ms = now_ms;
-    const struct doubt *doubt;
-    const struct place *place;
-
-    pthread_mutex_lock(&places_guard);
-    place = find(args->bucket, landlord);
-    for (doubt = place ? place->doubts : NULL; doubt; doubt = doubt->hh.next)
-        if (doubt->until_ms > until_ms)
-            until_ms = doubt->until_ms;
-    pthread_mutex_unlock(&places_guard);
-    return until_ms - now_ms;
-}
-
 /* The keys are equal, or one key is below the other. */
 static bool
 keys_meet(const char *a, const char *b)
@@ -191,7 +172,7 @@ doubt_of(struct backend *self, const char *key)
     struct place *place;
 
     pthread_mutex_lock(&places_guard);
-    place = find(self->bucket, self->landlord);
+    place = find(self->bucket);
     if (place && !forget_old(place))
         place = NULL;
     for (doubt = place ? place->doubts : NULL; doubt; doubt = doubt->hh.next)

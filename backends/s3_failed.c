@@ -3,9 +3,8 @@
  *
  * A change with an unanswered request may still be executed, for some seconds or for the duration
  * of a copy. On a backup this is harmless: the wanted state is sent again and arrives later. But
- * after a failed change on the primary, the backups copy the primary's current state. And in a
- * bucket with several workers, another worker may get the path next. So in these cases the failure
- * is reported only when the state is certain.
+ * after a failed change on the primary, the backups copy the primary's current state. So there the
+ * failure is reported only when the state is certain.
  */
 #include "backends/s3_internal.h"
 

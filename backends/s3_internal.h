@@ -8,7 +8,6 @@
  *     s3_key.c      maps paths to object keys
  *     s3_identity.c credentials
  *     s3_ask.c      one request, with retries
- *     s3_fence.c    what must not come late
  *     s3_answer.c   interprets error responses
  *     s3_aside.c    background requests
  *     s3_right.c    names the permission that a refused request needs
@@ -19,7 +18,6 @@
  *     s3_failed.c   failed changes that may still take effect
  *     s3_put.c      PUT, as a single request or a multipart upload
  *     s3_upload.c   multipart uploads
- *     s3_stage.c    what a worker puts, lest it comes late
  *     s3_describe.c object metadata
  *     s3_tidy.c     removes garbage
  *     s3_stale.c    aborts abandoned uploads
@@ -100,21 +98,11 @@ struct backend {
     uint64_t random;
     uint64_t losses; /* requests without a response, which may still take effect */
 
-    /* s3_fence.c */
-    struct landlord *landlord; /* or NULL */
-    bool knows_time;           /* the service's */
-    int64_t ahead_ms; /* it is at least so much ahead of clock_awake_ms(); since the epoch */
-    int64_t heard_ms; /* when it was last told */
-    int64_t spread_ms, spread_before_ms; /* so much do its clocks differ, now and lately */
-    int64_t spread_until_ms;             /* when the one becomes the other */
-    int64_t unsure_until_ms;             /* until then nobody knows whose the place is */
-
     struct aside *asides;
 
     struct folder *folders;
     struct claims *claims; /* locks on the paths of changes */
     struct task *tasks;
-    bool is_shared; /* with workers that do not know them */
     bool is_primary;
     struct failed *failed; /* s3_failed.c */
     struct tag *tags;      /* s3_tag.c */
@@ -198,13 +186,10 @@ struct ask {
     char hash[S3_HASH_BYTES];
     unsigned identity_number; /* used to sign this attempt */
     int64_t skew_s;           /* used to sign this attempt */
-    uint64_t begun_ms;        /* start of this attempt; clock_awake_ms() */
-    int64_t signed_s;         /* the time in its signature, if that ends soon */
     uint64_t number;          /* of this attempt */
     unsigned tries, lost_tries;
     unsigned blanks;   /* empty pages of a listing; see listed_goes_on() */
     bool is_of_folder; /* sent by s3_folder.c; possibly no change waits for the result */
-    bool is_staged;    /* it makes nothing that anybody would find: see s3_stage.c */
     enum { ASK_IDLE, ASK_WAITING, ASK_RUNNING, ASK_RESTING } state;
 };
 
@@ -216,18 +201,6 @@ void ask_end(struct ask *);
 struct view ask_answer(const struct ask *); /* the response body, unless `into` is set */
 /* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
 void ask_patiently(const struct backend *, struct ask *, uint64_t bytes);
-
-/* s3_fence.c: it is signed so that it cannot come late. */
-bool fence_concerns(const struct backend *, const struct ask *);
-bool fence_enter(struct backend *, struct ask *); /* false: the place may be another one's */
-char *fence_sign(const struct ask *, struct s3_signing *); /* its query; free it */
-void fence_hear(struct backend *, const struct ask *);     /* any answer: it tells the time */
-/* It was refused because it came late, and another try may be quicker. */
-bool fence_signs_anew(const struct backend *, const struct ask *);
-/* May what changes something have so long a body? */
-bool fence_lets_body(const struct backend *, size_t length);
-/* May the upload of a file end with the names of so many parts? */
-bool fence_lets_parts(const struct backend *, uint64_t count);
 
 /* s3_aside.c: background requests, whose result is ignored. */
 void ask_aside(struct backend *, enum http_method, const char *key, char *take_query);
@@ -328,7 +301,6 @@ struct copy {
     char *from, *to;
     char *tag;         /* ETag of the source, to avoid copying a newer version; or NULL */
     bool is_looked_at; /* a HEAD confirmed the ETag; the service need not compare */
-    bool takes_source; /* delete the source at the end */
     uint64_t size;
     bool has_label; /* else the copy inherits the source's metadata */
     char *label[LABELS];
@@ -399,16 +371,6 @@ char *note_key(const struct backend *, const char *key, const char *what);
 /* Parse a note: returns the upload id and the object's key, or NULL if invalid. Free both. */
 char *note_read(struct view note, char **key);
 
-/* ---- s3_stage.c ---- */
-
-#define STAGE "-stage"                /* how its name ends, see note_key() */
-char *stage_key(const struct task *); /* where an upload is to make an object first */
-/* Then that one is copied to where the task's file is. */
-void stage_publish(struct task *, const struct multipart *, void (*then)(struct task *));
-/* Likewise what the task's next request puts. */
-void stage_put(struct task *, void (*then)(struct task *));
-const char *stage_tag(const struct task *); /* of the file that is there then */
-
 /* s3_tidy.c */
 void tidy_now_and_then(struct backend *);
 void tidy_free(struct backend *);
@@ -426,7 +388,6 @@ void doubt_given_up(struct backend *, const struct ask *);
 void doubt_begin(struct backend *, const char *key); /* a late request may still hit the key */
 /* When the doubt about the key, the keys above and the keys below ends; 0: no doubt. */
 uint64_t doubt_of(struct backend *, const char *key);
-uint64_t doubts_settle_ms(const struct backend_args *, const struct landlord *);
 
 /* ---- s3_failed.c ---- */
 

@@ -1,9 +1,9 @@
 /*
  * PUT. An object appears complete or not at all:
  *
- *     up to part_bytes:   all bytes received ──▶ claim ──▶ directory ──▶ PUT (or s3_stage.c)
+ *     up to part_bytes:   all bytes received ──▶ claim ──▶ directory ──▶ PUT
  *     more:               multipart upload, several parts at once (s3_upload.c)
- *                             all parts uploaded ──▶ claim ──▶ directory ──▶ complete (likewise)
+ *                             all parts uploaded ──▶ claim ──▶ directory ──▶ complete
  *
  * A directory at the path is removed after the object exists.
  */
@@ -36,7 +36,6 @@ struct put {
     size_t given_count;
     bool is_over; /* no more bytes will arrive */
     bool is_committing, is_working;
-    bool is_staged; /* s3_stage.c */
     unsigned tries;
     XXH3_state_t *hash;  /* of the received bytes, if a hash was announced; else NULL */
     struct view whole;   /* the caller's bytes, if one write() had the whole file */
@@ -125,26 +124,12 @@ on_object(struct task *task)
 }
 
 static void
-on_published(struct task *task)
-{
-    const char *tag = stage_tag(task);
-
-    tag_note(task->place, task->key, tag);
-    write_beside(task, tag);
-    on_there(task, tag);
-}
-
-static void
 put_object(struct task *task)
 {
     struct ask *ask = task_next(task);
 
     ask->body = body_of(task->put);
     object_describe(task, 0, ask);
-    if (!fence_lets_body(task->place, ask->body.length)) {
-        stage_put(task, on_published);
-        return;
-    }
     tag_demand(task->place, task->key, ask);
     task->may_differ = true;
     task_ask(task, HTTP_PUT, task->key, on_object);
@@ -186,8 +171,6 @@ on_told(struct multipart *upload, enum outcome outcome, const struct report *rep
 
     if (outcome != DONE) {
         task_end(put->task, outcome, report);
-    } else if (upload->state == UPLOAD_COMPLETE && put->is_staged) {
-        stage_publish(put->task, upload, on_published);
     } else if (upload->state == UPLOAD_COMPLETE) {
         on_there(put->task, upload->tag);
     } else {
@@ -216,22 +199,12 @@ size_of(const struct change *change)
     return change->size == SIZE_UNKNOWN ? change->expected : change->size;
 }
 
-/* Does its upload end with a request that is too long for a worker? */
-static bool
-needs_stage(const struct task *task)
-{
-    const uint64_t size = size_of(task->change);
-
-    return !fence_lets_parts(task->place,
-        size > 0 ? size / task->put->part_bytes + 1 : S3_PARTS_MAX);
-}
-
 static void
 begin_upload(struct task *task)
 {
     const struct change *change = task->change;
     struct put *put = task->put;
-    char version[S3_VERSION_BYTES], hash[S3_HASH_TEXT_BYTES], *stage;
+    char version[S3_VERSION_BYTES], hash[S3_HASH_TEXT_BYTES];
 
     object_hash(change, hash);
     /* Without a time from the caller, the file cannot be told apart from another version. */
@@ -243,10 +216,7 @@ begin_upload(struct task *task)
     put->upload.is_made = on_compare;
     put->upload.is_sealed = seal_is((struct view){ put->buffer.at, put->buffer.length });
     put->upload.may_be_made = change->mtime_ns < task->place->opened_ns;
-    put->is_staged = needs_stage(task);
-    stage = put->is_staged ? stage_key(task) : NULL;
-    multipart_begin(task->place, &put->upload, stage ? stage : task->key, version);
-    free(stage);
+    multipart_begin(task->place, &put->upload, task->key, version);
 }
 
 /* Send the buffer as a part. False if the upload cannot accept a part now. */

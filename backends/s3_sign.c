@@ -161,31 +161,3 @@ s3_authorization(const struct s3_signing *s)
     free(scope);
     return value;
 }
-
-/* The X-Amz parameters sort first, because all other names begin with lower-case letters. */
-char *
-s3_signed_query(const struct s3_signing *s, unsigned good_s)
-{
-    char time[S3_TIME_BYTES], signature[S3_HASH_BYTES], good[16];
-    struct bytes names = { NULL, 0, 0 };
-    struct s3_signing whole = *s;
-    char *scope, *credential, *own, *query, *value;
-
-    s3_time(s->time_s, time);
-    snprintf(good, sizeof good, "%u", good_s);
-    write_names(s, &names);
-    scope = scope_of(s, time);
-    credential = memory_print("%s/%s", s->access_key, scope);
-    own = query_of("X-Amz-Algorithm", "AWS4-HMAC-SHA256", "X-Amz-Credential", credential,
-        "X-Amz-Date", time, "X-Amz-Expires", good, "X-Amz-Security-Token", s->session_token,
-        "X-Amz-SignedHeaders", names.at, (char *) NULL);
-    whole.query = query = memory_print("%s%s%s", own, *s->query ? "&" : "", s->query);
-    sign(&whole, names.at, signature);
-    value = memory_print("%s&X-Amz-Signature=%s", query, signature);
-    bytes_free(&names);
-    free(scope);
-    free(credential);
-    free(own);
-    free(query);
-    return value;
-}

@@ -2,12 +2,9 @@
 #define BACKENDS_S3_SIGN_H
 
 /*
- * s3_sign - AWS Signature Version 4, in a header or in the query.
+ * s3_sign - AWS Signature Version 4, in a header.
  *
- * A signature in the query is valid for a stated number of seconds, and does not cover the body.
- *
- * Source: "Authenticating Requests: Using the Authorization Header" and "... Using Query
- * Parameters", Amazon S3 API Reference.
+ * Source: "Authenticating Requests: Using the Authorization Header", Amazon S3 API Reference.
  */
 
 #include "base/view.h"
@@ -27,8 +24,7 @@ struct s3_signing {
     const struct s3_header *headers; /* all are signed; must include host */
     size_t header_count;
     const char *region, *access_key, *secret_key;
-    const char *session_token; /* or NULL; for a header signature, also in `headers` */
-    uint64_t time_s;           /* since the epoch */
+    uint64_t time_s; /* since the epoch */
 };
 
 enum { S3_TIME_BYTES = 17, S3_HASH_BYTES = 65, S3_MD5_BYTES = 33, S3_MD5_BASE64_BYTES = 25 };
@@ -40,10 +36,5 @@ void s3_md5(struct view bytes, char text[S3_MD5_BYTES]);               /* the us
 void s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES]); /* for "content-md5" */
 /* The value of "authorization"; `headers` must include x-amz-content-sha256. Free the result. */
 char *s3_authorization(const struct s3_signing *);
-/*
- * The whole query, with a signature valid for `good_s` seconds. `headers` must not include
- * x-amz-content-sha256. Free the result.
- */
-char *s3_signed_query(const struct s3_signing *, unsigned good_s);
 
 #endif

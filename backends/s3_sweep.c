@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-enum { EMPTY_PAGES_MAX = 1000, BATCH_BYTES = LIST_MAX * KEY_MAX };
+enum { EMPTY_PAGES_MAX = 1000 };
 
 /* A page of the listing, and the requests for the listed objects. */
 struct sweep_page {
@@ -234,8 +234,7 @@ static void
 delete_all(struct sweep *sweep)
 {
     struct sweep_page *page = sweep->page;
-    const bool is_single =
-        sweep->place->bucket->deletes_singly || !fence_lets_body(sweep->place, BATCH_BYTES);
+    const bool is_single = sweep->place->bucket->deletes_singly;
 
     for (size_t i = 0; i < page->keys.count; i++)
         if (!is_single && i < LIST_MAX && key_fits_xml(page->keys.at[i].key))

@@ -9,10 +9,6 @@
  * If a request has no response, the keys being changed are in doubt for a while (s3_doubt.c). A PUT
  * of such a key checks the object again after the doubt ends, and must be repeated if the object
  * differs. All other changes wait until the doubt ends.
- *
- * Other workers for the same bucket know nothing of that.  So where there may be some, a change
- * that had a request without an answer ends when nothing of it can come any more, however it ends
- * (s3_failed.c).
  */
 #include "backends/s3_internal.h"
 
@@ -148,19 +144,6 @@ removes_theirs(struct task *task)
     return is_other;
 }
 
-static void on_looked_again(struct task *);
-
-/* No late request of the task can take effect any more. */
-static void
-on_sure(struct task *task)
-{
-    task->losses = UINT64_MAX;
-    if (task->version)
-        on_looked_again(task);
-    else
-        task_end(task, DONE, NULL);
-}
-
 /* When the doubt about the task's keys ends; 0: no doubt. */
 static uint64_t
 doubt_of_task(const struct task *task)
@@ -178,19 +161,6 @@ when_sure_ms(const struct task *task)
     const uint64_t until_ms = doubt_of_task(task), soon_ms = clock_ms() + DOUBT_MS;
 
     return until_ms > soon_ms ? until_ms : soon_ms;
-}
-
-static bool
-outlasts_doubt(struct task *task)
-{
-    struct backend *self = task->place;
-
-    if (!self->is_shared || self->losses <= task->losses)
-        return false;
-    task->may_miss = true;
-    task_next(task)->due_ms = when_sure_ms(task);
-    task_ask(task, HTTP_HEAD, task->key, on_sure);
-    return true;
 }
 
 void
@@ -224,13 +194,12 @@ task_end(struct task *task, enum outcome outcome, const struct report *report)
     uint64_t due_ms;
     bool may_come;
 
-    if (outcome == DONE ? removes_theirs(task) || outlasts_doubt(task) : goes_onward(task))
+    if (outcome == DONE ? removes_theirs(task) : goes_onward(task))
         return;
     if (outcome != DONE && task->onward)
         report_set(&told, outcome, told.cause, "what is not at %s any more is at %s: %.300s",
             path_excerpt(change->path).text, path_excerpt(change->to).text, report->text);
-    may_come = outcome != DONE && (self->is_primary || self->is_shared) &&
-        self->losses > task->losses &&
+    may_come = outcome != DONE && self->is_primary && self->losses > task->losses &&
         !path_is_internal(view_of(change->to ? change->to : change->path)); /* not on backups */
     due_ms = may_come ? when_sure_ms(task) : 0;
     task_free(task);

@@ -227,7 +227,7 @@ is_wanted(const struct tidy *tidy, const struct listed *note)
         (!is_hashes(name) || (turn + (uint64_t) name[0] * 16 + (uint64_t) name[1]) % WEEK == 0);
 }
 
-/* A staged object (s3_stage.c) has file content and is not a note. */
+/* A key that ends in "-stage" is no note, but a temporary object of an earlier version. */
 static void
 read_next(struct tidy *tidy)
 {
@@ -236,7 +236,7 @@ read_next(struct tidy *tidy)
 
         if (!is_wanted(tidy, note))
             continue;
-        if (!ends_with(note->key, STAGE))
+        if (!ends_with(note->key, "-stage"))
             break;
         ask_aside(tidy->place, HTTP_DELETE, note->key, NULL);
     }

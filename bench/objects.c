@@ -1,8 +1,8 @@
 /*
  * objects put|get [--option value]... - objects in the store that $KNARR_S3 names, by the backend
  * that the server has, without a server: --count of them, --size bytes each, --copies of them under
- * way at once, below --place; got in pieces of --piece bytes, if that is said.  With $KNARR_S3_LEASED as a worker puts
- * them.  Prints one JSON object.
+ * way at once, below --place; got in pieces of --piece bytes, if that is said.
+ * Prints one JSON object.
  */
 
 #include "bench/baseline.h" /* before what makes a macro of noreturn */
@@ -164,22 +164,12 @@ work(struct run *run)
         (cpu_seconds() - cpu) * 1e6 / (double) options->plan.count);
 }
 
-static bool
-lets_always(struct landlord *landlord)
-{
-    (void) landlord;
-    return true;
-}
-
 int
 main(int argc, char **argv)
 {
     struct options options;
     struct run run = { .options = &options, .kind = backend_kind_find("s3") };
-    struct landlord landlord = { lets_always };
-    struct backend_args args = { .name = "bench",
-        .place = "",
-        .landlord = getenv("KNARR_S3_LEASED") ? &landlord : NULL };
+    struct backend_args args = { .name = "bench", .place = "" };
     struct report report;
 
     if (argc < 2)

@@ -56,10 +56,6 @@ foreach(layer base conf transport backends actors client gateway)
           set_tests_properties(${test}_${service} PROPERTIES ENVIRONMENT KNARR_TEST_STEPS=15)
         endif()
       endforeach()
-      add_test(NAME ${test}_leased # as a worker has its place
-               COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with ceph $<TARGET_FILE:${target}>)
-      test_in_tier(${test}_leased unit long)
-      set_tests_properties(${test}_leased PROPERTIES ENVIRONMENT KNARR_S3_LEASED=1)
       continue()
     endif()
     if(name STREQUAL "local_disks_test") # disks that keep less of a file than others

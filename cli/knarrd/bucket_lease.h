@@ -21,8 +21,7 @@
  * fails.  Some services ignore the condition; there, the next read finds the other server.
  *
  * The lease stops no requests.  A server that was frozen for 15 s may still change files until it
- * reads the lease.  The fence of workers (backends/s3_fence.c) stops such requests, but costs more
- * requests for every file.
+ * reads the lease.
  */
 
 #include "actors/actor.h"

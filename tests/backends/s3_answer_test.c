@@ -8,7 +8,7 @@
 static struct backend *open_store(struct said (*to)(const struct http_call *))
 {
     answers.to = to;
-    return answers_open(bucket_at("http://store", "", "key", "secret"), false);
+    return answers_open(bucket_at("http://store", "", "key", "secret"));
 }
 
 static const char *tag; /* of all objects */

@@ -52,7 +52,7 @@ a_header_is_said_once(void)
     bucket->headers[1] = memory_print("text/x-own");
     bucket->tells_type = true;
     answers.to = say;
-    store = answers_open(bucket, false);
+    store = answers_open(bucket);
     check(answers_do(store, (struct change){ .kind = PUT, .path = "/a.txt", .size = 1 }, "x") ==
         DONE);
     check(strcmp(type, "text/x-own") == 0);

@@ -45,7 +45,7 @@ make(uint32_t mode)
     bucket->marker = MARKER_EMPTY;
     memset(&marker, 0, sizeof marker);
     answers.to = say;
-    store = answers_open(bucket, false);
+    store = answers_open(bucket);
     check(answers_do(store, (struct change){ .kind = MKDIR, .path = "/d", .mode = mode }, NULL) ==
         DONE);
     answers_close(&store);

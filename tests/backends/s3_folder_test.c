@@ -8,23 +8,23 @@
 static void
 check_directory_again(uint64_t after_ms, bool is_new_handle)
 {
-    struct backend *worker = late_open(false, NULL);
+    struct backend *store = late_open(false);
 
     late.file = 0;
     late.inside = "";
     late.loses_next = late.goes_down = true;
-    check(late_try(worker, (struct change){ .kind = PUT, .size = 1 }, "1") == RETRY);
+    check(late_try(store, (struct change){ .kind = PUT, .size = 1 }, "1") == RETRY);
     late.goes_down = false;
-    late_do(worker, (struct change){ .kind = PUT, .path = "/b", .size = 1 }, "x"); /* beside it */
+    late_do(store, (struct change){ .kind = PUT, .path = "/b", .size = 1 }, "x"); /* beside it */
     late_pass(after_ms);
     if (is_new_handle) {
-        late.kind->close(&worker);
-        worker = late_open(false, NULL);
+        late.kind->close(&store);
+        store = late_open(false);
     }
-    late_do(worker, (struct change){ .kind = MKDIR }, NULL);
+    late_do(store, (struct change){ .kind = MKDIR }, NULL);
     late_pass(LONG_MS);
     check(late.file == 0);
-    late.kind->close(&worker);
+    late.kind->close(&store);
     late.inside = NULL;
 }
 
@@ -41,7 +41,7 @@ no_file_hides_a_directory(void)
 static void
 a_late_removal_for_a_directory_removes_nothing(void)
 {
-    struct backend *worker = late_open(false, NULL);
+    struct backend *store = late_open(false);
     struct change change = { .kind = PUT,
         .path = "/a/x",
         .seq = UINT64_MAX,
@@ -51,70 +51,70 @@ a_late_removal_for_a_directory_removes_nothing(void)
 
     late.file = '1';
     late.loses_next = true;
-    late.kind->begin(worker, &change);
-    late.kind->write(worker, &change, "x", 1);
-    late.kind->cancel(worker, &change);
+    late.kind->begin(store, &change);
+    late.kind->write(store, &change, "x", 1);
+    late.kind->cancel(store, &change);
     while (late.loses_next)
-        late_turns(worker, TURN_MS);
-    late.kind->close(&worker);
-    worker = late_open(false, NULL);
-    while (late_try(worker, (struct change){ .kind = PUT, .size = 1 }, "2") != DONE)
+        late_turns(store, TURN_MS);
+    late.kind->close(&store);
+    store = late_open(false);
+    while (late_try(store, (struct change){ .kind = PUT, .size = 1 }, "2") != DONE)
         ;
     late_pass(LONG_MS);
     check(late.file == '2');
-    late.kind->close(&worker);
+    late.kind->close(&store);
 }
 
 /* What says that it was moved would hit the next time that it is. */
 static void
 a_directory_is_there_when_nothing_says_that_it_was_moved(void)
 {
-    struct backend *worker = late_open(false, NULL);
+    struct backend *store = late_open(false);
 
     late.file = 0;
     late.inside = ".knarr-moved";
     late.hidden_ms = late.now_ms + 200;
-    late_do(worker, (struct change){ .kind = PUT, .path = "/a/x", .size = 1 }, "x");
+    late_do(store, (struct change){ .kind = PUT, .path = "/a/x", .size = 1 }, "x");
     check(strcmp(late.inside, "") == 0);
     late.inside = NULL;
-    late.kind->close(&worker);
+    late.kind->close(&store);
 }
 
 /* A MKDIR of the primary fails, and comes late. */
 static void
 a_file_takes_the_place_of_a_directory_that_came_late(void)
 {
-    struct backend *worker = late_open(true, NULL);
+    struct backend *store = late_open(true);
 
-    late_make(worker, '1');
-    late_make(worker, 0);
+    late_make(store, '1');
+    late_make(store, 0);
     late.loses_next = late.goes_down = true;
-    check(late_try(worker, (struct change){ .kind = MKDIR }, NULL) == RETRY);
+    check(late_try(store, (struct change){ .kind = MKDIR }, NULL) == RETRY);
     late.goes_down = false;
     late.inside = "";
-    late_make(worker, '1');
+    late_make(store, '1');
     check(!late.inside);
-    late.kind->close(&worker);
+    late.kind->close(&store);
 }
 
 /* A removal that was asked for before comes late, while nobody knows yet how a change in the directory ended. */
 static void
 a_directory_gets_its_marker_again_after_a_change_in_it_that_failed(void)
 {
-    struct backend *worker = late_open(true, NULL);
+    struct backend *store = late_open(true);
     const struct change put = { .kind = PUT, .path = "/a/x", .size = 1 };
 
     late.file = 0;
-    late_do(worker, put, "1");
+    late_do(store, put, "1");
     check(late.inside);
     late.goes_down = true;
-    check(late_try(worker, put, "2") == RETRY);
+    check(late_try(store, put, "2") == RETRY);
     late.goes_down = false;
     late.inside = NULL;
-    late_do(worker, put, "3");
+    late_do(store, put, "3");
     check(late.inside);
     late.inside = NULL;
-    late.kind->close(&worker);
+    late.kind->close(&store);
 }
 
 static const struct test tests[] = {

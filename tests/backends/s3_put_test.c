@@ -32,7 +32,7 @@ open_store(uint64_t part_bytes)
 
     bucket->part_bytes = part_bytes;
     answers.to = say;
-    return answers_open(bucket, false);
+    return answers_open(bucket);
 }
 
 static void

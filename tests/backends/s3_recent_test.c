@@ -91,7 +91,7 @@ open_store(void)
     memset(objects, 0, sizeof objects);
     removals = 0;
     answers.to = say;
-    return answers_open(bucket, false);
+    return answers_open(bucket);
 }
 
 static void

@@ -1,17 +1,9 @@
 /*
- * What a request says of its body, so that the service refuses what comes damaged: its hash is signed, also where the
- * signature is in the query, as a worker's is.
+ * What a request says of its body, so that the service refuses what comes damaged: its hash is signed.
  */
 #include "backends/s3_internal.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
-
-static bool
-lets(struct landlord *landlord)
-{
-    (void) landlord;
-    return true;
-}
 
 static bool
 has_line(const struct ask *ask, const char *part)
@@ -26,38 +18,22 @@ has_line(const struct ask *ask, const char *part)
 static void
 a_body_goes_with_its_hash(void)
 {
-    static const struct {
-        bool is_leased;
-        const char *hash, *signed_in_line, *signed_in_url;
-    } rows[] = {
-        { false,
-            "x-amz-content-sha256: "
-            "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824",
-            "SignedHeaders=host;x-amz-content-sha256;", "" },
-        { true, "content-md5: XUFAKrxLKna5cZ2REBfFkg==", "", "SignedHeaders=content-md5%3Bhost&" },
-    };
-    struct landlord landlord = { lets };
     struct bucket *bucket = bucket_at("https://127.0.0.1:1", "", "key", "secret");
     const struct backend_kind *kind = backend_kind_find("s3");
+    const struct backend_args args = { .name = "store", .bucket = bucket };
+    struct ask ask = { .method = HTTP_PUT, .body = view_of("hello") };
+    struct backend *backend;
+    struct report report;
 
     bucket->connections = 1;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct backend_args args = { .name = "store",
-            .bucket = bucket,
-            .landlord = rows[i].is_leased ? &landlord : NULL };
-        struct ask ask = { .method = HTTP_PUT, .body = view_of("hello") };
-        struct backend *backend;
-        struct report report;
-
-        check(kind->open(&backend, &args, &report) == DONE);
-        ask.key = memory_print("a");
-        ask_begin(backend, &ask); /* nothing is sent before somebody turns */
-        check(has_line(&ask, rows[i].hash));
-        check(has_line(&ask, rows[i].signed_in_line));
-        check(strstr(ask.url, rows[i].signed_in_url));
-        ask_end(&ask);
-        kind->close(&backend);
-    }
+    check(kind->open(&backend, &args, &report) == DONE);
+    ask.key = memory_print("a");
+    ask_begin(backend, &ask); /* nothing is sent before somebody turns */
+    check(has_line(&ask,
+        "x-amz-content-sha256: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"));
+    check(has_line(&ask, "SignedHeaders=host;x-amz-content-sha256;"));
+    ask_end(&ask);
+    kind->close(&backend);
     bucket_free(&bucket);
 }
 

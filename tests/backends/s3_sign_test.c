@@ -83,29 +83,6 @@ queries_are_signed_as_published(void)
 }
 
 static void
-a_signature_in_the_query_is_as_published(void)
-{
-    struct s3_header host = { "host", "examplebucket.s3.amazonaws.com" };
-    char *query = s3_signed_query(&(struct s3_signing){ .method = "GET",
-                                      .path = "/test.txt",
-                                      .query = "",
-                                      .headers = &host,
-                                      .header_count = 1,
-                                      .region = "us-east-1",
-                                      .access_key = "AKIAIOSFODNN7EXAMPLE",
-                                      .secret_key = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
-                                      .time_s = MAY_24_2013 },
-        86400);
-
-    check(strcmp(query,
-              "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2F"
-              "us-east-1%2Fs3%2Faws4_request&X-Amz-Date=20130524T000000Z&X-Amz-Expires=86400"
-              "&X-Amz-SignedHeaders=host&X-Amz-Signature="
-              "aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404") == 0);
-    free(query);
-}
-
-static void
 a_time_has_four_digits_for_the_year(void)
 {
     char text[S3_TIME_BYTES];
@@ -123,7 +100,6 @@ static const struct test tests[] = {
     { "a GET is signed as published", a_get_is_signed_as_published },
     { "a PUT is signed as published", a_put_is_signed_as_published },
     { "queries are signed as published", queries_are_signed_as_published },
-    { "a signature in the query is as published", a_signature_in_the_query_is_as_published },
 };
 
 TEST_MAIN(tests)

@@ -34,7 +34,7 @@ only_a_list_of_its_parts_ends_an_upload(void)
     struct backend *store;
 
     answers.to = say;
-    store = answers_open(bucket_at("http://store", "", "key", "secret"), false);
+    store = answers_open(bucket_at("http://store", "", "key", "secret"));
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         list = rows[i].list;
         is_aborted = false;

@@ -30,38 +30,25 @@ say(const struct http_call *call)
 
 /* Whether another one may still come is asked of the key that was changed. */
 static void
-check_put(bool is_shared)
+a_late_request_is_expected_where_it_was_sent(void)
 {
     const struct change change = { .kind = PUT, .path = "/x\ty", .size = 1, .mode = 0644 };
     struct backend *store;
 
     answers.to = say;
-    store = answers_open(bucket_at("http://store", "", "key", "secret"), is_shared);
+    store = answers_open(bucket_at("http://store", "", "key", "secret"));
     loses_next = true;
     theirs_removed = 0;
     check(answers_do(store, change, "1") == DONE);
     check(!loses_next && theirs_removed == 1);
-    check(is_shared || doubt_of(store, "x!09y") > 0);
+    check(doubt_of(store, "x!09y") > 0);
     check(doubt_of(store, "x\ty") == 0);
     answers_close(&store);
-}
-
-static void
-a_late_request_is_expected_where_it_was_sent(void)
-{
-    check_put(false);
-}
-
-static void
-a_worker_finds_what_it_put(void)
-{
-    check_put(true);
 }
 
 static const struct test tests[] = {
     { "a request without an answer is expected at the key that it was for",
         a_late_request_is_expected_where_it_was_sent },
-    { "and a worker looks for its file there", a_worker_finds_what_it_put },
 };
 
 TEST_MAIN(tests)

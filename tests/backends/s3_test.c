@@ -1,7 +1,6 @@
 /*
  * The contract, against a real service: $KNARR_S3 is its address, "http://127.0.0.1:7480", and
- * $KNARR_S3_KEY and $KNARR_S3_SECRET say who we are.  Without them there is nothing to test.  With $KNARR_S3_LEASED
- * the place is one that others may get, as a worker's is.
+ * $KNARR_S3_KEY and $KNARR_S3_SECRET say who we are.  Without them there is nothing to test.
  */
 #include "base/bucket.h"
 #include "base/clock.h"
@@ -11,7 +10,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* A prefix where nothing is yet. */
@@ -31,8 +29,6 @@ prefix_remove(const char *prefix)
 
 enum { BLOCK = 256 << 10 };
 
-static struct landlord landlord_of_place; /* of a place that others may get */
-static bool (*lets)(struct landlord *);   /* NULL: it is ours */
 static uint64_t copy_bytes = UINT64_C(5) << 30;
 
 static void
@@ -49,15 +45,6 @@ set_bucket(struct backend_args *args)
     last->connect_ms = 10000;
     last->stall_ms = 30000;
     args->bucket = last;
-    landlord_of_place.still_lets = lets;
-    args->landlord = lets ? &landlord_of_place : NULL;
-}
-
-static bool
-lets_always(struct landlord *landlord)
-{
-    (void) landlord;
-    return true;
 }
 
 static const struct subject subject = { .kind = "s3",
@@ -169,169 +156,16 @@ pieces_are_cut_out_of_blocks(void)
     free(back);
 }
 
-static struct scene *onlooker;
-static const char *there; /* what the file has that is about to be changed */
-static unsigned asked;
-static bool was_refused;
-
-/* The first request is sent when its signature has ended; before it is signed anew, one can see what it did. */
-static bool
-lets_and_sleeps(struct landlord *of_place)
-{
-    asked++;
-    if (there && asked == 1)
-        sleep(CHANGE_GOOD_MS / 1000 + 1);
-    else if (there && asked == 2)
-        was_refused = is_file(onlooker, "/a", there);
-    return lets_always(of_place);
-}
+enum { MANY_PARTS_BYTES = (11 * 8 << 20) + 1 };
 
 static void
-await_refusal(const char *content)
+a_file_of_many_parts_is_put(void)
 {
-    there = content;
-    asked = 0;
-    was_refused = false;
-}
-
-static void
-late_requests_are_refused(void)
-{
-    bool (*const usual)(struct landlord *) = lets;
-    struct scene scene, other;
-
-    lets = lets_and_sleeps;
-    scene_begin(&scene, &subject);
-    other = scene;
-    other.backend = scene_open(&scene, true);
-    onlooker = &other;
-    check(put(&scene, "/b", "beside it") == DONE);
-    check(put(&scene, "/a", "old") == DONE);
-    await_refusal("old");
-    check(put(&scene, "/a", "new") == DONE);
-    check(was_refused);
-    await_refusal("new");
-    check(drop(&scene, "/a") == DONE);
-    check(was_refused);
-    there = NULL;
-    check(is_nothing(&other, "/a"));
-    other.kind->close(&other.backend);
-    scene_end(&scene);
-    lets = usual;
-}
-
-/* ---- a machine that is halted --------------------------------------------------------------- */
-
-enum { SEGMENT_BYTES = 1448 /* of TCP: one comes whole, or not at all */ };
-
-static enum { AWAKE, TO_BE_HALTED, HALTED, WOKEN } machine;
-static const char *cut; /* what the request has in it that is not all sent before; or NULL: any */
-
-static bool
-lets_until_halted(struct landlord *landlord)
-{
-    (void) landlord;
-    return machine != WOKEN;
-}
-
-static void
-halt(void)
-{
-    machine = HALTED;
-    sleep(CHANGE_GOOD_MS / 1000 + 1);
-    check(put(onlooker, "/a", "new") == DONE);
-    check(drop(onlooker, "/a") == DONE);
-    machine = WOKEN;
-}
-
-/* What libcurl calls: the kernel has all of a request, and sends what is left of it when the machine wakes up. */
-ssize_t
-send(int fd, const void *bytes, size_t length, int flags)
-{
-    const bool is_cut = machine == TO_BE_HALTED && length > SEGMENT_BYTES &&
-        (!cut || memmem(bytes, length, cut, strlen(cut)));
-
-    if (is_cut) {
-        check(sendto(fd, bytes, SEGMENT_BYTES, flags, NULL, 0) == SEGMENT_BYTES);
-        halt();
-        bytes = (const char *) bytes + SEGMENT_BYTES;
-        length -= SEGMENT_BYTES;
-    }
-    return sendto(fd, bytes, length, flags, NULL, 0) + (is_cut ? SEGMENT_BYTES : 0);
-}
-
-/* Until it must have been seen what the service makes of the rest. */
-static void
-turn_until_woken(struct scene *scene)
-{
-    uint64_t end_ms = clock_ms() + 30000;
-
-    for (bool was_halted = false; clock_ms() < end_ms; usleep(1000)) {
-        scene->kind->turn(scene->backend);
-        if (machine == WOKEN && !was_halted)
-            end_ms = clock_ms() + 2000;
-        was_halted = machine == WOKEN;
-    }
-    check(machine == WOKEN);
-}
-
-/* The service has taken the head of what it sends, and gets the rest when others have removed the file. */
-static void
-check_halted(const char *bytes, size_t size)
-{
-    bool (*const usual)(struct landlord *) = lets;
-    struct scene scene, other;
-    struct act act;
-
-    scene_begin(&other, &subject);
-    scene = other;
-    lets = lets_until_halted;
-    scene.backend = scene_open(&other, false);
-    lets = usual;
-    onlooker = &other;
-    machine = AWAKE;
-    check(put(&scene, "/b", "beside it") == DONE);
-    machine = TO_BE_HALTED;
-    act_begin(&act, &scene,
-        (struct change){ .kind = PUT, .path = "/a", .size = size, .mode = 0644 });
-    act_write(&act, bytes, size);
-    turn_until_woken(&scene);
-    check(is_nothing(&other, "/a"));
-    scene.kind->close(&scene.backend);
-    scene_end(&other);
-}
-
-static void
-a_halted_machine_brings_nothing_back(void)
-{
-    static const char bytes[4 * SEGMENT_BYTES];
-
-    check_halted(bytes, sizeof bytes);
-}
-
-enum { MANY_PARTS_BYTES = (11 * 8 << 20) + 1 }; /* what names them is longer than a segment */
-
-static void
-a_halted_machine_brings_no_large_file_back(void)
-{
-    char *bytes = memory_new(MANY_PARTS_BYTES);
-
-    cut = "<PartNumber>";
-    check_halted(bytes, MANY_PARTS_BYTES);
-    cut = NULL;
-    free(bytes);
-}
-
-static void
-a_worker_puts_a_file_of_many_parts(void)
-{
-    bool (*const usual)(struct landlord *) = lets;
     char *bytes = memory_new(MANY_PARTS_BYTES), back[1 << 16];
     struct scene scene;
 
     for (size_t i = 0; i < MANY_PARTS_BYTES; i++)
         bytes[i] = (char) (i >> 16 ^ i);
-    lets = lets_always;
     scene_begin(&scene, &subject);
     check(put(&scene, "/a/b", "before it") == DONE);
     check(put_bytes(&scene, "/a", bytes, MANY_PARTS_BYTES, 0640) == DONE);
@@ -341,7 +175,6 @@ a_worker_puts_a_file_of_many_parts(void)
     }
     check(scene.entry.mode == 0640 && scene.entry.size == MANY_PARTS_BYTES);
     scene_end(&scene);
-    lets = usual;
     free(bytes);
 }
 
@@ -384,21 +217,9 @@ static const struct test tests[] = {
     { "a piece is cut out of the blocks that it is in", pieces_are_cut_out_of_blocks },
     { "a file too large to be copied in one go is copied in parts",
         large_files_are_copied_in_parts },
-    { "what a worker sends too late is refused", late_requests_are_refused },
-    { "a file whose worker's machine is halted while it comes does not come back",
-        a_halted_machine_brings_nothing_back },
-    { "nor does a large one, whose last request names many parts",
-        a_halted_machine_brings_no_large_file_back },
-    { "a worker puts a file of many parts", a_worker_puts_a_file_of_many_parts },
+    { "a file of many parts is put", a_file_of_many_parts_is_put },
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
 };
-
-/* Before the first test. */
-__attribute__((constructor)) static void
-choose_place(void)
-{
-    lets = getenv("KNARR_S3_LEASED") ? lets_always : NULL;
-}
 
 TEST_MAIN(tests)

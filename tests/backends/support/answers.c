@@ -89,9 +89,9 @@ answers_keep_time(void)
 }
 
 struct backend *
-answers_open(struct bucket *take, bool is_shared)
+answers_open(struct bucket *take)
 {
-    const struct backend_args args = { .name = "store", .bucket = take, .is_shared = is_shared };
+    const struct backend_args args = { .name = "store", .bucket = take };
     struct backend *store;
     struct report report;
 

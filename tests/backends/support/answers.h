@@ -5,7 +5,7 @@
  * answers - a service that answers what a test says, and the time.  It is in place of backends/http.c.
  *
  *     answers.to = f;                       f(call) is what the service says to that
- *     store = answers_open(bucket, false);
+ *     store = answers_open(bucket);
  *     answers_do(store, change, "x");       until it has ended
  */
 
@@ -30,7 +30,7 @@ struct answers {
 extern struct answers answers;
 
 void answers_keep_time(void); /* as whoever opens a store does */
-struct backend *answers_open(struct bucket *take, bool is_shared);
+struct backend *answers_open(struct bucket *take);
 void answers_close(struct backend **);
 void answers_turns(struct backend *, uint64_t ms);
 enum outcome answers_do(struct backend *, struct change, const char *content);

@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 enum { MAY_24_2013 = 1369353600 };
 
@@ -29,7 +28,7 @@ static const struct clock_source own_clock = { now_ns, now_ns };
 static int64_t
 there_s(void)
 {
-    return MAY_24_2013 + (int64_t) ((late.now_ms + late.halted_ms) / 1000);
+    return MAY_24_2013 + (int64_t) (late.now_ms / 1000);
 }
 
 /* ---- the service --------------------------------------------------------------------------- */
@@ -71,20 +70,6 @@ is_of_file(const struct http_call *call)
     return strcspn(name, "?") == 2 && name[1] == 'a';
 }
 
-/* Its signature is good no more. */
-static bool
-has_ended(const struct http_call *call)
-{
-    const char *date = strstr(call->url, "X-Amz-Date="),
-               *good = strstr(call->url, "X-Amz-Expires=");
-    struct tm parts = { 0 };
-
-    if (!date)
-        return false;
-    strptime(strchr(date, '=') + 1, "%Y%m%dT%H%M%SZ", &parts);
-    return there_s() > timegm(&parts) + strtol(strchr(good, '=') + 1, NULL, 10);
-}
-
 static void
 take_label(const struct http_call *call, const char *name, char value[32])
 {
@@ -101,7 +86,7 @@ part_of(const struct http_call *call)
     return (unsigned) atoi(strstr(call->url, "partNumber=") + strlen("partNumber="));
 }
 
-/* True if nobody hears of it; so it is with the end of each that is not a worker's. */
+/* True if nobody hears of it; so it is with the end of each upload. */
 static bool
 answer_upload(struct http_call *call)
 {
@@ -116,24 +101,20 @@ answer_upload(struct http_call *call)
         take_label(call, "x-amz-meta-mtime", late.upload.mtime);
         take_label(call, "x-amz-meta-knarr-part-bytes", late.upload.part_bytes);
         late.upload.is_open = true;
-        late.upload.is_leased = strstr(call->url, "X-Amz-Expires=");
-        late.upload.content = 0;
         xml =
             "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
     } else if (!late.upload.is_open) {
         call->status = 404;
         xml = "<Error><Code>NoSuchUpload</Code></Error>";
-    } else if (call->method == HTTP_POST && late.loses_next && !late.upload.is_leased) {
+    } else if (call->method == HTTP_POST && late.loses_next) {
         return change_file(late.file);
     } else if (call->method == HTTP_POST) {
         late.upload.is_open = false;
         late.upload.is_complete = true;
         late.upload.done_s = there_s();
         s3_whole_tag(late.upload.tags, late.upload.parts, late.upload.tag);
-        is_lost = late.upload.content == 0 || change_file(late.upload.content);
+        is_lost = true;
         xml = "<CompleteMultipartUploadResult><ETag></ETag></CompleteMultipartUploadResult>";
-    } else if (call->body.length > 0 && late.upload.is_leased) {
-        late.upload.content = *call->body.at;
     } else if (call->body.length > 0) {
         s3_md5(call->body, late.upload.tags[part_of(call) - 1]);
         late.upload.parts++;
@@ -142,22 +123,11 @@ answer_upload(struct http_call *call)
     return is_lost;
 }
 
-static bool
-is_stage(const char *text)
-{
-    return strstr(text, "/.knarr-uploads/") && strstr(text, "-stage");
-}
-
-static char staged; /* a worker's file, before it is copied to its name */
-
-/* Onto itself, or from there. */
+/* Onto itself. */
 static char
 copy_file(struct http_call *call)
 {
     bytes_add(&call->answer, view_of("<CopyObjectResult><ETag>\"1\"</ETag></CopyObjectResult>"));
-    for (const char *const *line = call->headers; *line; line++)
-        if (strncasecmp(*line, "x-amz-copy-source:", 18) == 0 && is_stage(*line))
-            return staged;
     return late.file;
 }
 
@@ -219,9 +189,7 @@ answer(struct http_call *call, struct report *report)
 {
     bool is_lost = late.goes_down && !late.loses_next;
 
-    call->status = has_ended(call) ? 403 : 200;
-    if (call->status == 403)
-        return DONE;
+    call->status = 200;
     if (is_lost)
         ;
     else if (strstr(call->url, "uploadId=") ||
@@ -239,8 +207,6 @@ answer(struct http_call *call, struct report *report)
         is_lost = remove_inside();
     else if (call->method == HTTP_PUT && strstr(call->url, "/a/") && !strstr(call->url, "/a/x"))
         is_lost = put_marker();
-    else if (call->method == HTTP_PUT && is_stage(call->url) && call->body.length > 0)
-        staged = *call->body.at;
     else if (is_of_file(call))
         is_lost = change_file(call->method != HTTP_PUT ? 0
                 : call->body.length > 0                ? *call->body.at
@@ -310,17 +276,16 @@ http_date(const char *text)
     return strcmp(text, "then") == 0 ? late.upload.done_s : there_s();
 }
 
-/* ---- the workers ------------------------------------------------------------------------------ */
+/* ---- the handles ------------------------------------------------------------------------------ */
 
 struct backend *
-late_open(bool is_shared, struct landlord *landlord)
+late_open(bool is_primary)
 {
     struct bucket *bucket = bucket_at("http://store", "", "key", "secret");
     const struct backend_args args = { .name = "store",
         .bucket = bucket,
-        .is_shared = is_shared,
-        .landlord = landlord };
-    struct backend *worker;
+        .is_primary = is_primary };
+    struct backend *store;
     struct report report;
 
     bucket->marker = MARKER_EMPTY;
@@ -331,9 +296,9 @@ late_open(bool is_shared, struct landlord *landlord)
                                                  : 1;
     clock_source = &own_clock;
     late.kind = backend_kind_find("s3");
-    check(late.kind->open(&worker, &args, &report) == DONE);
+    check(late.kind->open(&store, &args, &report) == DONE);
     bucket_free(&bucket);
-    return worker;
+    return store;
 }
 
 static bool is_under_way;
@@ -349,7 +314,7 @@ late_ended(struct change *change, enum outcome outcome, const struct report *rep
 }
 
 enum outcome
-late_try(struct backend *worker, struct change change, const char *content)
+late_try(struct backend *store, struct change change, const char *content)
 {
     static uint64_t seq;
     const uint64_t begun_ms = late.now_ms;
@@ -359,32 +324,32 @@ late_try(struct backend *worker, struct change change, const char *content)
     change.mode = 0600;
     change.ended = late_ended;
     is_under_way = true;
-    late.kind->begin(worker, &change);
+    late.kind->begin(store, &change);
     if (change.size > 0)
-        late.kind->write(worker, &change, content, change.size);
+        late.kind->write(store, &change, content, change.size);
     for (; is_under_way; late_pass(TURN_MS)) {
         check(late.now_ms < begun_ms + (late.is_large ? 2 * COPY_MS : LONG_MS));
-        late.kind->turn(worker);
+        late.kind->turn(store);
     }
     return last_outcome;
 }
 
 void
-late_do(struct backend *worker, struct change change, const char *content)
+late_do(struct backend *store, struct change change, const char *content)
 {
-    check(late_try(worker, change, content) == DONE);
+    check(late_try(store, change, content) == DONE);
 }
 
 void
-late_make(struct backend *worker, char content)
+late_make(struct backend *store, char content)
 {
-    late_do(worker, (struct change){ .kind = content ? PUT : REMOVE, .size = content != 0 },
+    late_do(store, (struct change){ .kind = content ? PUT : REMOVE, .size = content != 0 },
         &content);
 }
 
 void
-late_turns(struct backend *worker, uint64_t ms)
+late_turns(struct backend *store, uint64_t ms)
 {
     for (const uint64_t end_ms = late.now_ms + ms; late.now_ms < end_ms; late_pass(TURN_MS))
-        late.kind->turn(worker);
+        late.kind->turn(store);
 }

@@ -5,9 +5,9 @@
  * late - a service that carries requests out late, and the time.  It is in place of backends/http.c, has one file,
  * "/a", and perhaps an object in a directory of that name; and it heeds no conditions, as some do.
  *
- *     struct backend *worker = late_open(false, NULL);
+ *     struct backend *store = late_open(false);
  *     late.loses_next = true;
- *     late_make(worker, '1');         a request without an answer, and then its repeat
+ *     late_make(store, '1');         a request without an answer, and then its repeat
  *     late_pass(LONG_MS);             the first one is carried out, too
  *     check(late.file == '1');
  */
@@ -27,7 +27,6 @@ enum {
 struct late {
     const struct backend_kind *kind;
     uint64_t now_ms;
-    uint64_t halted_ms; /* and our clocks with us */
 
     char file; /* its content; 0: there is none */
     const char
@@ -39,8 +38,7 @@ struct late {
 
     /* To the file; what it is told to be, it is when that is complete. */
     struct {
-        bool is_open, is_complete, is_leased;
-        char content; /* of the only part, if it is a worker's; else 0 */
+        bool is_open, is_complete;
         char mode[32], mtime[32], part_bytes[32];
         int64_t done_s;                                /* when it was complete */
         char tags[4][S3_TAG_BYTES], tag[S3_TAG_BYTES]; /* of parts that were sent, and of all */
@@ -51,13 +49,13 @@ struct late {
 extern struct late late;
 
 void late_pass(uint64_t ms);
-struct backend *late_open(bool is_shared, struct landlord *);
+struct backend *late_open(bool is_primary);
 void late_turns(struct backend *, uint64_t ms);
 
 /* A change of the file, or of what its path says, to its end. */
 enum outcome late_try(struct backend *, struct change, const char *content);
 void late_do(struct backend *, struct change, const char *content); /* it must be done */
-/* The file has this content, or is gone; as far as this worker can tell. */
+/* The file has this content, or is gone; as far as this handle can tell. */
 void late_make(struct backend *, char content);
 void late_ended(struct change *, enum outcome, const struct report *);
 

@@ -1,0 +1,235 @@
+/* Requests to a bucket that have no answer, and that the service carries out late. */
+#include "tests/backends/support/late.h"
+#include "tests/check.h"
+
+enum { UPLOADS = 8, MEMORY_BYTES = 256 << 20 };
+
+static struct change
+change_to(char content)
+{
+    return (struct change){ .kind = content ? PUT : REMOVE,
+        .path = "/a",
+        .seq = UINT64_MAX,
+        .size = content != 0,
+        .mode = 0600,
+        .ended = late_ended };
+}
+
+/* It is asked again, and then there is no such upload any more. */
+static void
+a_copy_in_parts_is_done_without_an_answer(void)
+{
+    struct backend *store = late_open(false);
+
+    late.file = '1';
+    late_do(store, (struct change){ .kind = CHMOD }, NULL);
+    check(late.upload.is_complete);
+    late.kind->close(&store);
+}
+
+/* It is asked again, and then there is no such upload any more; and a stage has no time to be known by. */
+static void
+an_upload_in_parts_is_done_without_an_answer(void)
+{
+    struct backend *store;
+
+    memset(&late.upload, 0, sizeof late.upload);
+    store = late_open(false);
+    late.file = '1';
+    late_do(store, (struct change){ .kind = PUT, .size = 2 }, "12");
+    check(late.upload.is_complete && late.upload.parts == 2);
+    memset(&late.upload, 0, sizeof late.upload);
+    late.kind->close(&store);
+}
+
+/* Nobody waits for it any more, and some services would take the bytes of such an upload from the object. */
+static void
+what_may_be_complete_is_not_aborted(void)
+{
+    struct change changes[] = { { .kind = CHMOD }, { .kind = PUT, .size = 2 } };
+
+    for (unsigned i = 0; i < 2; i++) {
+        struct change *change = &changes[i];
+        struct backend *store = late_open(false);
+
+        late.file = '1';
+        change->path = "/a";
+        change->mode = 0600;
+        change->ended = late_ended;
+        late.kind->begin(store, change);
+        if (change->kind == PUT)
+            late.kind->write(store, change, "12", 2);
+        while (!late.upload.is_complete)
+            late_turns(store, TURN_MS);
+        late.kind->cancel(store, change);
+        late_turns(store, LONG_MS);
+        check(late.file == '1');
+        late.kind->close(&store);
+        memset(&late.upload, 0, sizeof late.upload);
+    }
+}
+
+/* How many parts are sent of a file that was put so long ago; the server has begun anew since. */
+static unsigned
+parts_sent_again(uint64_t after_ms)
+{
+    const struct change put = { .kind = PUT, .size = 2, .mtime_ns = 1 };
+    unsigned parts;
+
+    late.file = '1';
+    for (unsigned i = 0; i < 2; i++) {
+        struct backend *store = late_open(false);
+
+        late.upload.parts = 0;
+        late_do(store, put, "12");
+        late.kind->close(&store);
+        late_pass(after_ms);
+    }
+    parts = late.upload.parts;
+    memset(&late.upload, 0, sizeof late.upload);
+    return parts;
+}
+
+/* All that can be asked says that it is there, also if it has rotted. */
+static void
+a_file_in_parts_is_sent_again_unless_it_was_just_put(void)
+{
+    check(parts_sent_again(LONG_MS) == 0);
+    check(parts_sent_again(20 * LONG_MS) == 2);
+}
+
+static uint64_t taken;
+
+static void
+on_consumed(struct change *change, size_t bytes)
+{
+    (void) change;
+    taken += bytes;
+}
+
+/* Clients send more than the service takes: all that is consumed is in memory. */
+static void
+uploads_have_so_much_memory_together(void)
+{
+    static const char part[PART_BYTES],
+        *const paths[UPLOADS] = { "/b", "/c", "/d", "/e", "/f", "/g", "/h", "/i" };
+    struct change changes[UPLOADS];
+    struct backend *store;
+
+    late.holds_parts = true;
+    store = late_open(false);
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        changes[i] = (struct change){ .kind = PUT,
+            .path = paths[i],
+            .size = LARGE_BYTES,
+            .mode = 0600,
+            .consumed = on_consumed,
+            .ended = late_ended };
+        late.kind->begin(store, &changes[i]);
+        for (unsigned j = 0; j < 4; j++)
+            late.kind->write(store, &changes[i], part, PART_BYTES);
+    }
+    late_turns(store, 10 * TURN_MS);
+    check(taken == MEMORY_BYTES);
+    for (unsigned i = 0; i < UPLOADS; i++)
+        late.kind->cancel(store, &changes[i]);
+    late.kind->close(&store);
+    late.holds_parts = false;
+    memset(&late.upload, 0, sizeof late.upload);
+}
+
+/* Its parts are all that the service gets at once, and nothing else would wake up who waits for them. */
+static void
+what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
+{
+    static const char part[PART_BYTES];
+    struct change upload = { .kind = PUT,
+        .path = "/b",
+        .size = LARGE_BYTES,
+        .mode = 0600,
+        .consumed = on_consumed,
+        .ended = late_ended };
+    struct change removal = change_to(0);
+    struct backend *store;
+    int timeout_ms = -1;
+
+    late.holds_parts = true;
+    store = late_open(false);
+    late.file = '1';
+    late.kind->begin(store, &upload);
+    for (unsigned i = 0; i < 5; i++)
+        late.kind->write(store, &upload, part, PART_BYTES);
+    late_turns(store, 10 * TURN_MS);
+    late.kind->begin(store, &removal);
+    late_turns(store, 10 * TURN_MS);
+    check(late.file == '1');
+    late.kind->cancel(store, &upload);
+    late.kind->watch(store, NULL, 0, &timeout_ms);
+    check(timeout_ms == 0);
+    late_turns(store, 10 * TURN_MS);
+    check(late.file == 0);
+    late.kind->close(&store);
+    late.holds_parts = false;
+    memset(&late.upload, 0, sizeof late.upload);
+}
+
+/* What is in front of the service gives up on it, and the copy is done again; but the service goes on. */
+static void
+a_late_copy_replaces_nothing(void)
+{
+    const struct change put = { .kind = PUT, .size = 1 };
+    struct backend *store;
+
+    late.file = '1';
+    late.is_large = true;
+    store = late_open(false);
+    late.loses_next = true;
+    late_do(store, (struct change){ .kind = CHMOD }, NULL);
+    check(!late.loses_next);
+    while (late_try(store, put, "2") != DONE)
+        ;
+    late_pass(COPY_MS);
+    check(late.file == '2');
+    late.is_large = false;
+    late.kind->close(&store);
+}
+
+/* All tries to complete it are lost, and the service joins its parts for long. */
+static void
+a_failed_copy_in_parts_replaces_nothing(void)
+{
+    struct backend *store;
+
+    late.file = '1';
+    late.is_large = late.is_copied_in_parts = true;
+    store = late_open(false);
+    late.loses_next = late.goes_down = true;
+    check(late_try(store, (struct change){ .kind = CHMOD }, NULL) == RETRY);
+    late.goes_down = false;
+    while (late_try(store, (struct change){ .kind = PUT, .size = 1 }, "2") != DONE)
+        ;
+    late_pass(COPY_MS);
+    check(late.file == '2');
+    late.is_large = late.is_copied_in_parts = false;
+    memset(&late.upload, 0, sizeof late.upload);
+    late.kind->close(&store);
+}
+
+static const struct test tests[] = {
+    { "a copy in parts is done if the answer that says so is lost",
+        a_copy_in_parts_is_done_without_an_answer },
+    { "an upload in parts is done if the answer that says so is lost",
+        an_upload_in_parts_is_done_without_an_answer },
+    { "an upload that may be complete is not aborted", what_may_be_complete_is_not_aborted },
+    { "a file in parts is sent again, unless it was put right before the server began",
+        a_file_in_parts_is_sent_again_unless_it_was_just_put },
+    { "uploads have so much memory together, and each has a part",
+        uploads_have_so_much_memory_together },
+    { "what waits for an upload goes on when that is cancelled",
+        what_waits_for_an_upload_goes_on_when_that_is_cancelled },
+    { "a large copy that comes late replaces nothing that was put after it",
+        a_late_copy_replaces_nothing },
+    { "nor does one in parts that failed", a_failed_copy_in_parts_replaces_nothing },
+};
+
+TEST_MAIN(tests)
