@@ -19,7 +19,7 @@ enum {
     HANDSHAKE_MS = 5000,
 };
 
-/* Some of what has come: nobody who says a lot keeps the others from being heard. */
+/* Handle a limited number of messages, so a busy peer cannot starve the remaining peers. */
 static void
 hear_some(struct hub *self)
 {
@@ -67,10 +67,10 @@ thread_main(zsock_t *pipe, void *arg)
     sessions_free(self);
     handles_free(self);
     outlet_close(&self->journal);
-    OPENSSL_thread_stop(); /* czmq does not wait for more than this function */
+    OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
 }
 
-/* ---- beginning and end --------------------------------------------------------------------------- */
+/* ---- start and stop ------------------------------------------------------------------------- */
 
 static enum outcome
 listen_at(struct hub *self, const char *endpoint, struct report *report)
@@ -81,7 +81,7 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
         return REFUSED;
     zsock_set_maxmsgsize(socket, FRAME_MAX);
     zsock_set_handshake_ivl(socket, HANDSHAKE_MS);
-    zsock_set_sndhwm(socket, 0); /* what may be under way is bounded by those who ask */
+    zsock_set_sndhwm(socket, 0); /* the handles limit the data under way */
     zsock_set_router_mandatory(socket, 1);
     zsock_set_ipv6(socket, 1);
     self->door = door_open(zsock_resolve(socket), WORKERS_MAX);
@@ -91,7 +91,7 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
         endpoint, zmq_strerror(errno));
 }
 
-/* Whoever may use it may do anything to the backups. */
+/* Only the owner may connect: the socket gives full access to the backups. */
 static void
 serve_others(struct hub *self, const char *endpoint)
 {

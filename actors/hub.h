@@ -2,17 +2,17 @@
 #define ACTORS_HUB_H
 
 /*
- * hub - where workers connect, and between them and those who use their places.
+ * hub - accepts workers, and carries messages between workers and handles.
  *
  *     handle (actors/remote.h) ──MOUNT, requests──▶ hub ══link══▶ worker
  *                              ◀──answers, LOST────     ◀════════
  *
- * It looks into no request.  A connection that breaks is taken up again by the same session, and
- * nobody notices; a worker that says nothing for some seconds is lost, and who has requests there is told
- * so.  One worker at a time has a backup's place; another one gets it when that is lost.
+ * The hub does not interpret requests.  A session survives a broken connection, and handles notice
+ * no interruption.  After some seconds of silence the hub evicts the worker, and sends LOST to the
+ * handles.  A backup has one worker at a time.
  *
- * With a directory of keys connections are encrypted (actors/curve.h), and a worker may only be the
- * backup whose name its certificate has there.
+ * With a directory of keys, connections are encrypted (actors/curve.h).  A worker may then serve
+ * only the backup after which its key file is named.
  */
 
 #include "base/outcome.h"
@@ -26,18 +26,18 @@ struct hub;
 struct hub_args {
     const char *endpoint;  /* "tcp://0.0.0.0:1935" */
     const char *curve_dir; /* or NULL */
-    /* "ipc://...": other programs of this user may use places through it; or NULL. */
+    /* "ipc://...": lets further programs of the same user reach the workers; or NULL. */
     const char *own_endpoint;
 };
 
-/* Listens when it returns. */
+/* The hub listens when the call returns. */
 struct hub *hub_open(const struct hub_args *, struct report *);
 /*
- * The backups in the order of ov.conf: of two with one key the first has it.  May be said again while
- * the hub runs.
+ * Set the order of the backups in ov.conf.  If two backups have the same key, the first backup gets
+ * the key.  May be called while the hub runs.
  */
 void hub_know(struct hub *, const char *const *backups, size_t count);
-/* After all handles are closed. */
+/* Close all handles first. */
 void hub_close(struct hub **);
 
 #endif

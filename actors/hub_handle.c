@@ -1,5 +1,5 @@
 /*
- * Those who use places that workers have: each MOUNT is a channel to one.
+ * The hub's side of handles.  A MOUNT opens a channel from a handle to a worker.
  */
 #include "actors/hub_internal.h"
 
@@ -91,7 +91,7 @@ mount_new(struct hub *self, const struct envelope *envelope)
     return mount;
 }
 
-/* Who did not ask for that opens it anew, as if the worker were lost. */
+/* The worker cannot open the place.  The handle reacts as to a lost worker, and mounts again. */
 static void
 on_closed(struct hub *self, struct mount *mount, const struct message_closed *m)
 {
@@ -186,7 +186,7 @@ is_connected(struct hub *self, const struct mount *mount)
         &(struct message){ .tag = JOINED, .joined = { mount->session->instance, true } }, NULL);
 }
 
-/* Another program may have been killed, and then nobody says so. */
+/* A killed program sends no UNMOUNT, so the hub sends the UNMOUNT instead. */
 static void
 look_after(struct hub *self, struct mount *mount)
 {

@@ -2,12 +2,12 @@
 #define ACTORS_HUB_INTERNAL_H
 
 /*
- * hub_internal - what the files of the hub share.
+ * hub_internal - shared declarations of the hub.
  *
- *     hub.c           its loop
- *     hub_handle.c    who uses places
- *     hub_session.c   workers, who have them
- *     hub_keys.c      and who may have which backup
+ *     hub.c           the loop
+ *     hub_handle.c    channels of handles
+ *     hub_session.c   sessions of workers
+ *     hub_keys.c      keys, and the backup of each key
  */
 
 #include "actors/door.h"
@@ -18,19 +18,19 @@
 
 #include <czmq.h>
 
-/* A worker, over all its connections. */
+/* A worker's session, which may span several connections. */
 struct session {
     struct session *prev, *next;
     struct link link;
     struct body peer;
     char *backup;
-    char *key; /* the worker's, where there are keys; else NULL */
+    char *key; /* the worker's public key; NULL without keys */
     uint64_t instance, heard_ms, beat_ms;
-    uint64_t arrived, arrived_ms; /* what was there at the last look, and since when */
-    bool has_rival;               /* a second worker was refused, and the log says so */
+    uint64_t arrived, arrived_ms; /* last seen value of link.arrived, and since when */
+    bool has_rival;               /* a second worker was refused and logged */
 };
 
-/* What was asked before a worker came. */
+/* A request that waits for a worker. */
 struct held {
     struct held *prev, *next;
     struct envelope *envelope;
@@ -42,13 +42,13 @@ struct mount {
     struct body peer;
     char *backup;
     uint64_t channel;
-    struct session *session; /* or NULL: it waits for one, or was told that it is lost */
+    struct session *session; /* NULL: waits for a worker, or is lost */
     bool is_lost;
-    bool is_beside; /* another program's */
+    bool is_beside; /* the handle is in a separate process */
     struct held *held;
 };
 
-/* A backup whose worker has just ended: another one may be starting. */
+/* A backup whose worker has just ended.  A successor may be starting. */
 struct vacancy {
     struct vacancy *prev, *next;
     uint64_t until_ms;
@@ -58,40 +58,40 @@ struct vacancy {
 struct hub {
     zactor_t *thread;
     zsock_t *workers, *handles;
-    struct outlet journal; /* hears who has come; nobody is there if no server runs */
+    struct outlet journal; /* gets RETURNED; unconnected if no server runs */
     zactor_t *guard;
     struct door *door;
     char *curve_dir;
-    struct roster keys; /* that are there */
-    uint64_t keys_ms;   /* when they are looked at next */
-    char **order;       /* names of backups, as ov.conf has them */
+    struct roster keys; /* contents of curve_dir */
+    uint64_t keys_ms;   /* time of the next refresh */
+    char **order;       /* names of backups, in the order of ov.conf */
     size_t order_count;
     pthread_mutex_t order_mutex;
     uint64_t next_channel;
-    uint64_t all_vacant_until_ms; /* workers that were there before come back by then */
+    uint64_t all_vacant_until_ms; /* deadline for workers of the previous server */
     struct vacancy *vacancies;
-    unsigned strays; /* told so since the last tick */
+    unsigned strays; /* stray messages since the last tick */
     struct session *sessions;
     struct mount *mounts;
-    uint64_t look_ms; /* when other programs are looked after next */
+    uint64_t look_ms; /* next check for killed programs */
 };
 
 /* hub_handle.c */
 void handle_hear(struct hub *, struct envelope **);
 void handle_answer(struct hub *, const struct session *, struct parcel *);
-void handles_serve(struct hub *, struct session *); /* what was held for it is asked now */
+void handles_serve(struct hub *, struct session *); /* send the held requests */
 void handles_lose(struct hub *, const struct session *, const char *reason);
-void handles_tick(struct hub *); /* nobody came for some of them */
+void handles_tick(struct hub *); /* fail mounts that get no worker */
 void handles_free(struct hub *);
 
 /* hub_session.c */
 struct session *session_for(const struct hub *, const char *backup); /* or NULL */
 void session_hear(struct hub *, struct parcel *);
-/* May its place be taken soon?  Then who has something to ask there waits. */
+/* True if a worker may connect soon.  Requests then wait instead of failing. */
 bool is_vacant(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
-/* What waited for bandwidth goes; after how long there is more to do, at most this. */
+/* Send data that waited for bandwidth.  Returns the time until the next call, at most timeout_ms. */
 int sessions_pump(struct hub *, int timeout_ms);
 
 enum { REASON_BYTES = 512 };
@@ -99,7 +99,7 @@ enum { REASON_BYTES = 512 };
 /* hub_keys.c */
 void keys_begin(struct hub *, const char *directory);
 void keys_end(struct hub *);
-/* May who has this key, or NULL, have the backup?  If not, why. */
+/* True if the key (may be NULL) is valid for the backup; else sets the reason. */
 bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
 /* Why the backup has no worker. */
 void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);

@@ -1,5 +1,5 @@
 /*
- * Workers: who they are, and how long they are believed to be there.
+ * Sessions of workers: admission, heartbeats and eviction.
  */
 #include "actors/hub_internal.h"
 
@@ -14,10 +14,10 @@
 enum {
     PROTOCOL = 3,
     BEAT_MS = 1000,
-    SILENT_MS = 2500,     /* then another worker may take its place */
-    KEPT_MAX = 256 << 20, /* bytes for a worker that says no more what it has heard */
+    SILENT_MS = 2500,     /* after this silence, a second worker may take over */
+    KEPT_MAX = 256 << 20, /* unacknowledged bytes for a worker */
     DEAF_MS = 10000,
-    STRAYS_MAX = 100, /* at each tick */
+    STRAYS_MAX = 100, /* answered in one tick */
 };
 
 struct session *
@@ -82,7 +82,7 @@ session_end(struct hub *self, struct session *session, const char *reason)
     session_free(self, session);
 }
 
-/* What libzmq knows of the connection; or NULL. */
+/* A libzmq property of the connection; or NULL. */
 static const char *
 property_of(const struct parcel *parcel, const char *name)
 {
@@ -91,14 +91,14 @@ property_of(const struct parcel *parcel, const char *name)
     return zmq_msg_gets(&header->frame, name);
 }
 
-/* By which the connection is encrypted: libzmq has seen that the peer has its secret. */
+/* The public key of the connection.  libzmq has verified that the peer has the secret key. */
 static const char *
 key_of(const struct parcel *parcel)
 {
     return property_of(parcel, "User-Id");
 }
 
-/* With the key and the address it can be told later which machine's key is to be revoked. */
+/* Key and address tell the operator later which key belongs to which machine. */
 static void
 log_joined(const struct session *session, const struct parcel *parcel, struct view program)
 {
@@ -167,7 +167,7 @@ session_resume(struct hub *self, const struct parcel *parcel, struct session *se
     link_resume(&session->link, zsock_resolve(self->workers), &session->peer, heard);
 }
 
-/* A frozen one is, for some time. */
+/* Connected, and heard recently.  A frozen worker passes for up to SILENT_MS. */
 static bool
 is_there(struct hub *self, struct session *session)
 {
@@ -200,20 +200,20 @@ refusal(const struct message_hail *m)
 }
 
 /*
- * Of one that has a session by now, and does not go on with it: was it said before that, on a connection that is
- * gone?  Who begins anew has hung up, and is heard on no other connection.
+ * True for a stale HAIL: the worker sent the HAIL on a dead connection, before its current session
+ * began.  A worker that really wants a new session closes its connection first.
  */
 static bool
 came_late(struct hub *self, const struct parcel *parcel, struct session *session,
     const struct message_hail *m)
 {
-    if (m->session) /* it does not go back to an earlier one */
+    if (m->session) /* a worker never returns to an earlier session */
         return session->link.heard > 0;
     return !view_equal(body_view(&session->peer), body_view(&parcel->peer)) &&
         is_there(self, session);
 }
 
-/* One session for each, or a single key would be enough for any number of them.  Who begins anew hangs up first. */
+/* A connection has at most one session; else a single peer could open any number of sessions. */
 static bool
 has_session(const struct hub *self, const struct parcel *parcel)
 {
@@ -267,7 +267,7 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     free(backup);
 }
 
-/* Of the connection that it is on now. */
+/* The session with the id, if the parcel came on the session's current connection. */
 static struct session *
 session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
 {
@@ -340,7 +340,7 @@ sessions_pump(struct hub *self, int timeout_ms)
     return timeout_ms;
 }
 
-/* A slow one may have a long way to go, and begins anew with all of it when it is given up. */
+/* Evict a worker with a large backlog only without progress: an eviction repeats the whole backlog. */
 static bool
 is_deaf(struct session *session, uint64_t now_ms)
 {
@@ -369,7 +369,7 @@ sessions_tick(struct hub *self)
             session_end(self, session, "the worker does not say what it has heard");
         else if (!keys_allow(self, session->key, session->backup, why))
             session_end(self, session, "its key was revoked");
-        else /* one that has hung up may be dialling again */
+        else /* a disconnected worker may be reconnecting */
             link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
     }
     self->strays = 0;

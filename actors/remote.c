@@ -15,7 +15,7 @@ enum {
     ADDRESS_BYTES = 128, /* the kernel accepts shorter paths of sockets only */
 };
 
-/* ---- saying ---------------------------------------------------------------------------- */
+/* ---- sending -------------------------------------------------------------------------------- */
 
 static void
 send_mount(struct backend *self)
@@ -32,7 +32,7 @@ remote_say(struct backend *self, const struct message *message, struct body *tak
     if (!self->is_mounted)
         send_mount(self);
     message_send(zsock_resolve(self->channel), view_of(""), message, take_body);
-    self->may_have = true; /* a send may consume the event that announces a message */
+    self->may_have = true; /* a send may consume the socket's read event */
 }
 
 static void
@@ -95,7 +95,7 @@ remote_flush(struct backend *self, struct flush *flush)
         NULL);
 }
 
-/* ---- questions ------------------------------------------------------------------------------ */
+/* ---- queries -------------------------------------------------------------------------------- */
 
 static void
 remote_lookup(struct backend *self, struct lookup *lookup)
@@ -182,7 +182,7 @@ remote_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_m
     return 0;
 }
 
-/* The one call that is waited for. */
+/* The only blocking call. */
 static enum outcome
 remote_space(struct backend *self, struct space *space, struct report *report)
 {
@@ -220,7 +220,7 @@ remote_open(struct backend **backend, const struct backend_args *args, struct re
 {
     struct backend *self = memory_new(sizeof *self);
 
-    (void) report; /* whether the worker is there is seen by the first call */
+    (void) report; /* the first call finds a missing worker */
     self->name = memory_copy(args->name, strlen(args->name));
     self->mount = (struct message_mount){ .backup = view_of(self->name),
         .reader = args->is_reader,
@@ -229,7 +229,7 @@ remote_open(struct backend **backend, const struct backend_args *args, struct re
         .beside = strcmp(address, HUB_ENDPOINT) != 0 };
     self->hub = memory_copy(address, strlen(address));
     remote_reconnect(self);
-    if (!args->is_reader) /* so the handle notices a change of the worker before the first request */
+    if (!args->is_reader) /* to notice a change of the worker before the first request */
         send_mount(self);
     *backend = self;
     return DONE;

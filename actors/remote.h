@@ -2,26 +2,25 @@
 #define ACTORS_REMOTE_H
 
 /*
- * remote - a place that a process of its own has, perhaps in another region: to its user a backend
- * like any other.
+ * remote - a backend whose files are at a worker, perhaps in a different region.
  *
  *     a store, a replica, ...        the hub                 knarr-worker
- *     handle ── FAR_CHANGE, ... ──▶ actors/hub.h ══ tcp ══▶ actors/worker.h ──▶ local, s3, memory
+ *     handle ── FAR_CHANGE, ... ──▶ actors/hub.h ══ tcp ══▶ actors/worker.h ──▶ local, memory
  *            ◀── FAR_ENDED, ...                  ◀═══════
  *
- * Requests go out at once, any number of them, and are answered when the worker has done them.  If it
- * is away, they end in RETRY, as they would with an object store that is down.  What had ended since
- * the last flush when the worker was lost is not sure: so the next flush fails.
+ * Any number of requests may be under way.  A request ends when the worker has executed the request.
+ * Without a worker, requests end in RETRY.  The loss of a worker may lose the changes since the last
+ * flush, so the next flush fails.
  */
 
 #include "backends/backend.h"
 
 extern const struct backend_kind remote_kind;
 
-/* Handles that are opened from now on use the hub of another process, see hub_args.own_endpoint. */
+/* Make new handles use the hub of a different process; see hub_args.own_endpoint. */
 void remote_reach(const char *hub);
 
-/* Those of backends/, and the one above; or NULL. */
+/* Find a kind by name: "remote", or a kind of backends/.  NULL if unknown. */
 const struct backend_kind *place_kind(const char *name);
 
 #endif

@@ -1,12 +1,12 @@
 /*
- * Changes, and their bytes as the link takes them.
+ * Sends changes and their content.
  *
- * A small file goes at once, in one message: how many there may be is the caller's business.  Of a larger one
- * the caller keeps what it gave until a copy is sent, and that is when there is credit (transport/credit.h);
- * where several wait, each sends a piece in its turn.
+ * A small file goes at once, in a single message; the caller limits the number of small files.  The
+ * content of a larger file stays with the caller until there is credit (transport/credit.h).  Waiting
+ * files send their pieces in turn.
  *
- * Of a very large one the worker may have the first bytes, from before it was lost.  They are compared
- * with what the caller gives by their hash, and not sent again.
+ * The worker may have the start of a very large file from a lost session.  If the hash matches the
+ * caller's bytes, the start is not sent again.
  */
 #include "actors/remote_internal.h"
 
@@ -65,7 +65,7 @@ piece_bytes(const struct backend *self)
     return piece < PIECE_LEAST ? PIECE_LEAST : piece;
 }
 
-/* What it sent last was not the end of it. */
+/* After a piece: queue the call again if bytes remain, or mark the end of the content. */
 static void
 next_turn(struct backend *self, struct call *call)
 {
@@ -76,7 +76,7 @@ next_turn(struct backend *self, struct call *call)
         send_bytes(self, call, NULL, true);
 }
 
-/* Which may give more, or cancel. */
+/* The callback may write more bytes, or cancel the change. */
 static void
 tell_consumed(struct change *change, size_t bytes)
 {
@@ -193,7 +193,7 @@ call_forget_bytes(struct backend *self, struct call *call)
         credit_drop(&self->credit, call->written);
 }
 
-/* ---- what the kind does ------------------------------------------------------------------- */
+/* ---- functions of the backend --------------------------------------------------------------- */
 
 void
 remote_begin(struct backend *self, struct change *change)
@@ -205,7 +205,7 @@ remote_begin(struct backend *self, struct change *change)
         change->ended(change, REFUSED, &report);
         return;
     }
-    if (!remote_is_sound(self, &report)) { /* whoever has the place now may have another one */
+    if (!remote_is_sound(self, &report)) { /* the next worker may have a different place */
         change->ended(change, RETRY, &report);
         return;
     }

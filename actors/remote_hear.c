@@ -1,5 +1,5 @@
 /*
- * How calls of a worker end: as it says, or all together when it is lost.
+ * Ends calls: by the worker's answer, or together when the worker is lost.
  */
 #include "actors/remote_internal.h"
 
@@ -15,11 +15,11 @@ call_free(struct backend *self, struct call *call)
     free(call);
 }
 
-/* ---- workers that lie ------------------------------------------------------------------- */
+/* ---- invalid answers ------------------------------------------------------------------------ */
 
 enum { BLAMED_MS = 60000, UNASKED_MS = 1000, UNASKED_MAX = 1000 };
 
-/* What they say does no harm; but somebody should look at them. */
+/* Invalid answers do no harm, but the operator should check the worker. */
 static void
 blame(struct backend *self, const char *reason)
 {
@@ -78,7 +78,7 @@ report_of(enum cause cause, struct view reason)
     return report;
 }
 
-/* Those that were begun before, all or one seat's; which may begin others. */
+/* End the existing calls.  Their callbacks may begin new calls, which stay. */
 static void
 calls_end(struct backend *self, const struct report *report)
 {
@@ -97,8 +97,8 @@ calls_end(struct backend *self, const struct report *report)
 }
 
 /*
- * What was not flushed is not sure any more, nor that it is the same place when a worker comes back: all
- * that was asked is to be asked again, of whoever has the place then.
+ * Changes since the last flush may be lost, and the next worker may have a different place.  The
+ * caller must repeat its requests.
  */
 static void
 on_lost(struct backend *self, const struct message_lost *m)
@@ -111,7 +111,7 @@ on_lost(struct backend *self, const struct message_lost *m)
     calls_end(self, &report);
 }
 
-/* ---- hearing -------------------------------------------------------------------------------- */
+/* ---- receiving ------------------------------------------------------------------------------ */
 
 static void
 take_entry(struct entry *entry, const struct message_far_found *m)
@@ -162,7 +162,7 @@ on_names(struct backend *self, struct call *call, const struct message_far_names
     struct message name;
     bool has_any = false;
 
-    call_free(self, call); /* whoever hears a name may ask more, and hear that the worker is lost */
+    call_free(self, call); /* first: a callback may send requests, and receive LOST */
     while (outcome == DONE && message_next(&names, &name) && name.tag == FAR_NAME) {
         const struct message_far_name *found = &name.far_name;
         const struct entry entry = { .is_directory = found->is_directory,
@@ -218,7 +218,7 @@ on_taken(struct backend *self, struct call *call, const struct message_far_taken
     take(self, call, m->bytes);
 }
 
-/* The ticket comes first in all that a worker answers. */
+/* The ticket is the first field of every answer. */
 static struct call *
 call_named(struct backend *self, const struct message *message)
 {
@@ -229,7 +229,7 @@ call_named(struct backend *self, const struct message *message)
     return call;
 }
 
-/* Which answer there is to what: a worker that mixes them up is not listened to. */
+/* True if the message is a valid answer to the call.  Invalid answers are ignored. */
 static bool
 answers(const struct call *call, enum message_tag tag)
 {

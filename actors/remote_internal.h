@@ -2,11 +2,11 @@
 #define ACTORS_REMOTE_INTERNAL_H
 
 /*
- * remote_internal - what the files of the remote kind share.
+ * remote_internal - shared declarations of the remote backend.
  *
- *     remote.c        the handle; how calls begin
- *     remote_change.c changes, and their bytes
- *     remote_hear.c   how calls end
+ *     remote.c        the handle, and the start of calls
+ *     remote_change.c changes and their content
+ *     remote_hear.c   the end of calls
  */
 
 #include "actors/remote.h"
@@ -17,13 +17,13 @@
 #include <uthash.h>
 
 enum {
-    PIECE_BYTES = 1 << 20, /* that are asked for at once */
+    PIECE_BYTES = 1 << 20, /* largest read in a single request */
     LINGER_MS = 1000,
 };
 
 enum call_kind { ASKS_CHANGE, ASKS_FLUSH, ASKS_LOOKUP, ASKS_READING, ASKS_LISTING, ASKS_SPACE };
 
-/* Bytes that the caller keeps until they are sent. */
+/* Unsent bytes in the caller's memory. */
 struct given {
     struct given *next;
     const char *at;
@@ -47,39 +47,39 @@ struct call {
         } * room;
     };
     bool is_sent;   /* a PUT goes out with its first bytes */
-    bool awaits;    /* what the worker has of it; until then nothing is sent */
-    uint64_t there; /* bytes that it has, and that were not compared yet */
+    bool awaits;    /* waits for FAR_HAS before sending content */
+    uint64_t there; /* bytes at the worker, not yet compared */
     uint8_t their_hash[CONTENT_HASH_BYTES];
     struct XXH3_state_s *hash;
-    bool is_over;   /* no more is given */
-    uint64_t given; /* bytes that the caller gave */
+    bool is_over;   /* the caller has finished the content */
+    uint64_t given; /* bytes from the caller */
     struct given *given_bytes;
-    struct call *prev, *next; /* among those that have some */
-    uint64_t written;         /* bytes that the worker was sent, and has not written yet */
-    size_t asked;             /* of a reading: how far its bytes are on their way */
+    struct call *prev, *next; /* in the list of senders */
+    uint64_t written;         /* bytes sent, but not yet written by the worker */
+    size_t asked;             /* of a reading: end of the requested bytes */
 };
 
 struct backend {
     char *name;
     struct message_mount mount;
-    char *hub;        /* its endpoint */
+    char *hub;        /* endpoint of the hub */
     zsock_t *channel; /* to the worker, through the hub */
     bool may_have;    /* the channel may have a message: see actor.c */
     bool is_mounted;  /* MOUNT was sent on this channel */
-    bool is_unsure; /* a worker was lost: what it did may be, too, and another place may be there */
+    bool is_unsure;   /* a worker was lost: unflushed changes may be lost too */
     uint64_t next_ticket;
     struct call *calls;
-    struct call *senders; /* in turn */
+    struct call *senders; /* calls with unsent bytes, served in turn */
     bool is_sending;
-    struct credit credit; /* for what the workers have not written yet */
-    uint64_t unasked;     /* answers since then; those to what was cancelled are few */
+    struct credit credit; /* limits the bytes not yet written by the worker */
+    uint64_t unasked;     /* unexpected answers; cancelled calls cause a few */
     uint64_t unasked_since_ms;
-    uint64_t blamed_ms; /* when a worker was last said to lie; 0: never */
+    uint64_t blamed_ms; /* time of the last "worker_lies"; 0: never */
 };
 
-/* To the worker, by way of the hub. */
+/* Send a message to the worker, through the hub. */
 void remote_say(struct backend *, const struct message *, struct body *take_body);
-/* The next bytes of a read. */
+/* Request the next bytes of a read. */
 void remote_read_on(struct backend *, struct call *);
 
 /* Replace the channel, so that no answer of a lost worker arrives. */
@@ -96,11 +96,11 @@ void remote_begin(struct backend *, struct change *);
 void remote_write(struct backend *, struct change *, const void *bytes, size_t length);
 void remote_finish(struct backend *, struct change *);
 void remote_cancel(struct backend *, struct change *);
-/* As much as there is credit for. */
+/* Send content while credit lasts. */
 void remote_send(struct backend *);
-/* The worker says what it has. */
+/* Continue a PUT after FAR_HAS. */
 void call_go_on(struct backend *, struct call *, const struct message_far_has *);
-/* It ends: nobody sends the rest, nor says that it was written. */
+/* Drop the unsent bytes of a call, and return its credit. */
 void call_forget_bytes(struct backend *, struct call *);
 
 #endif

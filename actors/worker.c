@@ -23,11 +23,11 @@ worker_say(struct worker *self, uint64_t channel, const struct message *message,
         (struct view){ (const char *) &passage, sizeof passage }, message, take_body);
 }
 
-/* ---- what it may do now ----------------------------------------------------------------------- */
+/* ---- the lease ------------------------------------------------------------------------------ */
 
 /*
- * A lease that has run out is about to be renewed or ended: who was frozen wakes up with two threads, and
- * this may be the first of them.
+ * If the lease has expired, wait until the line thread renews or ends the lease.  After a freeze,
+ * the main thread may wake up before the line thread.
  */
 static bool
 is_leased(struct worker *self, uint64_t session)
@@ -44,7 +44,7 @@ worker_may_work(struct worker *self)
     return is_leased(self, self->session);
 }
 
-/* Nothing of another session is done any more. */
+/* Drop the requests of the previous session. */
 static void
 follow_session(struct worker *self, uint64_t session)
 {
@@ -66,12 +66,12 @@ follow_order(struct worker *self, struct envelope **envelope)
         return;
     follow_session(self, passage.session);
     fault_point("order");
-    if (!is_leased(self, passage.session)) /* to drop the last one may have taken its time */
+    if (!is_leased(self, passage.session)) /* follow_session() may have taken long */
         return;
     mounts_hear(self, passage.channel, envelope);
 }
 
-/* False if there is more. */
+/* False if orders remain. */
 static bool
 follow_orders(struct worker *self)
 {
@@ -107,9 +107,9 @@ run(struct worker *self)
     }
 }
 
-/* ---- beginning and end ------------------------------------------------------------------------- */
+/* ---- start and stop ------------------------------------------------------------------------- */
 
-/* What may be under way is bounded by the server. */
+/* No high-water marks: the server limits the data under way. */
 static zsock_t *
 end_new(void)
 {
@@ -121,7 +121,7 @@ end_new(void)
     return end;
 }
 
-/* The name is free again at once, and not when libzmq has closed the socket. */
+/* Unbind at once: libzmq would free the name only some time after the close. */
 static void
 connect_ends(zsock_t *one, zsock_t *other, uint64_t instance)
 {
@@ -138,7 +138,7 @@ connect_ends(zsock_t *one, zsock_t *other, uint64_t instance)
     zsock_unbind(one, "%s", name);
 }
 
-/* What is kept in memory only is there as long as somebody has it open. */
+/* A place in memory exists only while a handle is open. */
 static enum outcome
 hold_place(const struct worker_args *args, struct backend **held, struct report *report)
 {
@@ -178,7 +178,7 @@ worker_run(const struct worker_args *args, struct report *report)
     }
     if (RAND_bytes((unsigned char *) &line.instance, sizeof line.instance) != 1)
         memory_exhausted();
-    worker.changes = line.instance >> 8; /* it names temporary files, beside those of others */
+    worker.changes = line.instance >> 8; /* temporary names differ between workers */
     worker.line = end_new();
     line.place = end_new();
     connect_ends(worker.line, line.place, line.instance);

@@ -2,29 +2,30 @@
 #define ACTORS_WORKER_H
 
 /*
- * worker - has the place of one backup, and does there what the server asks.
+ * worker - keeps the files of a backup, and executes the server's requests.
  *
- * It connects to the server (actors/hub.h), never the other way round, and comes back by itself.  What
- * it was asked and has not done when a connection breaks goes on with the next one, unless the server gave it
- * up meanwhile: then nothing of that is done any more.  So a worker that was frozen, or cut off, changes nothing
- * behind the back of the server, or of another worker that has the place by now.
+ * The worker connects to the server (actors/hub.h), and reconnects by itself.  Requests survive a
+ * broken connection, but not the end of the session.  An evicted worker therefore changes no file
+ * behind the back of the server or of a successor.
+ *
+ * The backend must have the trait ENDS_AT_ONCE: a directory, or memory.
  */
 
 #include "backends/backend.h"
 
 struct worker_args {
     const char *server; /* "tcp://knarr.example.com:1935" */
-    const char *backup; /* its name in the server's configuration */
+    const char *backup; /* name in the server's configuration */
     const struct backend_kind *kind;
     struct backend_args backend;
-    /* Its own certificate, and the server's: files as `knarr keygen` makes them; or NULL. */
+    /* Key files of the worker and of the server, from `knarr keygen`; or NULL. */
     const char *key, *server_key;
-    bool packs;    /* what is said is compressed */
-    uint64_t rate; /* bytes a second, either way; 0: any */
-    int stop;      /* a descriptor: readable when it is to end */
+    bool packs;    /* compress the connection */
+    uint64_t rate; /* bytes a second in each direction; 0: no limit */
+    int stop;      /* the worker stops when the descriptor is readable */
 };
 
-/* Until it is to end: DONE.  REFUSED: it can not begin, and why. */
+/* Run until stopped, and return DONE.  Fails with a report if the worker cannot start. */
 enum outcome worker_run(const struct worker_args *, struct report *);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * What the server asks of a place: what is there, and what is in it.
+ * Executes the server's queries: lookup, read, list and free space.
  */
 #include "actors/worker_internal.h"
 

@@ -1,5 +1,5 @@
 /*
- * Changes that the server wants here, and their content as it comes.
+ * Executes the server's changes, and writes their content as the content arrives.
  */
 #include "actors/worker_internal.h"
 
@@ -79,7 +79,7 @@ on_change(struct mount *mount, const struct message_far_change *m, struct body *
         begin_change(mount, m, body);
 }
 
-/* Bytes and a cancel may come when it has failed already. */
+/* NULL if the PUT has already failed: its bytes or its cancel may still arrive. */
 static struct job *
 put_of(const struct mount *mount, uint64_t ticket)
 {

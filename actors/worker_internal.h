@@ -2,15 +2,15 @@
 #define ACTORS_WORKER_INTERNAL_H
 
 /*
- * worker_internal - what the files of the worker share.
+ * worker_internal - shared declarations of the worker.
  *
- *     worker.c          the loop of the place
- *     worker_line.c     the connection, in a thread of its own
- *     worker_mount.c    handles that the server has here
- *     worker_lock.c     the lock that keeps a successor waiting for an evicted worker
- *     worker_change.c   what they are to change
- *     worker_resume.c   what came of large files before the server was lost
- *     worker_ask.c      what they are asked
+ *     worker.c          the main loop
+ *     worker_line.c     the connection, in a separate thread
+ *     worker_mount.c    the server's handles
+ *     worker_lock.c     the lock between an evicted worker and its successor
+ *     worker_change.c   changes
+ *     worker_resume.c   large files that continue in a new session
+ *     worker_ask.c      queries
  */
 
 #include "actors/held.h"
@@ -22,13 +22,13 @@
 #include <stdatomic.h>
 #include <uthash.h>
 
-/* What the place may do, as the line says. */
+/* The permission to work.  The line thread writes, the main thread reads. */
 struct lease {
-    atomic_uint_fast64_t session;  /* only what was asked in this one; 0: nothing */
-    atomic_uint_fast64_t until_ms; /* and until then, clock_awake_ms() */
+    atomic_uint_fast64_t session;  /* the only valid session; 0: none */
+    atomic_uint_fast64_t until_ms; /* end of the lease, by clock_awake_ms() */
 };
 
-/* In front of each message between the two threads. */
+/* Precedes each message between the two threads. */
 struct passage {
     uint64_t session, channel;
 };
@@ -37,8 +37,8 @@ struct worker {
     const struct worker_args *args;
     struct lease lease;
     zsock_t *line;
-    uint64_t session; /* that the mounts are of */
-    uint64_t changes; /* that were begun: each has a number of its own, over all sessions */
+    uint64_t session; /* of the mounts */
+    uint64_t changes; /* number of the last change; unique across sessions */
     struct mount *mounts;
 };
 
@@ -55,13 +55,13 @@ void line_main(zsock_t *pipe, void *line_args);
 
 /* ---- worker.c ---- */
 
-/* To the handle at the other end of this channel. */
+/* Send a message to the handle of the channel. */
 void worker_say(struct worker *, uint64_t channel, const struct message *, struct body *take_body);
 
-/* Still, or again: whoever was frozen may have been given up. */
+/* True if the session is still valid.  A frozen worker may have been evicted. */
 bool worker_may_work(struct worker *);
 
-/* What a handle is to do when it is up. */
+/* A request that waits for the lock. */
 struct order {
     struct order *next;
     struct envelope *envelope;
@@ -69,7 +69,7 @@ struct order {
 
 struct job {
     union {
-        struct change change; /* first, as are the others */
+        struct change change; /* first: callbacks cast their argument to the job */
         struct flush flush;
         struct lookup lookup;
         struct reading reading;
@@ -78,14 +78,14 @@ struct job {
     struct mount *mount;
     UT_hash_handle hh; /* by ticket */
     uint64_t ticket;
-    enum message_tag tag;             /* what was asked */
-    char *path, *to;                  /* `to`: also the name that a listing begins after */
-    uint8_t hash[CONTENT_HASH_BYTES]; /* a PUT's */
-    void *into;                       /* a read's */
-    struct held *held;                /* that the place has not written yet */
-    uint64_t came; /* bytes of a large PUT, and their hash; NULL: it is not large */
+    enum message_tag tag;             /* of the request */
+    char *path, *to;                  /* `to` of a listing: start after this name */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* of a PUT */
+    void *into;                       /* of a read */
+    struct held *held;                /* bytes not yet written */
+    uint64_t came; /* bytes received of a large PUT; no came_hash: the PUT is small */
     struct XXH3_state_s *came_hash;
-    bool *has_ended; /* set by its end while a call runs; else NULL */
+    bool *has_ended; /* job_free() sets the flag; NULL outside of a backend call */
     bool tells_taken;
     struct bytes names;
 };
@@ -95,15 +95,15 @@ struct mount {
     struct mount *prev, *next;
     uint64_t channel;
     struct backend_args args;
-    struct backend *backend; /* or NULL */
-    bool is_beside;          /* others that change something there */
-    uint64_t patient_ms;     /* until then it waits for those before it */
-    struct order *orders;    /* that wait, too */
-    bool is_up;              /* it may work there; if not, why */
+    struct backend *backend; /* the open place */
+    bool is_beside;          /* belongs to a program beside the server */
+    uint64_t patient_ms;     /* orders wait for the lock until this time */
+    struct order *orders;    /* waiting for the lock */
+    bool is_up;              /* may use the place; else `down` has the reason */
     struct report down;
     struct job *jobs;
     bool is_unsure;   /* a flush failed */
-    uint64_t left_ms; /* when the session ended that large PUTs are of; 0: there are none */
+    uint64_t left_ms; /* end of the session that left large PUTs; 0: none left */
 };
 
 static inline const struct backend_kind *
@@ -112,21 +112,21 @@ kind_of(const struct mount *mount)
     return mount->worker->args->kind;
 }
 
-/* What is being done for the message that had this ticket. */
+/* Create the job for a request. */
 struct job *job_new(struct mount *, enum message_tag, uint64_t ticket, struct view path,
     struct view to);
 void job_free(struct job *);
-void job_tell_ended(struct job *, enum outcome, const struct report *); /* and free it */
+void job_tell_ended(struct job *, enum outcome, const struct report *); /* frees the job */
 
 /* worker_resume.c */
-/* The session is lost; false: there is nothing to go on with in the next one. */
+/* The session is lost.  False: the mount has no large PUT to continue. */
 bool mount_leave(struct mount *);
 struct mount *mount_return(struct worker *, uint64_t channel, const struct message_mount *);
 void mounts_forget_left(struct worker *);
-/* The same one from the last session, now with this ticket; or NULL. */
+/* Find the same PUT from the last session, and assign the new ticket; or NULL. */
 struct job *put_resume(struct mount *, const struct message_far_change *);
 void put_tell_has(struct job *);
-void put_note(struct job *, struct view bytes); /* that came */
+void put_note(struct job *, struct view bytes); /* count and hash received bytes */
 
 /* worker_lock.c */
 void lock_begin(struct mount *, const struct message_mount *);
@@ -144,11 +144,11 @@ void change_cancel(struct job *);
 void ask_hear(struct mount *, const struct message *);
 
 /* worker_mount.c */
-void mounts_hear(struct worker *, uint64_t channel, struct envelope **); /* and may take it */
+void mounts_hear(struct worker *, uint64_t channel, struct envelope **); /* may take the envelope */
 void mount_forget_orders(struct mount *);
 void mount_close(struct worker *, struct mount *);
-/* Nothing that was asked is done any more. */
-void mounts_leave(struct worker *); /* but may be asked again */
+/* Drop all requests. */
+void mounts_leave(struct worker *); /* but keep large PUTs for the next session */
 void mounts_drop(struct worker *);
 bool mounts_wait(const struct worker *); /* true: orders wait for the lock */
 void mounts_turn(struct worker *);

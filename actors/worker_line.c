@@ -1,12 +1,11 @@
 /*
- * The connection to the server: a thread of its own, which gives signs of life also while the place
- * takes its time.
+ * The connection to the server.  A separate thread sends heartbeats, also while the disk is slow.
  *
  *     server ══ link ══ line ──orders──▶ place (worker.c)
  *                            ◀─answers──
  *
- * It lets the place work as long as the server is heard.  After LEASE_MS without a word, whoever was
- * frozen or cut off, the session is over: the server may have given it up, and another worker may be there.
+ * Every message from the server renews the lease.  After LEASE_MS of silence the session ends: the
+ * server may have evicted the worker, and a successor may have the backup.
  */
 #include "actors/lease.h"
 #include "actors/worker_internal.h"
@@ -22,12 +21,12 @@
 enum {
     PROTOCOL = 3,
     BEAT_MS = 1000,
-    QUIET_MS = 2000, /* then another connection may do better: TCP tries ever more seldom */
+    QUIET_MS = 2000, /* then reconnect, because TCP retries ever more slowly */
     AGAIN_MS = 500,
     COMPLAIN_MS = 60000,
     LINGER_MS = 500,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
-    HANDSHAKE_MS = 4000, /* six times there and back */
+    HANDSHAKE_MS = 4000, /* six round trips */
 };
 
 struct line {
@@ -37,11 +36,11 @@ struct line {
     zsock_t *server; /* or NULL */
     zsock_t *place;
     struct link link;
-    uint64_t heard_ms;   /* the server; clock_awake_ms() */
-    uint64_t dialled_ms; /* likewise */
+    uint64_t heard_ms;   /* last message from the server; clock_awake_ms() */
+    uint64_t dialled_ms; /* last connect; clock_awake_ms() */
     uint64_t beat_ms, dial_ms;
-    uint64_t complain_ms; /* the next refusal is not logged before this time */
-    bool is_admitted;     /* on this connection; if not, it was hailed and has not answered yet */
+    uint64_t complain_ms; /* earliest time to log the next refusal */
+    bool is_admitted;     /* on the current connection; false: HAIL has no answer yet */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
@@ -55,7 +54,7 @@ hang_up(struct line *self)
         self->dial_ms = clock_ms() + AGAIN_MS;
 }
 
-/* What the server gave up is not ours to do. */
+/* Stop executing the requests of the session. */
 static void
 forget_session(struct line *self)
 {
@@ -64,8 +63,8 @@ forget_session(struct line *self)
 }
 
 /*
- * False if it has run out, which keep_alive() sees to: what is heard only now may have been said long ago, to
- * one that was frozen and given up since.
+ * False if the lease has expired; keep_alive() then ends the session.  After a freeze, a received
+ * message may be older than the eviction.
  */
 static bool
 renew_lease(struct line *self)
@@ -130,7 +129,7 @@ dial(struct line *self)
         hang_up(self);
 }
 
-/* ---- what the server says ------------------------------------------------------------------- */
+/* ---- messages from the server --------------------------------------------------------------- */
 
 static void
 on_admit(struct line *self, const struct message_admit *m)
@@ -158,7 +157,7 @@ on_admit(struct line *self, const struct message_admit *m)
     LOG(INFO, "admitted", "server=%s backup=%s", self->args->server, self->args->backup);
 }
 
-/* Who does not know the session may have given it up long ago: that is no word to work on. */
+/* ASTRAY does not renew the lease: the server may have evicted the worker long ago. */
 static void
 hear_control(struct line *self, struct parcel *parcel)
 {
@@ -256,7 +255,7 @@ keep_alive(struct line *self)
     if (self->link.session && silent_ms >= LEASE_MS) {
         LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         forget_session(self);
-        hang_up(self); /* what is on its way there may still admit us to that session */
+        hang_up(self); /* an ADMIT for the old session may still be on the connection */
     }
     if (!self->server && now >= self->dial_ms)
         dial(self);
@@ -266,7 +265,7 @@ keep_alive(struct line *self)
     }
 }
 
-/* What waits for the bandwidth that it may use; and when there is more to do. */
+/* Send data that waited for bandwidth.  Returns the time until the next call. */
 static int
 send_more(struct line *self)
 {
@@ -299,7 +298,7 @@ line_main(zsock_t *pipe, void *arg)
 
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN)) {
-        keep_alive(&self); /* first: what came while it was frozen is not to be done */
+        keep_alive(&self); /* first: after a freeze, received requests are stale */
         hear_server(&self);
         pass_answers(&self);
         items[2].socket = self.server ? zsock_resolve(self.server) : NULL;
@@ -309,5 +308,5 @@ line_main(zsock_t *pipe, void *arg)
     say_farewell(&self);
     link_end(&self.link);
     zsock_destroy(&self.server);
-    OPENSSL_thread_stop(); /* czmq does not wait for more than this function */
+    OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
 }

@@ -1,23 +1,20 @@
 /*
- * A directory that several workers may have.
+ * The lock that keeps a successor waiting for an evicted worker.
  *
- * Each handle that changes something has a shared lock on the directory, from the first thing that it is asked until
- * it is closed, or its session is over.  The server asks one worker first.  That one has to be alone for a moment:
- * then nothing that was asked of a handle before can still be done, not even by a process that was frozen in the
- * middle of it.  Whoever joins must not be alone, or what it has is another directory, be it a copy of this one.
+ * A worker may freeze after the check of its lease, and finish the change when woken up.  A writing
+ * mount therefore holds a shared lock on the directory until the mount or the session ends.  A new
+ * mount of the server first takes the lock exclusively for a moment.  Success proves that no earlier
+ * mount can still change a file, not even in a frozen process.  Else requests end in RETRY.
  *
- *     first    nobody has a lock ──▶ shares     else RETRY: one from before may still be at work
- *     joins    somebody has one  ──▶ shares     else NOT_FOUND: the others are elsewhere
- *
- * `knarr doctor` works beside a server, and only shares.  The kernel takes the lock from who is killed.  A program
- * that wants the directory for itself has an exclusive one: it is kept out, or keeps out, likewise.
+ * `knarr doctor` works beside a server, and takes only the shared lock.  The kernel releases the lock
+ * of a killed process.  A program with an exclusive lock and a worker exclude each other.
  */
 #include "actors/worker_internal.h"
 
 #include "base/clock.h"
 #include "base/disk.h"
 
-enum { PATIENCE_MS = 500 }; /* others may hear only now that the handle before this one is closed */
+enum { PATIENCE_MS = 500 }; /* the previous mount may be about to close */
 
 static int
 directory_of(const struct mount *mount)
@@ -64,10 +61,9 @@ lock_waits(struct mount *mount)
         return false;
     directory = directory_of(mount);
     mount->is_up = directory < 0 || take_lock(mount, directory) == DONE;
-    if (mount->is_up && kind_of(mount)->forget) /* another worker may have renamed directories */
+    if (mount->is_up && kind_of(mount)->forget) /* a successor may have renamed directories */
         kind_of(mount)->forget(mount->backend);
-    if (mount->is_up &&
-        !worker_may_work(mount->worker)) { /* others may have been there before it */
+    if (mount->is_up && !worker_may_work(mount->worker)) { /* evicted before the lock was taken */
         lock_release(mount);
         return true;
     }
@@ -82,7 +78,7 @@ lock_check(const struct worker_args *args, struct report *report)
     enum outcome outcome;
     int directory;
 
-    shared.is_reader = true; /* the server has not judged yet whose place that is */
+    shared.is_reader = true; /* the server has not checked the marker yet */
     shared.is_shared = true;
     outcome = args->kind->open(&backend, &shared, report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && args->kind->directory) {

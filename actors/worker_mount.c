@@ -1,5 +1,5 @@
 /*
- * Handles that the server has here: each is one of the place's own kind, from its MOUNT to its UNMOUNT.
+ * The server's handles.  A mount keeps the place open from MOUNT to UNMOUNT.
  */
 #include "actors/worker_internal.h"
 
@@ -75,17 +75,14 @@ mount_close(struct worker *worker, struct mount *mount)
             change_cancel(job);
     }
     mount_forget_orders(mount);
-    kind_of(mount)->close(&mount->backend); /* then nothing ends any more */
+    kind_of(mount)->close(&mount->backend); /* no job ends after the close */
     while (mount->jobs)
         job_free(mount->jobs);
     DL_DELETE(worker->mounts, mount);
     free(mount);
 }
 
-/*
- * If the place cannot be opened, whoever wants it looks again whether it is the right one.  Of who joins, that is
- * looked at now and then.
- */
+/* NULL if the place cannot be opened.  The server then checks the marker again before the next use. */
 static struct mount *
 mount_open(struct worker *worker, uint64_t channel, const struct message_mount *m)
 {

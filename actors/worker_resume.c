@@ -1,12 +1,11 @@
 /*
- * What came of large files before the server was lost.
+ * Continues large files in a new session.
  *
  *     session is lost ──▶ mount_leave ──▶ next session's MOUNT ──▶ mount_return
- *                                         its PUT of the same file ──▶ put_resume, FAR_HAS
+ *                                         PUT of the same file ──▶ put_resume, FAR_HAS
  *
- * Nothing of a PUT that was left is seen at the place, whoever else works there.  The server compares what we have
- * with its file, so a newer one of the same size and time does no harm.  Kinds that end later are closed: an object
- * store keeps parts of its own.
+ * An unfinished PUT is invisible at the place.  The server compares the hash of the received bytes
+ * with its file, so a newer file with the same size and time does no harm.
  */
 #include "actors/worker_internal.h"
 
@@ -18,7 +17,7 @@
 
 enum { LEFT_MS = 600000 };
 
-/* The server counts from 1. */
+/* The server's tickets count from 1, and never have the top bit. */
 #define LEFT_TICKET (UINT64_C(1) << 63)
 #define NO_CHANNEL UINT64_MAX
 
@@ -51,7 +50,7 @@ mount_leave(struct mount *mount)
             continue;
         }
         has_any = true;
-        if (!is_left(job)) /* else it was just put behind the others, or is from a session before */
+        if (!is_left(job)) /* else renamed in this loop, or in an earlier session */
             rename_job(job, LEFT_TICKET | job->change.seq);
     }
     mount_forget_orders(mount);
@@ -78,7 +77,7 @@ mount_return(struct worker *worker, uint64_t channel, const struct message_mount
     return NULL;
 }
 
-/* Nobody goes on with them. */
+/* Cancel PUTs that no session has continued within LEFT_MS. */
 void
 mounts_forget_left(struct worker *worker)
 {
