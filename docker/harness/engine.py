@@ -146,11 +146,14 @@ def git(*words):
 
 def oldest():
     """The first commit that spoke today's protocol with workers: an upgrade from there, or from any since, is to fail no
-    client.  Nothing if this clone does not reach back to one before today's."""
+    client.  Nothing if this clone does not reach back to one before today's.
+
+    The commit must also mark pending removals in the catalog.  An unmarked removal leaves a held file on the backup."""
     source = "actors/hub_session.c"
     with open(os.path.join(ROOT, source)) as file:
         number = re.search(r"PROTOCOL = \d+,", file.read()).group()
-    first = git("log", "-1", "--format=%H", "-S", number, "--", source)
+    first = git("log", "-1", "--format=%H", "--pickaxe-regex", "-S", number + "|REMOVES = 256",
+                "--", source, "actors/catalog_lag.c")
     return "" if first == git("rev-parse", "HEAD") else first
 
 
