@@ -57,7 +57,7 @@ pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
 
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
-  file(GLOB sources CONFIGURE_DEPENDS ${name}/*.c ${name}/*/*.c)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${name}/*.c)
   list(FILTER sources EXCLUDE REGEX /main\\.c$)
   if(NOT sources)
     return()

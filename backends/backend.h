@@ -33,7 +33,7 @@
  *                  Uses the cheapest of hard link, server-side copy, and copy.
  *     CHMOD        path has this mode (NOT_FOUND if path is missing).
  *     STUB         path is a stub: a file with this size, mode and time whose content
- *                  is stored elsewhere. Only some kinds support STUB (backends/tiered.h).
+ *                  is stored elsewhere. Only some kinds support STUB (backends/tiered/tiered.h).
  *
  *     begin(PUT) ──▶ write* ──▶ ended     after `size` bytes were written, or
  *            │                            after finish() if size is SIZE_UNKNOWN
@@ -88,7 +88,7 @@ struct change {
     bool has_left; /* result of STUB, or RENAME of a stub: the file below could not be removed */
     bool yields;   /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
     bool is_aside; /* PUT: do not create the directory again if it was removed meanwhile */
-    /* PUT with encryption: see backends/sealed.h. */
+    /* PUT with encryption: see backends/sealed/sealed.h. */
     bool is_sealed;    /* the bytes are encrypted, and `size` is the encrypted size */
     const char *owner; /* the file belongs to the account of this path instead; or NULL */
     uint64_t expected; /* with SIZE_UNKNOWN: the expected number of bytes; 0: unknown */
@@ -153,7 +153,7 @@ struct reading {
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
     unsigned lender;     /* 1 + index of the backup that served the courier; else 0 */
-    /* With encryption: see backends/sealed.h. */
+    /* With encryption: see backends/sealed/sealed.h. */
     const char *owner;    /* as in a PUT */
     bool takes_sealed;    /* the caller accepts the encrypted bytes as stored */
     bool is_hasty;        /* end with ELSEWHERE, REFUSED, if decryption would take long */
@@ -200,7 +200,7 @@ enum backend_trait {
     ENDS_AT_ONCE = 1 << 3,       /* every `ended` comes before the starting call returns */
 };
 
-/* How a place encrypts files, see backends/sealed.h. */
+/* How a place encrypts files, see backends/sealed/sealed.h. */
 struct sealed_args {
     const struct backend_kind *kind; /* the wrapped kind, which stores the files */
     struct keys *keys;               /* NULL: no encryption anywhere */

@@ -6,7 +6,7 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
-#include "actors/worker.h"
+#include "actors/worker/worker.h"
 #include "base/fault.h"
 #include "base/log.h"
 #include "base/notify.h"

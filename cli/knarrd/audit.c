@@ -7,9 +7,9 @@
 
 #include "cli/knarrd/keyring.h"
 
-#include "actors/remote.h"
-#include "actors/store.h"
-#include "actors/walk.h"
+#include "actors/place/walk.h"
+#include "actors/store/store.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/memory.h"
 #include "base/seal.h"

@@ -24,7 +24,7 @@
  * reads the lease.
  */
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 #include "conf/conf.h"
 
 struct bucket_lease;

@@ -1,6 +1,6 @@
 #include "cli/knarrd/caches.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "cli/knarrd/identity.h"
 
 #include <string.h>

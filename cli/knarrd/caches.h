@@ -4,7 +4,7 @@
 /*
  * caches - keeps backups in memory alive during a reload.
  *
- * Content in memory exists as long as a handle is open (backends/memory.c).  So a second handle
+ * Content in memory exists as long as a handle is open (backends/memory/memory.c).  So a second handle
  * stays open while the reload replaces the store, and the journal learns that the backup is not
  * empty.  Two kinds of backups begin empty: backups that fill lazily, because their content is
  * unknown, and backups with a changed name or place.

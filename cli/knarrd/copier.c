@@ -1,6 +1,6 @@
 #include "cli/knarrd/copier_internal.h"
 
-#include "actors/walk.h"
+#include "actors/place/walk.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/foreign.h"

@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/disk.h"
 #include "base/memory.h"

@@ -8,7 +8,7 @@
  * solution.
  */
 
-#include "actors/catalog.h"
+#include "actors/catalog/catalog.h"
 #include "base/outcome.h"
 #include "cli/knarrd/identity.h"
 #include "conf/conf.h"

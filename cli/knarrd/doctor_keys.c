@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/curve.h"
+#include "actors/runtime/curve.h"
 #include "base/memory.h"
 #include "conf/roster.h"
 

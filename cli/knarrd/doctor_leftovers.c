@@ -6,7 +6,7 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/sidecar.h"
+#include "actors/openviking/sidecar.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"

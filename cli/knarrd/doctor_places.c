@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/child.h"

@@ -4,8 +4,8 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "actors/plan.h"
-#include "actors/walk.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

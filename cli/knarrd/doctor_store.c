@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor_checks.h"
 
-#include "backends/s3.h"
+#include "backends/s3/s3.h"
 #include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"

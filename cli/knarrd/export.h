@@ -4,7 +4,7 @@
 /*
  * export - prepares the workspace for OpenViking of any version.  Works only without a server.
  *
- * OpenViking up to 0.5.0 needs only the files of a clean stop (actors/handover.h).  Later versions
+ * OpenViking up to 0.5.0 needs only the files of a clean stop (actors/openviking/handover.h).  Later versions
  * have no redirects, and keep the state of their backups in other files on the primary:
  *
  *     /_system/.multiwrite.json      "stable": the partitions list every pending change

@@ -6,7 +6,7 @@
  * for the client.
  */
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 #include "conf/changes.h"
 
 struct findings { /* FINDING messages, one after the other */

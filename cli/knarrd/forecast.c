@@ -1,7 +1,7 @@
 #include "cli/knarrd/forecast.h"
 
-#include "actors/plan.h"
-#include "actors/walk.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
 #include "backends/waited.h"
 #include "base/memory.h"
 #include "cli/knarrd/identity.h"

@@ -5,11 +5,11 @@
  * identity - the known place of every backup, and the operator's commands for places.
  *
  * The catalog knows a place by the id in its marker.  Only `accept` without a server reads a
- * backup's place here.  The rules for places are in actors/judge.h.
+ * backup's place here.  The rules for places are in actors/place/judge.h.
  */
 
-#include "actors/catalog.h"
-#include "actors/judge.h"
+#include "actors/catalog/catalog.h"
+#include "actors/place/judge.h"
 #include "conf/conf.h"
 
 /* The kind of a place with files, encrypted if configured, and the arguments for open(). */

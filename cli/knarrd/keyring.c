@@ -1,6 +1,6 @@
 #include "cli/knarrd/keyring.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/log.h"
 #include "cli/knarrd/identity.h"

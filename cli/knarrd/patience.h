@@ -9,7 +9,7 @@
  * place counts as unreachable.
  */
 
-#include "actors/place.h"
+#include "actors/place/place.h"
 
 enum {
     PATIENCE_MS = 1000,

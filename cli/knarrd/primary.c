@@ -1,7 +1,7 @@
 #include "cli/knarrd/primary.h"
 
-#include "actors/remote.h"
-#include "actors/walk.h"
+#include "actors/place/walk.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/clock.h"
 #include "base/disk.h"

@@ -19,8 +19,8 @@
  * start removes the unused life from the marker.
  */
 
-#include "actors/catalog.h"
-#include "actors/judge.h"
+#include "actors/catalog/catalog.h"
+#include "actors/place/judge.h"
 #include "cli/knarrd/workspace.h"
 #include "conf/conf.h"
 

@@ -1,7 +1,7 @@
 #include "cli/knarrd/prune.h"
 
-#include "actors/absence.h"
-#include "actors/remote.h"
+#include "actors/store/absence.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/memory.h"
 #include "base/uri.h"

@@ -6,11 +6,11 @@
  * The old actor is left behind, with the lock of its place.
  */
 
-#include "actors/journal.h"
-#include "actors/mailbox.h"
-#include "actors/replica.h"
-#include "actors/store.h"
-#include "backends/tiered.h"
+#include "actors/journal/journal.h"
+#include "actors/reader/replica.h"
+#include "actors/runtime/mailbox.h"
+#include "actors/store/store.h"
+#include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"

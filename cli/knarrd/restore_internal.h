@@ -1,8 +1,8 @@
 #ifndef CLI_KNARRD_RESTORE_INTERNAL_H
 #define CLI_KNARRD_RESTORE_INTERNAL_H
 
-#include "actors/catalog.h"
-#include "actors/place.h"
+#include "actors/catalog/catalog.h"
+#include "actors/place/place.h"
 #include "cli/knarr/progress.h"
 #include "cli/knarrd/copier.h"
 #include "cli/knarrd/restore.h"

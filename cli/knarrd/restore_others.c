@@ -10,8 +10,8 @@
  * compared after the copy, and a newer version replaces the restored file.
  */
 
-#include "actors/plan.h"
-#include "actors/remote.h"
+#include "actors/policy/plan.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "cli/knarrd/identity.h"
 #include "cli/knarrd/restore_internal.h"

@@ -5,9 +5,9 @@
 
 #include "cli/knarrd/restore_internal.h"
 
-#include "actors/intake.h"
-#include "actors/journal.h"
-#include "actors/remote.h"
+#include "actors/journal/journal.h"
+#include "actors/store/intake.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/disk.h"
 #include "base/memory.h"

@@ -3,11 +3,11 @@
  * the files.
  */
 
-#include "actors/plan.h"
-#include "actors/redirectmap.h"
-#include "actors/sidecar.h"
-#include "actors/walk.h"
-#include "backends/tiered.h"
+#include "actors/openviking/redirectmap.h"
+#include "actors/openviking/sidecar.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
+#include "backends/tiered/tiered.h"
 #include "backends/waited.h"
 #include "base/memory.h"
 #include "cli/knarrd/foreign.h"

@@ -1,9 +1,9 @@
 #include "cli/knarrd/serve.h"
 
-#include "actors/encryption.h"
-#include "actors/reader.h"
-#include "actors/store.h"
-#include "backends/tiered.h"
+#include "actors/encryption/encryption.h"
+#include "actors/reader/reader.h"
+#include "actors/store/store.h"
+#include "backends/tiered/tiered.h"
 #include "backends/waited.h"
 #include "base/clock.h"
 #include "base/log.h"

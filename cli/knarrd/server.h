@@ -11,8 +11,8 @@
  * Only the supervisor uses this structure, in the program's first thread.
  */
 
-#include "actors/loan.h"
-#include "actors/router.h"
+#include "actors/router/router.h"
+#include "actors/runtime/loan.h"
 #include "cli/knarrd/caches.h"
 #include "cli/knarrd/http.h"
 #include "cli/knarrd/identity.h"

@@ -15,7 +15,7 @@
 
 #include "cli/knarrd/keeper.h"
 
-#include "backends/http.h"
+#include "backends/s3/request/http.h"
 #include "base/memory.h"
 
 #include <jansson.h>

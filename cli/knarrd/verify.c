@@ -4,10 +4,10 @@
 
 #include "cli/knarrd/verify.h"
 
-#include "actors/plan.h"
-#include "actors/remote.h"
-#include "actors/walk.h"
-#include "backends/s3.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
+#include "actors/worker/remote.h"
+#include "backends/s3/s3.h"
 #include "backends/waited.h"
 #include "base/disk.h"
 #include "base/log.h"

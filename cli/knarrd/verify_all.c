@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/verify.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/child.h"
 #include "cli/knarrd/workers.h"

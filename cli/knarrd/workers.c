@@ -1,6 +1,6 @@
 #include "cli/knarrd/workers.h"
 
-#include "actors/remote.h"
+#include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"

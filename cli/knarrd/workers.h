@@ -6,7 +6,7 @@
  * server, the worker connects to the command that needs the place.
  */
 
-#include "actors/hub.h"
+#include "actors/worker/hub.h"
 #include "cli/knarrd/workspace.h"
 #include "conf/conf.h"
 

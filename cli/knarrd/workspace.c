@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /*
- * The group may enter, to reach the socket.  The mode of the socket limits access (actors/door.h).
+ * The group may enter, to reach the socket.  The mode of the socket limits access (actors/runtime/door.h).
  */
 enum { OWN_MODE = 0710 };
 

@@ -149,11 +149,11 @@ def oldest():
     client.  Nothing if this clone does not reach back to one before today's.
 
     The commit must also mark pending removals in the catalog.  An unmarked removal leaves a held file on the backup."""
-    source = "actors/hub_session.c"
+    source = "actors/worker/hub_session.c"
     with open(os.path.join(ROOT, source)) as file:
         number = re.search(r"PROTOCOL = \d+,", file.read()).group()
-    first = git("log", "-1", "--format=%H", "--pickaxe-regex", "-S", number + "|REMOVES = 256",
-                "--", source, "actors/catalog_lag.c")
+    first = git("log", "-1", "--format=%H", "--find-renames", "--pickaxe-regex", "-S", number + "|REMOVES = 256",
+                "--", "actors/*hub_session.c", "actors/*catalog_lag.c")
     return "" if first == git("rev-parse", "HEAD") else first
 
 

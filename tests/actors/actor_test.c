@@ -1,6 +1,6 @@
 /* The loop that every actor runs on. */
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 
 #include "base/clock.h"
 #include "tests/check.h"

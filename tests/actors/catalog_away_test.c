@@ -1,4 +1,4 @@
-#include "actors/catalog.h"
+#include "actors/catalog/catalog.h"
 
 #include "tests/check.h"
 

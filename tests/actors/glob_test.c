@@ -1,4 +1,4 @@
-#include "actors/glob.h"
+#include "actors/reader/glob.h"
 #include "tests/check.h"
 
 static struct report report;

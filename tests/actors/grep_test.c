@@ -1,4 +1,4 @@
-#include "actors/grep.h"
+#include "actors/reader/grep.h"
 #include "tests/check.h"
 
 #include <inttypes.h>

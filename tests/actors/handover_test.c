@@ -1,6 +1,6 @@
 /* The files that OpenViking finds after a stop, and their removal by a start. */
 
-#include "actors/handover.h"
+#include "actors/openviking/handover.h"
 #include "base/memory.h"
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"

@@ -1,6 +1,6 @@
 /* Which worker gets a backup, and how long the worker keeps the backup. */
 
-#include "actors/hub_internal.h"
+#include "actors/worker/hub_internal.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "tests/check.h"

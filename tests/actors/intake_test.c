@@ -1,6 +1,6 @@
 /* The log of a backup's place: what a crash leaves in it, and what opening makes of that. */
 
-#include "actors/intake.h"
+#include "actors/store/intake.h"
 
 #include "base/fault.h"
 #include "tests/check.h"

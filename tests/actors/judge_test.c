@@ -1,6 +1,6 @@
 /* Each row of the tables in docs/OPERATIONS.md, chapter "Places". */
 
-#include "actors/judge.h"
+#include "actors/place/judge.h"
 
 #include "tests/check.h"
 

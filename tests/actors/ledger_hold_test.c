@@ -1,7 +1,7 @@
 /* Who waits for backups when one ledger follows another. */
 
-#include "actors/ledger.h"
-#include "actors/wait.h"
+#include "actors/backup/ledger.h"
+#include "actors/backup/wait.h"
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"
 

@@ -9,9 +9,9 @@
  *     ledger_model_test [SEED [ROUNDS]]     one seed again
  */
 
-#include "actors/ledger.h"
-#include "actors/plan.h"
-#include "actors/wait.h"
+#include "actors/backup/ledger.h"
+#include "actors/backup/wait.h"
+#include "actors/policy/plan.h"
 #include "base/memory.h"
 #include "base/path.h"
 #include "tests/actors/support/model_change.h"

@@ -1,5 +1,5 @@
-#include "actors/ledger.h"
-#include "actors/wait.h"
+#include "actors/backup/ledger.h"
+#include "actors/backup/wait.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -1,6 +1,6 @@
 /* A backup refuses more paths for good than memory has room for: others go on. */
 
-#include "actors/wait.h"
+#include "actors/backup/wait.h"
 #include "base/clock.h"
 #include "tests/actors/support/catalog_place.h"
 #include "tests/actors/support/ledger_place.h"

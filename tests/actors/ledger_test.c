@@ -1,7 +1,7 @@
 /* What the model meets too seldom: two changes that must not be under way side by side. */
 
-#include "actors/ledger.h"
-#include "actors/wait.h"
+#include "actors/backup/ledger.h"
+#include "actors/backup/wait.h"
 #include "base/clock.h"
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"

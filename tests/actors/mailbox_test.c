@@ -1,8 +1,8 @@
 /* An actor is replaced while those who speak to it go on. */
 
-#include "actors/mailbox.h"
+#include "actors/runtime/mailbox.h"
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 #include "base/clock.h"
 #include "tests/check.h"
 

@@ -1,6 +1,6 @@
 /* The text of a marker; it may come from anybody's disk. */
 
-#include "actors/marker.h"
+#include "actors/place/marker.h"
 
 #include "base/memory.h"
 #include "tests/check.h"

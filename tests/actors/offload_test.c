@@ -1,6 +1,6 @@
 /* Who is asked to keep a redirected file, and when the primary lets it go. */
 
-#include "actors/store.h"
+#include "actors/store/store.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 

@@ -1,6 +1,6 @@
 /* What marks a place, and what is said of one that cannot be marked. */
 
-#include "actors/place.h"
+#include "actors/place/place.h"
 
 #include "base/fault.h"
 #include "tests/check.h"

@@ -1,6 +1,6 @@
 /* What a backup is owed when its place is seen for the first time after the start. */
 
-#include "actors/store.h"
+#include "actors/store/store.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 

@@ -1,4 +1,4 @@
-#include "actors/plan.h"
+#include "actors/policy/plan.h"
 #include "base/memory.h"
 #include "conf/policy.h"
 #include "tests/check.h"

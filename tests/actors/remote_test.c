@@ -3,9 +3,9 @@
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
-#include "actors/hub.h"
-#include "actors/remote_internal.h"
-#include "actors/worker.h"
+#include "actors/worker/hub.h"
+#include "actors/worker/remote_internal.h"
+#include "actors/worker/worker.h"
 #include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"

@@ -1,7 +1,7 @@
 /* What one backup has, as its replica reads it: over a real place that fails when it is told to. */
 
-#include "actors/place.h"
-#include "actors/replica.h"
+#include "actors/place/place.h"
+#include "actors/reader/replica.h"
 #include "base/clock.h"
 #include "tests/check.h"
 

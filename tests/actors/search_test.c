@@ -1,6 +1,6 @@
 /* What tests/actors/reader_test.c cannot time: pages that end early. */
 
-#include "actors/search.h"
+#include "actors/reader/search.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

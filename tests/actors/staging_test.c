@@ -1,8 +1,8 @@
 /* New versions beside the tree, in the primary's store; told by hand what the router would say. */
 
-#include "actors/staging.h"
+#include "actors/store/staging.h"
 
-#include "actors/store.h"
+#include "actors/store/store.h"
 #include "tests/check.h"
 
 #include <czmq.h>

@@ -1,6 +1,6 @@
 /* Valid and invalid texts of OpenViking's logs. */
 
-#include "actors/synclog.h"
+#include "actors/openviking/synclog.h"
 #include "tests/check.h"
 
 #include "base/memory.h"

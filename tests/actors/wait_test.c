@@ -1,6 +1,6 @@
 /* Waits, and the marks that hold them. */
 
-#include "actors/wait.h"
+#include "actors/backup/wait.h"
 #include "tests/check.h"
 
 enum { BACKUPS = 2 };

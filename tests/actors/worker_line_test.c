@@ -1,6 +1,6 @@
 /* Until when a worker's place may work, by what the line to the server hears. */
 
-#include "actors/worker_internal.h"
+#include "actors/worker/worker_internal.h"
 #include "base/clock.h"
 #include "tests/check.h"
 

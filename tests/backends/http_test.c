@@ -1,7 +1,7 @@
 /*
  * What a server says the time is.
  */
-#include "backends/http.h"
+#include "backends/s3/request/http.h"
 #include "tests/check.h"
 
 static void

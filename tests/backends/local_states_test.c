@@ -2,7 +2,7 @@
  * Every state that a power cut may leave of a place, for all workloads of two
  * changes and some of three: cut before each sync and after each change, with
  * every subset of what was not synced on the disk.  Then a start does what
- * actors/recovery.c does with the journal, and the place looks as if nothing had
+ * actors/journal/recovery.c does with the journal, and the place looks as if nothing had
  * happened.  Its recovery is cut once, too.
  *
  * All of three: KNARR_TEST_STEPS=3.

@@ -2,7 +2,7 @@
  * How often a service is asked again that hangs up on everybody, and when: a socket of the test's own, where
  * connections are counted and closed.  And how long one is waited for that says nothing at all.
  */
-#include "backends/s3_internal.h"
+#include "backends/s3/s3_internal.h"
 #include "base/clock.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"

@@ -1,7 +1,7 @@
 /*
  * How large a file may be that goes to a bucket.
  */
-#include "backends/s3_internal.h"
+#include "backends/s3/s3_internal.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"

@@ -1,7 +1,7 @@
 /*
  * Trees that are removed or moved when the service does not list all that was put there moments ago.
  */
-#include "backends/s3_object.h"
+#include "backends/s3/s3_object.h"
 #include "base/bucket.h"
 #include "base/memory.h"
 #include "tests/backends/support/answers.h"

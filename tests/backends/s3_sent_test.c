@@ -1,7 +1,7 @@
 /*
  * What a request says of its body, so that the service refuses what comes damaged: its hash is signed.
  */
-#include "backends/s3_internal.h"
+#include "backends/s3/s3_internal.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 

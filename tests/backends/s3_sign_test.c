@@ -1,5 +1,5 @@
 /* The examples that Amazon publishes in its S3 API Reference. */
-#include "backends/s3_sign.h"
+#include "backends/s3/request/s3_sign.h"
 #include "tests/check.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /*
  * Uploads that may have been given up: only the service's own list of their parts can tell.
  */
-#include "backends/s3_internal.h"
-#include "backends/s3_stale.h"
+#include "backends/s3/s3_internal.h"
+#include "backends/s3/s3_stale.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"

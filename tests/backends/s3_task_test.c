@@ -1,7 +1,7 @@
 /*
  * The end of a change whose file has two keys: ours, and the one that OpenViking gives it.
  */
-#include "backends/s3_internal.h"
+#include "backends/s3/s3_internal.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"

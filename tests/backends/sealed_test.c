@@ -3,7 +3,7 @@
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
-#include "backends/sealed.h"
+#include "backends/sealed/sealed.h"
 #include "base/memory.h"
 #include "base/seal.h"
 

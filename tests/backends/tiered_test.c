@@ -1,7 +1,7 @@
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
-#include "backends/tiered.h"
+#include "backends/tiered/tiered.h"
 #include "base/memory.h"
 
 #include <pthread.h>

@@ -1,7 +1,7 @@
 /*
  * What a service answers, as it should be and as it should not.
  */
-#include "backends/xml.h"
+#include "backends/s3/request/xml.h"
 #include "base/bytes.h"
 #include "tests/check.h"
 

@@ -23,4 +23,8 @@ only client transport base
 only gateway client conf base
 only actors transport backends conf base
 only cli client transport actors conf backends base
+
+# The folders of actors/ include each other without a cycle; tsort names a cycle.
+grep -r '^#include "actors/' actors |
+    sed -E 's,^actors/([a-z]+)/.*#include "actors/([a-z]+)/.*,\1 \2,' | tsort >/dev/null || status=1
 exit $status

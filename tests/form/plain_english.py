@@ -18,6 +18,8 @@ VAGUE = set('it one ones they them those who whom whoever what whatever'
 GROUPS = {  # files, and the limit
     'documents': (['*.md', 'docs/**/*.md'], 12),
     'manuals': (['docs/man/*.[1-8]'], 8),
+    'actors': (['actors/**/*'], 10),
+    'backends': (['backends/**/*'], 10),
     'base': (['base/**/*'], 7),
     'cli': (['cli/**/*'], 17),
     'client': (['client/**/*'], 4),

@@ -11,4 +11,8 @@ for file in $(tree_files '*.c' '*.h'); do
         END { if (NR > 800) { print file ": " NR " lines"; bad = 1 } exit bad }
     ' "$file" || status=1
 done
+
+# A folder past 25 files holds two parts.
+find actors backends gateway -type f -printf '%h\n' | sort | uniq -c |
+    awk '$1 > 25 { print $2 ": " $1 " files"; bad = 1 } END { exit bad }' || status=1
 exit $status

@@ -3,7 +3,7 @@
  * client could name, and can be written and read again.
  */
 
-#include "actors/redirectmap.h"
+#include "actors/openviking/redirectmap.h"
 #include "base/memory.h"
 #include "base/path.h"
 

@@ -3,7 +3,7 @@
  * and what was read of an entry can be written and read again.
  */
 
-#include "actors/synclog.h"
+#include "actors/openviking/synclog.h"
 #include "base/memory.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

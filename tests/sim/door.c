@@ -1,7 +1,7 @@
 /*
- * In place of the thread that counts connections (actors/door.c): here there are few.
+ * In place of the thread that counts connections (actors/runtime/door.c): here there are few.
  */
-#include "actors/door.h"
+#include "actors/runtime/door.h"
 
 struct door *
 door_open(void *socket, size_t connections_max)

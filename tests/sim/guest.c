@@ -1,6 +1,6 @@
 #include "tests/sim/guest.h"
 
-#include "actors/global.h"
+#include "actors/openviking/global.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cli/knarrd/identity.h"

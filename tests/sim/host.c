@@ -1,6 +1,6 @@
 #include "tests/sim/host.h"
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"

@@ -4,7 +4,7 @@
 /*
  * host - the other loop that actors run on: all on one thread, in an order of a seed's choice.
  *
- * It is what actors/actor.h, actors/inbox.c and actors/mailbox.h promise, without threads and
+ * It is what actors/runtime/actor.h, actors/runtime/inbox.c and actors/runtime/mailbox.h promise, without threads and
  * sockets.  The supervisor (cli/knarrd/serve.c) is the program's main line; whenever it waits,
  * one actor after the other has a turn:
  *

@@ -1,5 +1,5 @@
 /*
- * In place of libcurl (backends/http.c): requests to object stores that are simulated.
+ * In place of libcurl (backends/s3/request/http.c): requests to object stores that are simulated.
  *
  *     http_begin ──▶ on its way ──▶ carried out ──▶ answered ──▶ ended
  *
@@ -10,7 +10,7 @@
  */
 #include "tests/sim/http.h"
 
-#include "backends/http.h"
+#include "backends/s3/request/http.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/service.h"
@@ -316,7 +316,7 @@ plan(struct request *request)
     limit(request);
 }
 
-/* ---- backends/http.h ---------------------------------------------------------------------------------- */
+/* ---- backends/s3/request/http.h ---------------------------------------------------------------------------------- */
 
 struct http *
 http_new(const struct http_settings *settings)

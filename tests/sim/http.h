@@ -2,7 +2,7 @@
 #define TESTS_SIM_HTTP_H
 
 /*
- * http - what is on its way to object stores, beyond what backends/http.h tells those who ask.
+ * http - what is on its way to object stores, beyond what backends/s3/request/http.h tells those who ask.
  */
 
 #include <stdbool.h>

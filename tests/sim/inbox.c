@@ -1,7 +1,7 @@
 /*
- * What the supervisor hears, in place of actors/inbox.c; and signals.
+ * What the supervisor hears, in place of actors/runtime/inbox.c; and signals.
  */
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 
 #include "base/memory.h"
 #include "tests/sim/clock.h"

@@ -1,6 +1,6 @@
 #include "tests/sim/mail.h"
 
-#include "actors/mailbox.h"
+#include "actors/runtime/mailbox.h"
 #include "base/memory.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/trace.h"

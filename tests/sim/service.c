@@ -1,7 +1,7 @@
 #include "tests/sim/service.h"
 
-#include "backends/s3_sign.h"
-#include "backends/xml.h"
+#include "backends/s3/request/s3_sign.h"
+#include "backends/s3/request/xml.h"
 #include "tests/sim/arena.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/leak.h"

@@ -9,7 +9,7 @@
  * What was asked in which order, and who gets the answer, is http.c's.
  */
 
-#include "backends/http.h"
+#include "backends/s3/request/http.h"
 #include "tests/sim/objects.h"
 
 /* With memory of its own: who asked may have gone. */

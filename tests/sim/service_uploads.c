@@ -3,8 +3,8 @@
  *
  *     POST a?uploads ──▶ id    PUT a?partNumber=1&uploadId=id ...    POST a?uploadId=id ──▶ a is there
  */
-#include "backends/s3_sign.h"
-#include "backends/xml.h"
+#include "backends/s3/request/s3_sign.h"
+#include "backends/s3/request/xml.h"
 #include "tests/sim/arena.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/leak.h"

@@ -1,6 +1,6 @@
 #include "tests/sim/sockets.h"
 
-#include "actors/mailbox.h"
+#include "actors/runtime/mailbox.h"
 #include "base/memory.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/mail.h"

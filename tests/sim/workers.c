@@ -1,6 +1,6 @@
 #include "tests/sim/workers.h"
 
-#include "actors/worker.h"
+#include "actors/worker/worker.h"
 #include "tests/sim/clock.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/network.h"

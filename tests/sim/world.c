@@ -1,6 +1,6 @@
 #include "tests/sim/world.h"
 
-#include "actors/store.h"
+#include "actors/store/store.h"
 #include "base/memory.h"
 #include "tests/sim/arena.h"
 #include "tests/sim/clock.h"

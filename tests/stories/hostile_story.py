@@ -17,10 +17,10 @@ from support import PATIENCE_SECONDS, content_of, main, same, until
 
 MIB = 1 << 20
 PEERS = 20
-LARGEST = MIB + (64 << 10)  # a frame: actors/actor.c
+LARGEST = MIB + (64 << 10)  # a frame: actors/runtime/actor.c
 GROWTH_VIRTUAL = 32 * MIB
 GROWTH_RESIDENT = 4 * MIB
-UNREAD_BOUND = 64 * MIB  # of contents, for a client that reads nothing: actors/answers.c
+UNREAD_BOUND = 64 * MIB  # of contents, for a client that reads nothing: actors/router/answers.c
 
 # Signature, version 3.1, mechanism NULL, no server, filler.
 GREETING = (b"\xff" + b"\0" * 8 + b"\x7f" + b"\x03\x01" + b"NULL".ljust(20, b"\0") + b"\0"

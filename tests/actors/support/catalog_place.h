@@ -6,7 +6,7 @@
  * other.
  */
 
-#include "actors/catalog.h"
+#include "actors/catalog/catalog.h"
 
 extern char catalog_directory[64], catalog_file[80]; /* the catalog's */
 extern struct catalog *catalog;

@@ -1,6 +1,6 @@
 #include "tests/actors/support/copies_scene.h"
 
-#include "actors/router.h"
+#include "actors/router/router.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

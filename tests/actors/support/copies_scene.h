@@ -13,7 +13,7 @@
  *     scene_end();
  */
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 
 /* By index; asked in the order of their priorities: first, last, own. */
 enum { LAST, FIRST, OWN, COPIES };

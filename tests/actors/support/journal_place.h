@@ -6,7 +6,7 @@
  * of all whom it speaks to: the test speaks for them.
  */
 
-#include "actors/journal.h"
+#include "actors/journal/journal.h"
 
 enum { JOURNAL_CONCURRENCY = 3 };
 

@@ -5,7 +5,7 @@
  * ledger_place - a ledger with one backup and the usual settings, on a still clock.
  */
 
-#include "actors/ledger.h"
+#include "actors/backup/ledger.h"
 
 enum { BREAKER_MAX_MS = 30000, QUARANTINE_MS = 600000 };
 

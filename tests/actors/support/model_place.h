@@ -6,7 +6,7 @@
  * and a backup compared with its primary or made as that is.
  */
 
-#include "actors/ledger.h"
+#include "actors/backup/ledger.h"
 #include "backends/backend.h"
 #include "conf/policy.h"
 #include "tests/actors/support/model_change.h"

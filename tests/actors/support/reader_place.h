@@ -6,7 +6,7 @@
  * of those it answers.
  */
 
-#include "actors/reader.h"
+#include "actors/reader/reader.h"
 
 #include <czmq.h>
 

@@ -1,10 +1,10 @@
 #include "tests/actors/support/server.h"
 
-#include "actors/journal.h"
-#include "actors/mailbox.h"
-#include "actors/reader.h"
-#include "actors/router.h"
-#include "actors/store.h"
+#include "actors/journal/journal.h"
+#include "actors/reader/reader.h"
+#include "actors/router/router.h"
+#include "actors/runtime/mailbox.h"
+#include "actors/store/store.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

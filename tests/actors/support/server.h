@@ -15,7 +15,7 @@
  * have fixed names.
  */
 
-#include "actors/actor.h"
+#include "actors/runtime/actor.h"
 
 extern char server_place[64]; /* the directory; the primary's is viking/ in it */
 

@@ -6,7 +6,7 @@
  * the reader, for which the test speaks.
  */
 
-#include "actors/store.h"
+#include "actors/store/store.h"
 
 enum { PATIENCE_MS = 60000 };
 

@@ -20,7 +20,7 @@ now_ns(void)
 
 static const struct clock_source own_clock = { now_ns, now_ns };
 
-/* ---- backends/http.h ------------------------------------------------------------------------ */
+/* ---- backends/s3/request/http.h ------------------------------------------------------------------------ */
 
 static void
 take_body(struct http_call *call, struct view body)

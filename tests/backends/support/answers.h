@@ -2,7 +2,7 @@
 #define TESTS_BACKENDS_ANSWERS_H
 
 /*
- * answers - a service that answers what a test says, and the time.  It is in place of backends/http.c.
+ * answers - a service that answers what a test says, and the time.  It is in place of backends/s3/request/http.c.
  *
  *     answers.to = f;                       f(call) is what the service says to that
  *     store = answers_open(bucket);
@@ -10,7 +10,7 @@
  */
 
 #include "backends/backend.h"
-#include "backends/http.h"
+#include "backends/s3/request/http.h"
 
 /* What is NULL is not in the answer. */
 struct said {

@@ -1,6 +1,6 @@
 #include "tests/backends/support/late.h"
 
-#include "backends/s3_sign.h"
+#include "backends/s3/request/s3_sign.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "tests/backends/support/bucket.h"
@@ -217,7 +217,7 @@ answer(struct http_call *call, struct report *report)
     return report_set(report, RETRY, CAUSE_NETWORK, "connection reset");
 }
 
-/* ---- backends/http.h ------------------------------------------------------------------------ */
+/* ---- backends/s3/request/http.h ------------------------------------------------------------------------ */
 
 void
 http_turn(struct http *http)

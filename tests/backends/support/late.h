@@ -2,7 +2,7 @@
 #define TESTS_BACKENDS_LATE_H
 
 /*
- * late - a service that carries requests out late, and the time.  It is in place of backends/http.c, has one file,
+ * late - a service that carries requests out late, and the time.  It is in place of backends/s3/request/http.c, has one file,
  * "/a", and perhaps an object in a directory of that name; and it heeds no conditions, as some do.
  *
  *     struct backend *store = late_open(false);
@@ -13,7 +13,7 @@
  */
 
 #include "backends/backend.h"
-#include "backends/s3_object.h"
+#include "backends/s3/s3_object.h"
 
 enum {
     TURN_MS = 10,

@@ -1,11 +1,11 @@
 /*
- * redo_place - do what opening a backup after a crash does (actors/intake.h),
+ * redo_place - do what opening a backup after a crash does (actors/store/intake.h),
  * and nothing else: no server sends it what it lacks.
  *
  *     redo_place DIRECTORY...
  */
 
-#include "actors/intake.h"
+#include "actors/store/intake.h"
 
 #include <stdio.h>
 

@@ -1,0 +1,215 @@
+#ifndef ACTORS_CATALOG_CATALOG_H
+#define ACTORS_CATALOG_CATALOG_H
+
+/*
+ * catalog - the state that the journal still needs after its segments are released.
+ *
+ * The tables of one SQLite file, {workspace}/.knarr/catalog.db:
+ *
+ *     backup   id, name, place id, retired      the permanent identity of each backup
+ *     version  path -> seq, kind, size, hash    the newest change of each path
+ *     lag      (backup id, path) -> seq, ...    the pending paths of each backup
+ *     held     (backup id, path) -> size        files that a backup has and the primary does not
+ *     away     path -> kept, keepers, ...       redirected files; keepers: backups with the content
+ *     litter   kept -> keepers                  garbage: content that is no longer needed
+ *
+ * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
+ * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
+ * redoes the later changes. So the hot path never syncs the catalog. The journal actor is the only
+ * user, on one thread.
+ *
+ * The catalog is "broken" after SQLite fails in a function without a report, or abandons the
+ * transaction. Then every call with a report returns that failure, and no commit happens. Close and
+ * reopen the catalog to return to the last checkpoint.
+ *
+ * An `each` callback may get, put and delete single rows, but must not call the iterating function.
+ * The iteration may or may not visit rows that are put meanwhile.
+ */
+
+#include "base/content_hash.h"
+#include "base/outcome.h"
+#include "base/path.h"
+#include "base/view.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct catalog;
+
+struct catalog_backup {
+    uint32_t id; /* stable; never reused */
+    char name[129];
+    char place_id[37]; /* uuid in the place's marker; "": no marker */
+    bool retired;
+};
+
+struct catalog_version {
+    const char *path;
+    uint64_t seq;
+    unsigned kind; /* enum change_kind */
+    uint64_t size;
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+};
+
+struct catalog_lag {
+    uint32_t backup;
+    const char *path; /* valid until `each` returns; after a get, the caller's string */
+    uint64_t seq;
+    unsigned kind; /* LAG_TREE, LAG_PRUNE or LAG_PATH */
+    bool removes;  /* a recorded change removed the path */
+    bool compares; /* LAG_PATH: found by a comparison; no change is pending */
+    uint32_t mode;
+    uint64_t size;
+    uint64_t since_ms;      /* pending since this time (wall clock, ms since the epoch) */
+    unsigned failures;      /* rounds */
+    uint64_t rest_until_ms; /* end of the quarantine (wall clock); 0: none */
+    bool is_dead;
+    /*
+     * The reason for the last failure, or "". If the path is not resting: the path where the file
+     * must arrive before this row is applied. After a get, valid until the next get.
+     */
+    const char *reason;
+};
+
+/*
+ * The kinds of pending work. A row describes a state, so applying a row twice is harmless. Files
+ * that the primary does not have are removed only if `removes` is set.
+ */
+enum {
+    LAG_TREE = 100, /* make the path and its subtree equal to the primary */
+    LAG_PRUNE,      /* at and below the path, remove files that the primary does not have */
+    LAG_PATH,       /* make the path, without its subtree, equal to the primary */
+};
+
+/* A file that a backup has and the primary does not, though no recorded change removed it. */
+struct catalog_held {
+    uint32_t backup;
+    const char *path; /* valid until `each` returns */
+    uint64_t size;
+    bool is_missing; /* a recorded change wrote the file; the removal bypassed the server */
+};
+
+/* A redirected file: backups keep the content, or will keep it. */
+struct catalog_away {
+    const char *path;    /* valid until `each` returns; after a get, the caller's string */
+    uint64_t kept;       /* content id: the change that wrote it; its name on the keepers */
+    struct view keepers; /* stable ids, 4 bytes each, little-endian; valid until the next get */
+    uint64_t size, mtime_ns;
+    uint32_t mode;
+    bool is_away; /* the primary has only a stub */
+    bool is_open; /* work remains for this file */
+};
+
+/* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
+enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
+void catalog_close(struct catalog **); /* rolls back to the last commit */
+
+/*
+ * Check the integrity of the catalog and pass each known backup to `each`. Changes nothing. Do not
+ * call while a server uses the catalog. Without a catalog: DONE, and *is_there is false.
+ */
+enum outcome catalog_check(const char *directory, bool *is_there,
+    void (*each)(void *context, const struct catalog_backup *), void *context, struct report *);
+
+uint64_t catalog_checkpoint_seq(const struct catalog *); /* of the last checkpoint; 0: none */
+enum outcome catalog_checkpoint(struct catalog *, uint64_t seq, struct report *);
+
+/* Small named numbers that are saved with the checkpoint, such as the epoch. */
+uint64_t catalog_number(struct catalog *, const char *name); /* 0 if unset */
+enum outcome catalog_set_number(struct catalog *, const char *name, uint64_t, struct report *);
+/* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
+void catalog_numbers(struct catalog *, const char *beginning,
+    void (*each)(void *context, const char *rest), void *context);
+
+/* Backups: add and update commit at once, together with the rest of the transaction. */
+enum outcome catalog_backup_add(struct catalog *, struct catalog_backup *,
+    struct report *); /* sets the id */
+/* Find the active backup, or else the newest retired backup. */
+bool catalog_backup_find(struct catalog *, const char *name, struct catalog_backup *);
+bool catalog_backup_by_place(struct catalog *, const char *place_id, struct catalog_backup *);
+enum outcome catalog_backup_update(struct catalog *, const struct catalog_backup *,
+    struct report *);
+/*
+ * Like catalog_backup_update, but durable only with the next checkpoint. While changes are in
+ * progress, only a checkpoint may commit.
+ */
+enum outcome catalog_backup_note(struct catalog *, const struct catalog_backup *, struct report *);
+void catalog_backups(struct catalog *, void (*each)(void *context, const struct catalog_backup *),
+    void *context);
+
+enum outcome catalog_version_put(struct catalog *, const struct catalog_version *, struct report *);
+void catalog_version_forget(struct catalog *, const char *path); /* with its subtree */
+/* The change `seq` moves the rows below `path` to below `to`. The row of `path` stays. */
+void catalog_version_move(struct catalog *, const char *path, const char *to, uint64_t seq);
+bool catalog_version_get(struct catalog *, const char *path, struct catalog_version *);
+/* Rows at and below path, in path order, after `after` ("" for the start), at most limit. */
+size_t catalog_versions(struct catalog *, const char *path, const char *after, size_t limit,
+    void (*each)(void *context, const struct catalog_version *), void *context);
+
+void catalog_held_put(struct catalog *, const struct catalog_held *);
+void catalog_held_delete(struct catalog *, uint32_t backup, const char *path);
+void catalog_held_delete_below(struct catalog *, uint32_t backup, const char *path);
+void catalog_held_count(struct catalog *, uint32_t backup, uint64_t *held, uint64_t *missing);
+bool catalog_is_held(struct catalog *, uint32_t backup, const char *path);     /* only this path */
+bool catalog_holds_below(struct catalog *, uint32_t backup, const char *path); /* excluding path */
+/* Below path, in path order, after `after` ("" for the start), at most limit. */
+size_t catalog_held_below(struct catalog *, uint32_t backup, const char *path, const char *after,
+    size_t limit, void (*each)(void *context, const struct catalog_held *), void *context);
+
+enum outcome catalog_lag_put(struct catalog *, const struct catalog_lag *, struct report *);
+bool catalog_lag_get(struct catalog *, uint32_t backup, const char *path, struct catalog_lag *);
+void catalog_lag_delete(struct catalog *, uint32_t backup, const char *path);
+void catalog_lag_delete_below(struct catalog *, uint32_t backup,
+    const char *path); /* excluding path */
+void catalog_lag_delete_all(struct catalog *, uint32_t backup);
+/* In the order of (seq, path), starting after (after, after_path), at most limit. */
+size_t catalog_lag_by_seq(struct catalog *, uint32_t backup, uint64_t after, const char *after_path,
+    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+/* At and below path, in path order, path > after. */
+size_t catalog_lag_by_path(struct catalog *, uint32_t backup, const char *path, const char *after,
+    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+/*
+ * Rows directly in one directory, in path order, at most limit. `from` has room for
+ * CATALOG_FROM_BYTES. On entry, `from` is the start position ("" for the beginning). On return,
+ * `from` is the next position ("" after the last row).
+ */
+enum { CATALOG_FROM_BYTES = PATH_BYTES_MAX + 2 };
+void catalog_lag_in(struct catalog *, uint32_t backup, const char *directory, char *from,
+    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+/* The number of rows and the sum of their sizes. Cached, O(1). */
+void catalog_lag_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
+
+/* Directories whose OpenViking sync log may list pending paths. */
+enum outcome catalog_sheet_put(struct catalog *, const char *directory, struct report *);
+void catalog_sheet_delete(struct catalog *, const char *directory);
+void catalog_sheets(struct catalog *, void (*each)(void *context, const char *directory),
+    void *context);
+
+/* The previous content at the path becomes litter, unless the content id is the same. */
+enum outcome catalog_away_put(struct catalog *, const struct catalog_away *, struct report *);
+bool catalog_is_keeper(struct view keepers, uint32_t id);
+bool catalog_away_get(struct catalog *, const char *path, struct catalog_away *);
+bool catalog_away_find(struct catalog *, uint64_t kept, struct catalog_away *);
+void catalog_away_forget(struct catalog *, const char *path); /* with its subtree */
+/* Move the rows at and below `path` to `to`. No rows may exist at or below `to`. */
+void catalog_away_move(struct catalog *, const char *path, const char *to);
+/* The stubs directly in one directory, ordered by name. */
+void catalog_away_in(struct catalog *, const char *directory,
+    void (*each)(void *context, const struct catalog_away *), void *context);
+/* In the order of `kept`, starting after `after`, at most limit. `are_open`: only open rows. */
+size_t catalog_aways(struct catalog *, bool are_open, uint64_t after, size_t limit,
+    void (*each)(void *context, const struct catalog_away *), void *context);
+
+/* True if the catalog has a redirected file, or litter that a backup must remove. */
+bool catalog_has_aways(struct catalog *);
+
+/* Set the backups that still have this garbage. Empty `keepers` deletes the row. */
+void catalog_litter_put(struct catalog *, uint64_t kept, struct view keepers);
+/* Litter that is safe to remove: no crash can restore a row that refers to the content. */
+size_t catalog_litter(struct catalog *, uint64_t after, size_t limit,
+    void (*each)(void *context, uint64_t kept, struct view keepers), void *context);
+/* All content that a row refers to, now or after a crash, by id. Litter has no path. */
+void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_away *),
+    void *context);
+
+#endif

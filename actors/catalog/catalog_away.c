@@ -1,0 +1,278 @@
+/*
+ * The tables of redirected files (`away`) and of garbage content (`litter`).
+ *
+ * When a row of `away` is deleted or gets other content, the old content becomes litter. The
+ * keepers may remove litter only after the commit of that transaction. Before the commit, a crash
+ * restores the row.
+ */
+
+#include "actors/catalog/catalog_internal.h"
+
+#include "base/path.h"
+
+#include <string.h>
+
+static void
+bind_view(sqlite3_stmt *statement, int index, struct view bytes)
+{
+    sqlite3_bind_blob(statement, index, bytes.length ? bytes.at : "", (int) bytes.length,
+        SQLITE_STATIC);
+}
+
+static void
+get_away(sqlite3_stmt *statement, struct catalog_away *away, char *path)
+{
+    away->path = catalog_column_path(statement, 0, path);
+    away->kept = catalog_column_number(statement, 1);
+    away->keepers = catalog_column_bytes(statement, 2);
+    away->size = catalog_column_number(statement, 3);
+    away->mtime_ns = catalog_column_number(statement, 4);
+    away->mode = (uint32_t) catalog_column_number(statement, 5);
+    away->is_away = catalog_column_number(statement, 6);
+    away->is_open = catalog_column_number(statement, 7);
+}
+
+/* Fetch one row. The catalog keeps a copy of the keepers; the path is written to `path`. */
+static bool
+take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_away *away, char *path)
+{
+    bool found = catalog_row(statement);
+
+    if (found) {
+        get_away(statement, away, path);
+        free(self->keepers);
+        self->keepers = memory_copy(away->keepers.at, away->keepers.length);
+        away->keepers.at = self->keepers;
+    }
+    return catalog_end_untold(self, statement) && found;
+}
+
+bool
+catalog_is_keeper(struct view keepers, uint32_t id)
+{
+    for (size_t i = 0; i + 4 <= keepers.length; i += 4) {
+        const uint8_t *at = (const uint8_t *) keepers.at + i;
+
+        if ((at[0] | (uint32_t) at[1] << 8 | (uint32_t) at[2] << 16 | (uint32_t) at[3] << 24) == id)
+            return true;
+    }
+    return false;
+}
+
+bool
+catalog_away_get(struct catalog *self, const char *path, struct catalog_away *away)
+{
+    sqlite3_stmt *statement = catalog_begin(self, AWAY_GET);
+    char stored[PATH_BYTES_MAX + 1];
+    bool found;
+
+    catalog_bind_path(statement, 1, path);
+    found = take_one(self, statement, away, stored);
+    away->path = path;
+    return found;
+}
+
+/* Sets away->path to NULL: the callers do not need the path. */
+bool
+catalog_away_find(struct catalog *self, uint64_t kept, struct catalog_away *away)
+{
+    sqlite3_stmt *statement = catalog_begin(self, AWAY_FIND);
+    char stored[PATH_BYTES_MAX + 1];
+    bool found;
+
+    catalog_bind_number(statement, 1, kept);
+    found = take_one(self, statement, away, stored);
+    away->path = NULL;
+    return found;
+}
+
+size_t
+catalog_aways(struct catalog *self, bool are_open, uint64_t after, size_t limit,
+    void (*each)(void *context, const struct catalog_away *), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, are_open ? AWAY_OPEN : AWAY_ALL);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_away away;
+    size_t count = 0;
+
+    catalog_bind_number(statement, 1, after);
+    catalog_bind_number(statement, 2, limit);
+    for (; catalog_row(statement); count++) {
+        get_away(statement, &away, stored);
+        each(context, &away);
+    }
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+static void
+see(void *context, const struct catalog_away *away)
+{
+    (void) context;
+    (void) away;
+}
+
+static void
+see_litter(void *context, uint64_t kept, struct view keepers)
+{
+    (void) context;
+    (void) kept;
+    (void) keepers;
+}
+
+bool
+catalog_has_aways(struct catalog *self)
+{
+    return catalog_aways(self, false, 0, 1, see, NULL) > 0 ||
+        catalog_litter(self, 0, 1, see_litter, NULL) > 0;
+}
+
+void
+catalog_away_in(struct catalog *self, const char *directory,
+    void (*each)(void *context, const struct catalog_away *), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, AWAY_IN);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_range range;
+    struct catalog_away away;
+
+    catalog_bind_below(statement, 1, &range, directory, "");
+    catalog_bind_number(statement, 3, directory[1] ? strlen(directory) + 2 : 2);
+    while (catalog_row(statement)) {
+        get_away(statement, &away, stored);
+        each(context, &away);
+    }
+    catalog_end_untold(self, statement);
+}
+
+/* ---- changes ---------------------------------------------------------------------- */
+
+static void
+leave_litter(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, LITTER_OF);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, self->commits + 1);
+    catalog_run_untold(self, statement);
+}
+
+static bool
+has_other_content(struct catalog *self, const struct catalog_away *away)
+{
+    sqlite3_stmt *statement = catalog_begin(self, AWAY_GET);
+    bool is_other;
+
+    catalog_bind_path(statement, 1, away->path);
+    is_other = catalog_row(statement) && catalog_column_number(statement, 1) != away->kept;
+    return catalog_end_untold(self, statement) && is_other;
+}
+
+/* away->keepers may point into the result of the last get, so do not call a get here. */
+enum outcome
+catalog_away_put(struct catalog *self, const struct catalog_away *away, struct report *report)
+{
+    sqlite3_stmt *statement;
+
+    if (has_other_content(self, away))
+        leave_litter(self, away->path);
+    catalog_litter_put(self, away->kept, view_of("")); /* recovery may redo the change */
+    statement = catalog_begin(self, AWAY_PUT);
+    catalog_bind_path(statement, 1, away->path);
+    catalog_bind_number(statement, 2, away->kept);
+    bind_view(statement, 3, away->keepers);
+    catalog_bind_number(statement, 4, away->size);
+    catalog_bind_number(statement, 5, away->mtime_ns);
+    catalog_bind_number(statement, 6, away->mode);
+    catalog_bind_number(statement, 7, away->is_away);
+    catalog_bind_number(statement, 8, away->is_open);
+    return catalog_run(self, statement, report);
+}
+
+static void
+forget_below(struct catalog *self, const char *path)
+{
+    struct catalog_range range;
+    sqlite3_stmt *statement = catalog_begin(self, LITTER_BELOW);
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_number(statement, 3, self->commits + 1);
+    if (!catalog_run_untold(self, statement))
+        return;
+    statement = catalog_begin(self, AWAY_FORGET_BELOW);
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_away_forget(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement;
+
+    leave_litter(self, path);
+    statement = catalog_begin(self, AWAY_FORGET);
+    catalog_bind_path(statement, 1, path);
+    if (catalog_run_untold(self, statement))
+        forget_below(self, path);
+}
+
+void
+catalog_away_move(struct catalog *self, const char *path, const char *to)
+{
+    struct catalog_range range;
+    sqlite3_stmt *statement = catalog_begin(self, AWAY_MOVE);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_path(statement, 2, to);
+    if (!catalog_run_untold(self, statement))
+        return;
+    statement = catalog_begin(self, AWAY_MOVE_BELOW);
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_path(statement, 3, to);
+    catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
+    catalog_run_untold(self, statement);
+}
+
+/* ---- litter ------------------------------------------------------------------------- */
+
+void
+catalog_litter_put(struct catalog *self, uint64_t kept, struct view keepers)
+{
+    sqlite3_stmt *statement = catalog_begin(self, keepers.length ? LITTER_PUT : LITTER_DELETE);
+
+    catalog_bind_number(statement, 1, kept);
+    if (keepers.length)
+        bind_view(statement, 2, keepers);
+    catalog_run_untold(self, statement);
+}
+
+size_t
+catalog_litter(struct catalog *self, uint64_t after, size_t limit,
+    void (*each)(void *context, uint64_t kept, struct view keepers), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, LITTER_SETTLED);
+    size_t count = 0;
+
+    catalog_bind_number(statement, 1, self->commits + 1);
+    catalog_bind_number(statement, 2, after);
+    catalog_bind_number(statement, 3, limit);
+    for (; catalog_row(statement); count++)
+        each(context, catalog_column_number(statement, 0), catalog_column_bytes(statement, 1));
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+void
+catalog_kept(struct catalog *self, void (*each)(void *context, const struct catalog_away *),
+    void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, KEPT_ALL);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_away away;
+
+    while (catalog_row(statement)) {
+        get_away(statement, &away, stored);
+        each(context, &away);
+    }
+    catalog_end_untold(self, statement);
+}

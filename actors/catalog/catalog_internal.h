@@ -1,0 +1,193 @@
+#ifndef ACTORS_CATALOG_CATALOG_INTERNAL_H
+#define ACTORS_CATALOG_CATALOG_INTERNAL_H
+
+/*
+ * Shared by the files of the catalog: the SQL statements, each compiled once, and the conversion of
+ * SQLite failures into reports.
+ *
+ * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
+ * signed integers and come back unchanged.
+ */
+
+#include "actors/catalog/catalog.h"
+
+#include "base/memory.h"
+#include "base/path.h"
+
+#include <sqlite3.h>
+#define uthash_malloc(bytes) memory_new(bytes)
+#include <uthash.h>
+
+#define STATEMENTS(STATEMENT)                                                                     \
+    STATEMENT(BEGIN, "BEGIN IMMEDIATE")                                                           \
+    STATEMENT(COMMIT, "COMMIT")                                                                   \
+    STATEMENT(NUMBER_GET, "SELECT value FROM number WHERE name = ?1")                             \
+    STATEMENT(NUMBER_PUT, "INSERT OR REPLACE INTO number VALUES (?1, ?2)")                        \
+    STATEMENT(NUMBER_ALL,                                                                         \
+        "SELECT name FROM number WHERE substr(name, 1, length(?1)) = ?1 AND value <> 0")          \
+    STATEMENT(BACKUP_ADD, "INSERT INTO backup (name, place_id, retired) VALUES (?1, ?2, ?3)")     \
+    STATEMENT(BACKUP_SET,                                                                         \
+        "UPDATE backup SET name = ?1, place_id = ?2, retired = ?3"                                \
+        " WHERE id = ?4")                                                                         \
+    STATEMENT(BACKUP_BY_NAME,                                                                     \
+        "SELECT id, name, place_id, retired FROM backup"                                          \
+        " WHERE name = ?1 ORDER BY retired, id DESC LIMIT 1")                                     \
+    STATEMENT(BACKUP_BY_PLACE,                                                                    \
+        "SELECT id, name, place_id, retired FROM backup"                                          \
+        " WHERE place_id = ?1 AND place_id <> ''"                                                 \
+        " ORDER BY retired, id DESC LIMIT 1")                                                     \
+    STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")           \
+    STATEMENT(VERSION_PUT, "INSERT OR REPLACE INTO version VALUES (?1, ?2, ?3, ?4, ?5)")          \
+    STATEMENT(VERSION_GET, "SELECT path, seq, kind, size, hash FROM version WHERE path = ?1")     \
+    STATEMENT(VERSION_RANGE,                                                                      \
+        "SELECT path, seq, kind, size, hash FROM version"                                         \
+        " WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT ?3")                                  \
+    STATEMENT(VERSION_FORGET, "DELETE FROM version WHERE path = ?1")                              \
+    STATEMENT(VERSION_FORGET_BELOW, "DELETE FROM version WHERE path > ?1 AND path < ?2")          \
+    STATEMENT(VERSION_MOVE,                                                                       \
+        "UPDATE OR REPLACE version"                                                               \
+        " SET path = CAST(?3 || substr(path, ?4) AS BLOB), seq = ?5"                              \
+        " WHERE path > ?1 AND path < ?2")                                                         \
+    STATEMENT(LAG_SUMS, "SELECT backup, COUNT(*), SUM(size) FROM lag GROUP BY backup")            \
+    STATEMENT(LAG_SIZE, "SELECT size FROM lag WHERE backup = ?1 AND path = ?2")                   \
+    STATEMENT(LAG_PUT,                                                                            \
+        "INSERT OR REPLACE INTO lag"                                                              \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                                 \
+    STATEMENT(LAG_GET, "SELECT * FROM lag WHERE backup = ?1 AND path = ?2")                       \
+    STATEMENT(LAG_BY_SEQ,                                                                         \
+        "SELECT * FROM lag WHERE backup = ?1 AND (seq, path) > (?2, ?3) ORDER BY seq, path")      \
+    STATEMENT(LAG_BY_PATH,                                                                        \
+        "SELECT * FROM lag"                                                                       \
+        " WHERE backup = ?1 AND path > ?2 AND path < ?3"                                          \
+        " ORDER BY path LIMIT ?4")                                                                \
+    STATEMENT(LAG_IN,                                                                             \
+        "SELECT * FROM lag"                                                                       \
+        " WHERE backup = ?1 AND path >= ?2 AND path < ?3 ORDER BY path")                          \
+    STATEMENT(LAG_DELETE, "DELETE FROM lag WHERE backup = ?1 AND path = ?2 RETURNING size")       \
+    STATEMENT(LAG_SUM_BELOW,                                                                      \
+        "SELECT COUNT(*), SUM(size) FROM lag"                                                     \
+        " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
+    STATEMENT(LAG_DELETE_BELOW,                                                                   \
+        "DELETE FROM lag"                                                                         \
+        " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
+    STATEMENT(LAG_DELETE_ALL, "DELETE FROM lag WHERE backup = ?1")                                \
+    STATEMENT(HELD_SUMS,                                                                          \
+        "SELECT backup, is_missing, COUNT(*) FROM held GROUP BY backup, is_missing")              \
+    STATEMENT(HELD_PUT, "INSERT OR REPLACE INTO held VALUES (?1, ?2, ?3, ?4)")                    \
+    STATEMENT(HELD_GET, "SELECT 1 FROM held WHERE backup = ?1 AND path = ?2")                     \
+    STATEMENT(HELD_DELETE,                                                                        \
+        "DELETE FROM held WHERE backup = ?1 AND path = ?2 RETURNING is_missing")                  \
+    STATEMENT(HELD_DELETE_BELOW,                                                                  \
+        "DELETE FROM held WHERE backup = ?1 AND path > ?2 AND path < ?3 RETURNING is_missing")    \
+    STATEMENT(HELD_BELOW,                                                                         \
+        "SELECT path, size, is_missing FROM held"                                                 \
+        " WHERE backup = ?1 AND path > ?2 AND path < ?3 ORDER BY path LIMIT ?4")                  \
+    STATEMENT(SHEET_PUT, "INSERT OR REPLACE INTO sheet VALUES (?1)")                              \
+    STATEMENT(SHEET_ALL, "SELECT directory FROM sheet")                                           \
+    STATEMENT(SHEET_DELETE, "DELETE FROM sheet WHERE directory = ?1")                             \
+    STATEMENT(AWAY_PUT, "INSERT OR REPLACE INTO away VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")    \
+    STATEMENT(AWAY_GET, "SELECT * FROM away WHERE path = ?1")                                     \
+    STATEMENT(AWAY_FIND, "SELECT * FROM away WHERE kept = ?1")                                    \
+    STATEMENT(AWAY_ALL, "SELECT * FROM away WHERE kept > ?1 ORDER BY kept LIMIT ?2")              \
+    STATEMENT(AWAY_OPEN, "SELECT * FROM away WHERE is_open AND kept > ?1 ORDER BY kept LIMIT ?2") \
+    STATEMENT(AWAY_IN,                                                                            \
+        "SELECT * FROM away WHERE path > ?1 AND path < ?2 AND is_away"                            \
+        " AND instr(substr(path, ?3), x'2f') = 0 ORDER BY path")                                  \
+    STATEMENT(AWAY_FORGET, "DELETE FROM away WHERE path = ?1")                                    \
+    STATEMENT(AWAY_FORGET_BELOW, "DELETE FROM away WHERE path > ?1 AND path < ?2")                \
+    STATEMENT(AWAY_MOVE, "UPDATE away SET path = ?2 WHERE path = ?1")                             \
+    STATEMENT(AWAY_MOVE_BELOW,                                                                    \
+        "UPDATE away SET path = CAST(?3 || substr(path, ?4) AS BLOB)"                             \
+        " WHERE path > ?1 AND path < ?2")                                                         \
+    STATEMENT(LITTER_OF,                                                                          \
+        "INSERT OR REPLACE INTO litter"                                                           \
+        " SELECT kept, keepers, ?2 FROM away WHERE path = ?1 AND keepers <> x''")                 \
+    STATEMENT(LITTER_BELOW,                                                                       \
+        "INSERT OR REPLACE INTO litter"                                                           \
+        " SELECT kept, keepers, ?3 FROM away"                                                     \
+        " WHERE path > ?1 AND path < ?2 AND keepers <> x''")                                      \
+    STATEMENT(LITTER_PUT, "INSERT OR REPLACE INTO litter VALUES (?1, ?2, 0)")                     \
+    STATEMENT(LITTER_DELETE, "DELETE FROM litter WHERE kept = ?1")                                \
+    STATEMENT(LITTER_SETTLED,                                                                     \
+        "SELECT kept, keepers FROM litter"                                                        \
+        " WHERE commits < ?1 AND kept > ?2 ORDER BY kept LIMIT ?3")                               \
+    STATEMENT(KEPT_ALL,                                                                           \
+        "SELECT * FROM away UNION ALL SELECT x'', kept, keepers, 0, 0, 0, 0, 0 FROM litter"       \
+        " ORDER BY kept")                                                                         \
+    STATEMENT(LITTER_REOPEN, "UPDATE litter SET commits = 0")
+
+enum statement {
+#define STATEMENT(NAME, sql) NAME,
+    STATEMENTS(STATEMENT)
+#undef STATEMENT
+        STATEMENT_COUNT
+};
+
+/* Totals of one backup: pending rows and bytes, held and missing files. */
+struct lag_sum {
+    uint32_t backup;
+    uint64_t rows, bytes;
+    uint64_t held, missing;
+    UT_hash_handle hh;
+};
+
+struct catalog {
+    char *file; /* for error messages */
+    sqlite3 *db;
+    sqlite3_stmt *statements[STATEMENT_COUNT];
+    uint64_t checkpoint_seq;
+    uint64_t commits; /* since catalog_open; the first commit is number 1 */
+    struct lag_sum *sums;
+    char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_lag_get */
+    char *keepers;                   /* returned by the last lookup in `away` */
+
+    /*
+     * A change failed without a report, or SQLite abandoned the transaction. The transaction must
+     * never be committed.
+     */
+    bool is_broken;
+    enum outcome broken_outcome;
+    struct report broken_report;
+};
+
+/* Returns the statement, ready for binding. End every use with catalog_end or catalog_run. */
+sqlite3_stmt *catalog_begin(struct catalog *, enum statement);
+/* Step to the next row. False at the end or on a failure, which catalog_end reports. */
+bool catalog_row(sqlite3_stmt *);
+enum outcome catalog_end(struct catalog *, sqlite3_stmt *, struct report *);
+/* Run and end a statement, ignoring its rows. */
+enum outcome catalog_run(struct catalog *, sqlite3_stmt *, struct report *);
+/* Variants for callers without a report: a failure breaks the catalog. */
+bool catalog_end_untold(struct catalog *, sqlite3_stmt *);
+bool catalog_run_untold(struct catalog *, sqlite3_stmt *);
+
+/* Commit the transaction and open the next transaction. */
+enum outcome catalog_commit(struct catalog *, struct report *);
+
+void catalog_bind_number(sqlite3_stmt *, int index, uint64_t);
+void catalog_bind_text(sqlite3_stmt *, int index, const char *);
+void catalog_bind_path(sqlite3_stmt *, int index, const char *); /* not copied */
+uint64_t catalog_column_number(sqlite3_stmt *, int index);
+const char *catalog_column_path(sqlite3_stmt *, int index, char *into); /* PATH_BYTES_MAX + 1 */
+
+/*
+ * Bind `index` and `index + 1` to the exclusive bounds of the paths below `path` and after `after`.
+ * The bounds stay bound until the statement ends.
+ */
+struct catalog_range {
+    char least[PATH_BYTES_MAX + 2], most[PATH_BYTES_MAX + 2];
+};
+void catalog_bind_below(sqlite3_stmt *, int index, struct catalog_range *, const char *path,
+    const char *after);
+
+struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the next step */
+
+/* Fill the sums from the table, at open. */
+enum outcome catalog_load_sums(struct catalog *, struct report *);
+struct lag_sum *catalog_sum_of(struct catalog *, uint32_t backup);
+
+/* catalog_held.c */
+enum outcome catalog_load_held(struct catalog *, struct report *);
+void catalog_free_sums(struct catalog *);
+
+#endif

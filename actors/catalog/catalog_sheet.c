@@ -1,0 +1,33 @@
+/* The table of directories that may have a log for OpenViking (handover.h). */
+
+#include "actors/catalog/catalog_internal.h"
+
+enum outcome
+catalog_sheet_put(struct catalog *self, const char *directory, struct report *report)
+{
+    sqlite3_stmt *statement = catalog_begin(self, SHEET_PUT);
+
+    catalog_bind_path(statement, 1, directory);
+    return catalog_run(self, statement, report);
+}
+
+void
+catalog_sheet_delete(struct catalog *self, const char *directory)
+{
+    sqlite3_stmt *statement = catalog_begin(self, SHEET_DELETE);
+
+    catalog_bind_path(statement, 1, directory);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_sheets(struct catalog *self, void (*each)(void *context, const char *directory),
+    void *context)
+{
+    char directory[PATH_BYTES_MAX + 1];
+    sqlite3_stmt *statement = catalog_begin(self, SHEET_ALL);
+
+    while (catalog_row(statement))
+        each(context, catalog_column_path(statement, 0, directory));
+    catalog_end_untold(self, statement);
+}

@@ -1,0 +1,25 @@
+#ifndef ACTORS_ENCRYPTION_ENCRYPTION_H
+#define ACTORS_ENCRYPTION_ENCRYPTION_H
+
+/*
+ * encryption - the actor that encrypts the content from clients before the journal logs it.
+ *
+ *     receives   SEAL      from the router
+ *     sends      SEALED
+ *
+ * Content is encrypted once: the journal, the primary and every encrypted backup get the same
+ * bytes. The actor has its own thread, so the router can serve other clients meanwhile. The
+ * primary's store encrypts a file that is too large for one message while staging the file
+ * (backends/sealed/sealed.h).
+ */
+
+#include "actors/runtime/actor.h"
+#include "base/keys.h"
+
+struct encryption_args {
+    struct keys *keys;
+};
+
+extern const struct actor_kind encryption_actor;
+
+#endif

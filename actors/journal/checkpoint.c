@@ -1,0 +1,183 @@
+/*
+ * checkpoint - let the journal release old records.
+ *
+ *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the ledger, commit the catalog,
+ *                          ▲          │      release the segments before
+ *                          └─ maps ◀──┘
+ *
+ * The primary applies every change posted before the FLUSH first. So when FLUSHED arrives, all
+ * changes logged before the FLUSH are durable on the primary. Only then is the content of
+ * OpenViking's redirect maps known (maps.c). The maps are also made durable before the catalog
+ * commits. One transaction saves the pending paths of the backups and the checkpoint's seq. A crash
+ * before the commit leaves the old checkpoint and all later records.
+ *
+ * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
+ * clients, some rename always waits.
+ *
+ * When the router ends or pauses, a last checkpoint follows the router's last change. If the router
+ * has ended, the result is then exported for OpenViking. A paused router still waits for answers.
+ * So the primary's refusals must be answered first, even while the log is full.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+#include "base/fault.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+
+enum { CHECKPOINT_CHANGES = 32768 }; /* recovery redoes at most this many changes */
+
+static bool
+is_due(const struct journal *self)
+{
+    uint64_t changes = self->next_seq - 1 - self->checkpoint_seq;
+
+    if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
+        return false;
+    return self->is_finishing || self->settle > 0 || self->arranging.request > 0 ||
+        self->arranging.is_over || changes >= CHECKPOINT_CHANGES ||
+        wal_segment(self->wal) > self->pending_segment + 1 ||
+        clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
+}
+
+static void
+tell_finished(struct journal *self, uint64_t pause)
+{
+    host_post(self->host, "supervisor",
+        &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1, pause } }, NULL);
+}
+
+/* If a pause was cancelled, SETTLE also stops the immediate checkpoints for that pause. */
+void
+on_settle(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    self->settle = envelope_message(envelope)->settle.pause;
+    self->is_finishing = false;
+    self->pause = 0;
+}
+
+/* Answer the SETTLE, even if more changes were logged since. */
+static void
+tell_settled(struct journal *self)
+{
+    if (self->settle > 0)
+        tell_finished(self, self->settle);
+    self->settle = 0;
+}
+
+void
+on_finish(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    self->pause = envelope_message(envelope)->finish.pause;
+    self->is_finishing = true;
+    self->finish_ms = clock_ms();
+}
+
+void
+checkpoint_consider(struct journal *self)
+{
+    bool is_clean = self->dirty_ms == 0 && !self->is_checkpointing && !self->redo &&
+        !self->renaming && self->moves.recalls == 0 && !(self->pause > 0 && self->aborted);
+
+    if (is_clean)
+        tell_settled(self);
+    if (self->is_finishing && (self->is_broken || is_clean)) {
+        if (self->hands_over && self->pause == 0 && !self->is_broken)
+            hand_over(self);
+        self->is_finishing = false;
+        tell_finished(self, self->pause);
+    }
+    if (self->is_broken)
+        return;
+    if (is_due(self))
+        checkpoint_begin(self);
+    else if (self->dirty_ms > 0 && !self->is_checkpointing && !self->redo)
+        host_wake_at(self->host, self->dirty_ms + self->conf->settings.checkpoint_interval_ms);
+}
+
+void
+checkpoint_begin(struct journal *self)
+{
+    struct report report;
+
+    if (wal_rotate(self->wal, &report) != DONE) {
+        journal_break(self, &report);
+        return;
+    }
+    self->pending_segment = wal_segment(self->wal);
+    self->is_checkpointing = true;
+    self->pending_seq = self->next_seq - 1;
+    self->dirty_ms = 0;
+    self->has_maps = false;
+    rollback_note_primary(self);
+    journal_flush(self, TICKET_CHECKPOINT);
+}
+
+static void
+drop_stages(struct journal *self)
+{
+    while (self->stages && self->stages->seq <= self->checkpoint_seq) {
+        struct stage_left *left = self->stages;
+
+        self->stages = left->next;
+        journal_own_change(self, REMOVE, left->path);
+        free(left);
+    }
+}
+
+static enum outcome
+complete(struct journal *self, struct report *report)
+{
+    enum outcome outcome = ledger_save(self->ledger, SIZE_MAX, report);
+
+    arrange_commits(self);
+    maps_commit(self);
+    if (outcome == DONE)
+        outcome = rollback_commit(self, report);
+    if (outcome == DONE)
+        outcome = catalog_checkpoint(self->catalog, self->pending_seq, report);
+    if (outcome != DONE)
+        return outcome;
+    fault_point("checkpointed");
+    self->checkpoint_seq = self->pending_seq;
+    outcome = wal_release(self->wal, self->pending_segment, report);
+    return outcome != DONE && journal_is_full(self, report) ? DONE : outcome; /* release later */
+}
+
+void
+checkpoint_flushed(struct journal *self, const struct message_flushed *m)
+{
+    struct report report = { .cause = m->cause };
+    enum outcome outcome = m->outcome;
+
+    if (!self->is_checkpointing)
+        return;
+    if (outcome == DONE && !self->has_maps && maps_write(self)) {
+        self->has_maps = true;
+        journal_flush(self, TICKET_CHECKPOINT);
+        return;
+    }
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (outcome == DONE)
+        outcome = complete(self, &report);
+    self->is_checkpointing = false;
+    if (outcome != DONE) {
+        /* The journal still has the unflushed changes: the next start applies them again. */
+        journal_break(self, &report);
+        return;
+    }
+    drop_stages(self);
+    litter_committed(self);
+    arrange_committed(self);
+    maps_committed(self);
+    away_catch_up(self);
+    tell_settled(self);
+    if (self->redo)
+        recovery_checkpointed(self);
+}

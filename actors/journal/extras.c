@@ -1,0 +1,246 @@
+/*
+ * extras - files that a backup has and the primary does not, though no recorded change removed
+ * them.
+ *
+ *     recorded as written    missing: the removal from the primary bypassed the server
+ *     not recorded           held: the origin of the file is unknown
+ *
+ * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
+ * Files in the root belong to no account, and are never held.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/uri.h"
+
+#include <string.h>
+
+enum {
+    TOLD_MAX = 4096,         /* files in one message to a store */
+    PRUNED_AT_ONCE = 1024,   /* rows in memory */
+    TARGET_BYTES_MAX = 9000, /* packed: a path and its URI */
+};
+
+static void
+note_version(void *context, const struct catalog_version *version)
+{
+    (void) version;
+    *(bool *) context = true;
+}
+
+/* A directory in the root belongs to an account only if a path inside was recorded. */
+static bool
+is_account(struct journal *self, const char *path)
+{
+    bool found = false;
+
+    catalog_versions(self->catalog, path, "", 1, note_version, &found);
+    return found;
+}
+
+static bool
+is_recorded(struct journal *self, const char *path)
+{
+    struct catalog_version version;
+
+    return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
+}
+
+/* True if a change of the path is in progress, so the final state is unknown. */
+static bool
+is_changing(const struct journal *self, const char *path)
+{
+    const struct view at = view_of(path);
+
+    for (const struct op *op = self->ops; op; op = op->hh.next)
+        if (path_overlaps(view_of(op->path), at) || (op->to && path_overlaps(view_of(op->to), at)))
+            return true;
+    return false;
+}
+
+/* The catalog may lose the row in a crash. The journal's note then lets a start find the file. */
+static void
+hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    LOG(WARN, "version_set_aside", "backup=%s as=%s", self->backups[backup].name, log_quote(path));
+    catalog_held_put(self->catalog,
+        &(struct catalog_held){ .backup = self->ids[backup], .path = path, .size = size });
+    journal_note_owed(self, backup, PUT, path, 0);
+}
+
+void
+on_extra(void *arg, struct envelope *envelope)
+{
+    const struct message_extra *m = &envelope_message(envelope)->extra;
+    const unsigned backup = (unsigned) m->store - 1;
+    struct journal *self = arg;
+    char *path;
+
+    if (backup >= self->backup_count)
+        return;
+    path = view_dup(m->path);
+    if (m->set_aside)
+        hold_aside(self, backup, path, m->size);
+    else if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
+        ledger_overtaken(self->ledger, backup, m->attempt);
+    else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
+        ledger_resync(self->ledger, backup, path, journal_done_seq(self));
+    else if (!m->is_directory && strchr(path + 1, '/'))
+        catalog_held_put(self->catalog,
+            &(struct catalog_held){ .backup = self->ids[backup],
+                .path = path,
+                .size = m->size,
+                .is_missing = is_recorded(self, path) });
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+    free(path);
+}
+
+struct telling {
+    char *at;
+    size_t length;
+};
+
+static void
+add_held(void *context, const struct catalog_held *held)
+{
+    struct telling *telling = context;
+    const size_t length = strlen(held->path) + 1;
+
+    telling->at = memory_resize(telling->at, telling->length + length);
+    memcpy(telling->at + telling->length, held->path, length);
+    telling->length += length;
+}
+
+/* ---- files that a removal must keep ---------------------------------------------------- */
+
+bool
+extras_tell(struct journal *self, unsigned backup, const char *path, struct body *body)
+{
+    struct telling telling = { .at = NULL };
+    const size_t count = catalog_held_below(self->catalog, self->ids[backup], path, "", TOLD_MAX,
+        add_held, &telling);
+
+    if (count > 0)
+        body_copy(body, (struct view){ telling.at, telling.length });
+    free(telling.at);
+    return count < TOLD_MAX;
+}
+
+/* ---- queries and commands of operators ------------------------------------------------- */
+
+struct packing {
+    struct journal *journal;
+    unsigned backup;
+    char *at;
+    size_t used, room;
+    uint64_t count;
+    char last[PATH_BYTES_MAX + 1];
+};
+
+static void
+pack_held(void *context, const struct catalog_held *held)
+{
+    struct packing *p = context;
+    char uri[URI_BYTES_MAX + 1];
+    size_t length;
+
+    if (p->room - p->used < TARGET_BYTES_MAX)
+        return;
+    length = message_pack(
+        &(struct message){
+            .tag = TARGET,
+            .target = { .uri = view_of(path_to_uri(view_of(held->path), uri) ? uri : held->path),
+                .path = view_of(held->path),
+                .op = view_of(held->is_missing ? "missing" : "held"),
+                .size = held->size,
+                .backup = view_of(p->journal->backups[p->backup].name) },
+        },
+        p->at + p->used, p->room - p->used);
+    p->used += length;
+    p->count += length > 0;
+    snprintf(p->last, sizeof p->last, "%s", held->path);
+}
+
+static unsigned
+named(const struct journal *self, struct view name)
+{
+    unsigned b = 0;
+
+    while (b < self->backup_count && !view_is(name, self->backups[b].name))
+        b++;
+    return b;
+}
+
+void
+extras_survey(struct journal *self, const struct message_survey *m)
+{
+    enum { ROOM = 512 << 10 };
+    struct packing p = { .journal = self, .backup = named(self, m->holder), .room = ROOM };
+    const size_t limit = m->limit < TOLD_MAX ? (size_t) m->limit : TOLD_MAX;
+    char *after = view_dup(m->after);
+    size_t found = 0;
+    struct body body;
+
+    p.at = memory_new(p.room);
+    if (p.backup < self->backup_count)
+        found = catalog_held_below(self->catalog, self->ids[p.backup], "/", after, limit, pack_held,
+            &p);
+    body_copy(&body, (struct view){ p.at, p.used });
+    free(p.at);
+    free(after);
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = SURVEYED,
+            .surveyed = { .request = m->request,
+                .count = p.count,
+                .more = p.count > 0 && (p.count < found || found == limit),
+                .next = view_of(p.last) },
+        },
+        &body);
+}
+
+struct pruning {
+    char *paths[PRUNED_AT_ONCE];
+    size_t count;
+    char last[PATH_BYTES_MAX + 1];
+};
+
+static void
+take_held(void *context, const struct catalog_held *held)
+{
+    struct pruning *pruning = context;
+
+    snprintf(pruning->last, sizeof pruning->last, "%s", held->path);
+    if (!held->is_missing)
+        pruning->paths[pruning->count++] = memory_copy(held->path, strlen(held->path));
+}
+
+uint64_t
+extras_prune(struct journal *self, struct view name)
+{
+    const unsigned backup = named(self, name);
+    struct pruning *pruning = memory_new(sizeof *pruning);
+    uint64_t pruned = 0;
+    size_t found;
+
+    do {
+        pruning->count = 0;
+        found = backup == self->backup_count
+            ? 0
+            : catalog_held_below(self->catalog, self->ids[backup], "/", pruning->last,
+                  PRUNED_AT_ONCE, take_held, pruning);
+        for (size_t i = 0; i < pruning->count; i++) {
+            catalog_held_delete(self->catalog, self->ids[backup], pruning->paths[i]);
+            ledger_prune(self->ledger, backup, pruning->paths[i], journal_done_seq(self));
+            journal_note_owed(self, backup, REMOVE, pruning->paths[i], 0);
+            free(pruning->paths[i]);
+        }
+        pruned += pruning->count;
+    } while (found == PRUNED_AT_ONCE);
+    free(pruning);
+    return pruned;
+}

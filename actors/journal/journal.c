@@ -1,0 +1,416 @@
+/*
+ * The journal - log changes in batches, and apply them when they are durable.
+ *
+ * Handlers append records. journal_settled() makes the new records durable together and sends the
+ * changes to the primary. Then each backup gets as many pending changes as it can take.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "actors/policy/plan.h"
+#include "actors/store/store.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between lines about a backup */
+
+void
+journal_break(struct journal *self, const struct report *report)
+{
+    if (self->is_broken)
+        return;
+    self->is_broken = true;
+    LOG(ERROR, "journal_broken", "reason=%s", log_quote(report->text));
+    host_post(self->host, "supervisor",
+        &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(report->text) } }, NULL);
+}
+
+/* ---- the primary and the backups ------------------------------------------------- */
+
+/* The field `kind` of COMMIT, PROMISE and APPLY. */
+uint64_t
+journal_kind(const struct op *op)
+{
+    return op->kind | (op->is_sealed ? BODY_IS_SEALED : 0);
+}
+
+void
+journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
+{
+    bool publishes = op->kind == PUT && op->stage;
+    struct message message = {
+        .tag = APPLY,
+        .apply = {
+            .attempt = attempt,
+            .seq = op->seq,
+            .kind = publishes ? LINK : journal_kind(op),
+            .path = view_of(publishes ? op->stage : op->path),
+            .to = view_of(publishes ? op->path : op->to ? op->to : ""),
+            .size = op->size,
+            .mode = op->mode,
+            .mtime_ns = op->mtime_ns,
+            .inlined = !publishes,
+            .kept = op->kept,
+        },
+    };
+    struct body body;
+
+    body_share(&body, &op->body);
+    host_post(self->host, "store/0", &message, &body);
+}
+
+void
+journal_own_change(struct journal *self, enum change_kind kind, const char *path)
+{
+    host_post(self->host, "store/0",
+        &(struct message){
+            .tag = APPLY,
+            .apply = { .attempt = OWN_ATTEMPT | self->next_own++,
+                .kind = kind,
+                .path = view_of(path),
+                .inlined = true },
+        },
+        NULL);
+}
+
+uint64_t
+journal_done_seq(const struct journal *self)
+{
+    return self->ops ? self->ops->seq - 1 : self->next_seq - 1;
+}
+
+/* Ask the primary to make all changes sent earlier durable. */
+void
+journal_flush(struct journal *self, enum ticket ticket)
+{
+    host_post(self->host, "store/0",
+        &(struct message){ .tag = FLUSH, .flush = { self->epoch << 8 | ticket } }, NULL);
+}
+
+/*
+ * A backup in trouble fails thousands of times, so log at most one line per second. With a lasting
+ * cause, probes fail for days, so the interval grows.
+ */
+void
+journal_log_failure(struct journal *self, unsigned backup, const struct message_applied *m)
+{
+    struct failure_log *log = &self->failures[backup];
+    uint64_t now = clock_ms();
+    char *reason;
+
+    log->untold++;
+    if (now < log->quiet_until_ms)
+        return;
+    reason = view_dup(m->reason);
+    LOG(WARN, "apply_failed", "backup=%s outcome=%s times=%" PRIu64 " reason=%s",
+        self->backups[backup].name, outcome_name(m->outcome), log->untold, log_quote(reason));
+    free(reason);
+    log->untold = 0;
+    if (now > log->quiet_until_ms + FAILURE_LOG_MAX_MS)
+        log->quiet_ms = FAILURE_LOG_MS;
+    else if (log->quiet_ms < FAILURE_LOG_MAX_MS)
+        log->quiet_ms = log->quiet_ms ? 2 * log->quiet_ms : FAILURE_LOG_MS;
+    log->quiet_until_ms = now + log->quiet_ms;
+}
+
+static void
+backup_applied(struct journal *self, const struct message_applied *m)
+{
+    unsigned backup = (unsigned) m->store - 1;
+    const char *path;
+    uint64_t seq, size;
+
+    silence_broken(self, backup);
+    if (m->outcome == RETRY && m->cause == CAUSE_CONFLICT &&
+        ledger_differs(self->ledger, backup, m->attempt, &path, &size)) {
+        if (path)
+            journal_note_owed(self, backup, PUT, path, size);
+        return;
+    }
+    if (m->outcome == DONE && self->moves.due_ms != UINT64_MAX)
+        moves_soon(self);
+    if (m->outcome != DONE && ledger_is_fault(self->ledger, backup, m->attempt, m->cause))
+        journal_log_failure(self, backup, m);
+    seq = ledger_ended(self->ledger, backup, m->attempt, m->outcome, m->cause, m->reason);
+    if (seq > 0)
+        journal_append_noted(self, backup, seq);
+}
+
+static void
+on_applied(void *arg, struct envelope *envelope)
+{
+    const struct message_applied *m = &envelope_message(envelope)->applied;
+    struct journal *self = arg;
+
+    if (m->store > self->backup_count || rollback_applied(self, m) || moves_applied(self, m))
+        return;
+    if (m->store > 0)
+        backup_applied(self, m);
+    else if (self->redo)
+        recovery_applied(self, m);
+    else
+        primary_applied(self, m);
+}
+
+static void
+on_flushed(void *arg, struct envelope *envelope)
+{
+    const struct message_flushed *m = &envelope_message(envelope)->flushed;
+    struct journal *self = arg;
+
+    /* After a failed flush, an open place never flushes again. The next checkpoint detects this. */
+    if (m->store == 0 && m->outcome != DONE && self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+    if (m->ticket & OWN_ATTEMPT) {
+        moves_flushed(self, m);
+        return;
+    }
+    if (m->ticket >> 8 != self->epoch)
+        return; /* for a previous journal: says nothing about our changes */
+    if ((m->ticket & 0xff) == TICKET_RENAME)
+        rename_flushed(self, m);
+    else
+        checkpoint_flushed(self, m);
+}
+
+/* ---- sending to backups ---------------------------------------------------------- */
+
+static void
+tell_apply(struct journal *self, unsigned backup, const struct order *order)
+{
+    /* With encryption, every body in memory is encrypted. */
+    const uint64_t sealed = order->body && is_sealing(&self->primary.sealed) ? BODY_IS_SEALED : 0;
+    char name[STORE_NAME_BYTES];
+    struct message message = {
+        .tag = APPLY,
+        .apply = {
+            .attempt = order->attempt,
+            .seq = order->seq,
+            .kind = order->kind == LAG_PRUNE ? APPLY_PRUNE
+                : order->kind == LAG_PATH    ? PUT
+                                             : order->kind | sealed,
+            .path = view_of(order->path),
+            .to = view_of(order->to ? order->to : ""),
+            .size = order->size,
+            .mode = order->mode,
+            .mtime_ns = order->mtime_ns,
+            .inlined = order->kind != LAG_PATH &&
+                (order->body || order->kind != PUT || order->size == 0),
+            .barrier = order->is_barrier,
+            .awaited = order->is_awaited,
+            .removes = order->removes,
+            .compares = order->compares,
+        },
+    };
+    struct body body;
+
+    body_init(&body);
+    if (order->body)
+        body_share(&body, order->body);
+    else if (order->kind == LAG_PRUNE)
+        message.apply.removes = order->removes && extras_tell(self, backup, order->path, &body);
+    else if (!message.apply.inlined)
+        version_tell_hash(self, order->path, order->size, &body);
+    store_name(name, backup + 1);
+    host_post(self->host, name, &message, &body);
+}
+
+static void
+send_to(struct journal *self, unsigned backup)
+{
+    const char *path, *after;
+    struct order order;
+
+    while (ledger_next(self->ledger, backup, &order))
+        tell_apply(self, backup, &order);
+    if (ledger_walk(self->ledger, backup, &path, &after))
+        host_post(self->host, "reader",
+            &(struct message){
+                .tag = WALK,
+                .walk = { .ticket = ledger_walk_number(self->ledger, backup) * BACKUPS_MAX + backup,
+                    .path = view_of(path),
+                    .after = view_of(after),
+                    .limit = ledger_walk_limit(self->ledger, backup) },
+            },
+            NULL);
+}
+
+static uint64_t
+answer_waits(struct journal *self)
+{
+    uint64_t now = clock_ms(), due = UINT64_MAX;
+    struct wait *wait, *next;
+
+    DL_FOREACH_SAFE(self->waits, wait, next)
+    {
+        if (!wait_is_met(wait) && now < wait->deadline_ms && wait_can_end(wait)) {
+            due = wait->deadline_ms < due ? wait->deadline_ms : due;
+            continue;
+        }
+        tell_waited(self, wait, !wait_is_met(wait));
+        DL_DELETE(self->waits, wait);
+        wait_free(wait);
+    }
+    return due;
+}
+
+static uint64_t
+earlier(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* Do not send before the OWED records are durable: a crash could forget these pending paths. */
+static bool
+may_send(const struct journal *self)
+{
+    return !self->redo && !self->is_broken && !self->has_owed;
+}
+
+static void
+journal_settled(void *arg)
+{
+    struct journal *self = arg;
+    uint64_t due;
+
+    group_commit(self);
+    ask_rename(self);
+    for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
+        send_to(self, b);
+    ledger_primary_is_at(self->ledger, self->next_seq - 1, journal_done_seq(self));
+    due = answer_waits(self);
+    due = earlier(due, older_work(self));
+    due = earlier(due, silence_work(self));
+    due = earlier(due, outages_work(self));
+    due = earlier(due, moves_work(self));
+    due = earlier(due, arrange_work(self));
+    checkpoint_consider(self);
+    if (may_send(self))
+        due = earlier(due, ledger_due_ms(self->ledger));
+    due = earlier(due, group_due_ms(self));
+    if (due != UINT64_MAX)
+        host_wake_at(self->host, due);
+}
+
+/* ---- the actor -------------------------------------------------------------------- */
+
+static void
+free_ops(struct op **list)
+{
+    struct op *op, *next;
+
+    DL_FOREACH_SAFE(*list, op, next)
+    {
+        DL_DELETE(*list, op);
+        op_free(&op);
+    }
+}
+
+static void
+journal_close(void *arg)
+{
+    struct journal *self = arg;
+    struct op *op, *next_op;
+    struct wait *wait, *next;
+    struct report report;
+
+    if (self->pause > 0)
+        heirs_tell(self);
+    HASH_ITER(hh, self->ops, op, next_op)
+    {
+        HASH_DEL(self->ops, op);
+        op_free(&op);
+    }
+    free_ops(&self->aborted);
+    group_forget_notes(self);
+    free_ops(&self->deferred);
+    free_ops(&self->moves.later);
+    op_free(&self->renaming);
+    ledger_free(&self->ledger);
+    DL_FOREACH_SAFE(self->waits, wait, next)
+    {
+        DL_DELETE(self->waits, wait);
+        wait_free(wait);
+    }
+    while (self->stages) {
+        struct stage_left *left = self->stages;
+
+        self->stages = left->next;
+        free(left);
+    }
+    recovery_close(self);
+    moves_free(self);
+    arrange_close(self);
+    older_close(self);
+    maps_free(self);
+    if (self->wal && !self->is_broken)
+        wal_commit(self->wal, &report); /* notes; a lost note only repeats work */
+    wal_close(&self->wal);
+    if (self->directory_fd >= 0)
+        disk->close(self->directory_fd);
+    catalog_close(&self->catalog);
+}
+
+static enum outcome
+journal_open(void *arg, struct host *host, const void *args, struct report *report)
+{
+    const struct journal_args *a = args;
+    struct journal *self = arg;
+
+    self->host = host;
+    self->conf = a->conf;
+    self->primary_kind = a->primary_kind;
+    self->primary = a->primary;
+    self->loan = a->loan;
+    /* With is_careless, a power cut may shorten the journal. */
+    self->rollback.is_on = a->is_marked && !a->primary.is_careless;
+    self->backup_count = a->backup_count;
+    memcpy(self->backups, a->backups, sizeof self->backups);
+    self->is_successor = a->is_successor;
+    self->hands_over = a->hands_over;
+    if (recovery_open(self, a, report) == DONE) {
+        heirs_take(self, a->told, a->told_count);
+        return DONE;
+    }
+    journal_close(self);
+    return REFUSED;
+}
+
+static const struct handler handlers[] = {
+    { COMMIT, on_commit },
+    { APPLIED, on_applied },
+    { FLUSHED, on_flushed },
+    { WALKED, on_walked },
+    { PASSED, on_passed },
+    { EXTRA, on_extra },
+    { AWAIT, on_await },
+    { GIVE_UP, on_give_up },
+    { FINISH, on_finish },
+    { SETTLE, on_settle },
+    { REVIVE, on_revive },
+    { RETURNED, on_returned },
+    { REACHED, on_reached },
+    { LEFT, on_left },
+    { PLACED, on_placed },
+    { REARRANGE, on_rearrange },
+    { SURVEY, on_survey },
+    { GATHER, on_gather },
+    { ROUTE, on_route },
+    { LOCATE, on_locate },
+    { RECALL, on_recall },
+    { MEND, on_mend },
+};
+
+const struct actor_kind journal_actor = {
+    .name = "journal",
+    .size = sizeof(struct journal),
+    .open = journal_open,
+    .close = journal_close,
+    .settled = journal_settled,
+    HANDLERS(handlers),
+};

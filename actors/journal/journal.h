@@ -1,0 +1,89 @@
+#ifndef ACTORS_JOURNAL_JOURNAL_H
+#define ACTORS_JOURNAL_JOURNAL_H
+
+/*
+ * journal - the actor that makes changes durable and gets them applied everywhere.
+ *
+ *     receives  COMMIT AWAIT REVIVE SURVEY    from the router
+ *               ROUTE RECALL                  from the router
+ *               APPLIED FLUSHED               from the stores
+ *               WALKED LOCATE                 from the reader
+ *               RETURNED                      from the hub
+ *               SETTLE                        from the supervisor
+ *     sends     COMMITTED SURVEYED ROUTED     to the router
+ *               OFFLOAD RECALLED              to the router
+ *               APPLY FLUSH                   to the stores
+ *               WALK LOCATED                  to the reader
+ *               SERVING FATAL FINISHED        to the supervisor
+ *               WAITING HELD                  to the supervisor, for the next journal
+ *
+ *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
+ *                                                   │ APPLIED
+ *                   COMMITTED (async, or at the k-th ack) ◀──┤
+ *                                                   ▼
+ *                                     ledger ──▶ APPLY to the backups
+ *
+ * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
+ * an ABORT record is made durable before the client gets the error. So recovery never repeats the
+ * change. Records are needed until a checkpoint has flushed the primary and saved the backups'
+ * queues (the ledger) in the catalog.
+ *
+ * Applying a record again is harmless. A record describes a state, not an action, and its content
+ * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,
+ * which carries no content. All earlier changes are made durable before such a rename. Recovery
+ * begins with the last directory rename, and repeats the rename only if the directory still has its
+ * old name.
+ */
+
+#include "actors/runtime/actor.h"
+#include "actors/runtime/loan.h"
+#include "backends/backend.h"
+#include "conf/conf.h"
+
+struct journal_args {
+    const struct conf *conf;
+    const char *directory; /* {workspace}/.knarr */
+    const struct backend_kind *primary_kind;
+    struct backend_args primary; /* for lookups during recovery */
+    struct loan *loan;           /* the handle of the primary's store; or NULL */
+    bool is_marked;              /* the primary has a marker */
+    struct journal_backup {
+        const char *name;
+        const struct backend_kind *kind;
+        const char *place_id; /* from the place's marker, or "" */
+        bool is_marked;       /* a place without a marker is not this backup */
+        bool receives;
+        bool serves_reads;
+        bool has_history;         /* gets files that are older than the backup */
+        bool is_fresh;            /* known to be empty: a restart loses its files */
+        bool refills;             /* and is then filled again from the primary */
+        struct backend_args args; /* for lookups of kept files that the catalog does not know */
+    } backups[BACKUPS_MAX];
+    unsigned backup_count;
+    uint64_t since;  /* new change numbers start above this number */
+    bool hands_over; /* the primary has metadata files for OpenViking */
+    /*
+     * is_successor: this journal replaces another journal, while the router and the primary's store
+     * continue. `told` has the previous journal's WAITING and HELD messages, in order.
+     */
+    bool is_successor;
+    struct envelope *const *told;
+    size_t told_count;
+};
+
+/*
+ * Record that the primary was restored from a backup while no server ran. The next start compares
+ * all backups with the primary, and does not expect the staged content of the lost primary.
+ */
+struct catalog;
+enum outcome journal_expect_restored(struct catalog *, struct report *);
+
+/*
+ * True: a clean stop wrote this global number (global.h), and the catalog knows every redirected
+ * file.
+ */
+bool journal_has_handed_over(struct catalog *, uint64_t next_seq);
+
+extern const struct actor_kind journal_actor;
+
+#endif

@@ -1,0 +1,407 @@
+#ifndef ACTORS_JOURNAL_JOURNAL_INTERNAL_H
+#define ACTORS_JOURNAL_JOURNAL_INTERNAL_H
+
+/*
+ * The journal's state, shared by
+ *
+ *     journal.c         the actor: group commit, sending
+ *     group.c           records that are made durable together
+ *     promises.c        from a COMMIT to its record, and the primary's answer
+ *     checkpoint.c      releasing old records
+ *     rollback.c        older copies of places
+ *     recovery_open.c   opening the journal's state at a start
+ *     recovery.c        recovery: the cases and their actions
+ *     versions.c        the newest change of each path
+ *     survey.c          answers to operators and waiting clients
+ *     routes.c          which backups may answer a read
+ *     away.c            redirected files: their rows in the catalog
+ *     offload.c         redirected files: moving content from the primary, and back
+ *     litter.c          redirected files: garbage content on backups
+ *     maps.c            redirected files: the maps for OpenViking
+ *     compare.c         findings when a backup is compared with the primary
+ *     extras.c          files that only a backup has
+ *     arrange.c         migration of files to match the current policies
+ *     older.c           files that a backup omits, because they are older than the backup
+ *     outages.c         log lines about a backup that is down
+ *     silence.c         a backup whose place hangs
+ *     heirs.c           handing waiting clients over to the next journal
+ */
+
+#include "actors/backup/ledger.h"
+#include "actors/backup/wait.h"
+#include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
+#include "base/wal.h"
+
+#include <uthash.h>
+
+enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_OWED = 4 };
+
+enum { RECORD_HEADER_ROOM = 16384 }; /* bytes of a packed PROMISE: three paths and a bit more */
+
+enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
+
+/* Marks an attempt number that is not a seq: the journal's own changes on the primary. */
+#define OWN_ATTEMPT (UINT64_C(1) << 63)
+
+/* Marks a request from older.c to the reader. */
+#define OLDER_TICKET (UINT64_C(3) << 62)
+
+/* A change between its COMMIT and the primary's answer. */
+struct op {
+    UT_hash_handle hh;      /* by seq */
+    struct op *prev, *next; /* in journal.group, .aborted or .deferred */
+    uint64_t seq, request;
+    enum change_kind kind;
+    char *path, *to, *stage;
+    uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
+    uint64_t kept; /* content id: for STUB, and RENAME of a stub */
+    uint32_t mode;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
+    bool is_anew;             /* RECALL: the field `anew` */
+    struct body body;         /* of a STUB: the keepers */
+    struct report report;     /* the reason for an abort */
+    enum outcome outcome;
+};
+
+/* A stage file to remove after a checkpoint. */
+struct stage_left {
+    struct stage_left *next;
+    uint64_t seq;
+    char path[];
+};
+
+/* A record that must reach the log and is not durable yet. */
+struct note {
+    struct note *next;
+    enum record_type type;
+    size_t length;
+    char bytes[];
+};
+
+/* Limits the rate of log lines about a backup's failures. */
+struct failure_log {
+    uint64_t untold, quiet_ms, quiet_until_ms;
+};
+
+/* A backup is down, or still catching up afterwards; actors/journal/outages.c. */
+struct outage {
+    uint64_t since_ms; /* 0: no outage */
+    uint64_t up_ms;    /* when the backup came up again, or 0 */
+    uint64_t look_ms;  /* time of the next progress check */
+    uint64_t applied;  /* the backup's count of applied changes when the outage began */
+};
+
+/* A backup's store has not answered a probe yet; actors/journal/silence.c. */
+struct silence {
+    uint64_t since_ms; /* 0: the store has answered */
+    uint64_t ask_ms;   /* time of the next probe */
+};
+
+struct errand; /* a request to a backup or the router about a redirected file */
+
+/* Transfers of redirected files. */
+struct moves {
+    bool are_used;    /* policies redirect files, now or in the past */
+    uint64_t swept;   /* backups that got the list of content that is still needed */
+    uint64_t unswept; /* backups that need the list again after the next checkpoint */
+    uint64_t made_up; /* the last generated content id */
+    uint64_t doubted; /* an open file up to this change may have an unknown keeper */
+    struct errand *errands;
+    size_t recalls;                         /* errands that bring a file back */
+    uint64_t resting_until_ms[BACKUPS_MAX]; /* backoff after a failed errand */
+    uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other errands may go */
+    uint64_t due_ms;              /* time of the next check; UINT64_MAX: no file is open */
+    uint64_t rest_ms;             /* the last delay between checks */
+    uint64_t after, litter_after; /* where to continue */
+    uint64_t tidy_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
+    struct map *maps;             /* directories whose map is out of date */
+    struct op *later;             /* deferred until the current checkpoint ends; see away.c */
+};
+
+/* The migration of files to match the current policies; see arrange.c. */
+struct arranging {
+    bool is_on, is_asked; /* is_asked: a page of the primary's tree is requested */
+    bool is_through;      /* the last page has arrived */
+    bool is_right;        /* this pass has found no wrong file so far */
+    bool is_over;         /* the last pass is done; the next checkpoint ends the migration */
+    char *after;          /* where the next page begins, or NULL */
+    size_t checks;        /* checks of backups in progress */
+    uint64_t moved;
+    uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
+    uint64_t due_ms, rest_ms;
+    unsigned failures; /* consecutive failures to get the next page */
+    uint64_t since;    /* the last change before this pass */
+    uint64_t closed;   /* directories that this pass could not list */
+    char *closed_last; /* the last such directory, or NULL */
+};
+
+/* Files that a backup omits, because they are older than the backup. */
+struct older {
+    bool is_counting, is_asked; /* is_asked: a page of the primary's tree is requested */
+    char *after;                /* where the next page begins, or NULL */
+    uint64_t due_ms;
+    uint64_t files, than_seq; /* the files are older than this change; 0: none is omitted */
+};
+
+/* The last write of the primary's highest change. */
+struct rollback {
+    uint64_t attempt, seq;
+    bool is_on, is_written;
+};
+
+struct journal {
+    struct host *host;
+    const struct conf *conf;
+    const struct backend_kind *primary_kind;
+    struct backend_args primary;
+    struct loan *loan; /* the handle of the primary's store, or NULL */
+    struct journal_backup backups[BACKUPS_MAX];
+    uint32_t ids[BACKUPS_MAX]; /* stable, by index */
+    unsigned backup_count;
+
+    int directory_fd; /* of the segments */
+    struct failure_log failures[BACKUPS_MAX];
+    struct outage outages[BACKUPS_MAX];
+    struct silence silences[BACKUPS_MAX];
+    struct older older[BACKUPS_MAX];
+    uint64_t excluded[BACKUPS_MAX]; /* changes that a policy excluded, per backup */
+    uint64_t syncs, sync_ns;        /* group commits, and their total time */
+    struct wal *wal;
+    struct catalog *catalog;
+    struct ledger *ledger;
+    uint64_t next_seq;
+    uint64_t durable_seq; /* the highest change that a start would find */
+    uint64_t next_own;
+    uint64_t epoch; /* new for each start and each reload */
+
+    struct op *ops;      /* logged, not yet answered by the primary */
+    struct op *group;    /* appended, not yet durable */
+    struct op *aborted;  /* the ABORT is appended, not yet durable */
+    struct op *deferred; /* waiting for a directory rename */
+    struct op *renaming; /* waits until all earlier changes are durable */
+    bool rename_asks;    /* request that flush after the group is applied */
+    struct wait *waits;
+    struct stage_left *stages;
+    bool is_broken;
+
+    uint64_t noted_ms;      /* time of the oldest NOTED that is not durable; 0: none */
+    bool has_owed;          /* a record of journal_owe is not durable yet */
+    struct note *notes;     /* the ABORT and OWED records that are not durable yet */
+    uint64_t full_until_ms; /* retry time after no space for a new segment; 0: not full */
+
+    uint64_t checkpoint_seq; /* of the last checkpoint */
+    bool is_checkpointing;   /* a checkpoint is in progress */
+    bool has_maps;           /* its maps are written */
+    uint64_t pending_seq;    /* its last change */
+    uint64_t pending_segment;
+    bool is_finishing; /* the supervisor waits for the last checkpoint */
+    uint64_t pause;    /* the pause that needs that checkpoint, or 0 */
+    uint64_t settle;   /* the pause that a checkpoint prepares (SETTLE), or 0 */
+    bool is_successor; /* replaces another journal while the server continues */
+    uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
+
+    uint64_t spared; /* backups that are not compared or read in this run; see recovery.c */
+    struct rollback rollback;
+    struct moves moves;
+    struct arranging arranging;
+    struct redo *redo;  /* the recovery in progress, or NULL */
+    bool hands_over;    /* the primary has metadata files for OpenViking */
+    uint64_t finish_ms; /* when FINISH arrived */
+};
+
+/* journal.c */
+void journal_break(struct journal *, const struct report *);
+uint64_t journal_kind(const struct op *);
+void journal_apply(struct journal *, const struct op *, uint64_t attempt);
+void journal_flush(struct journal *, enum ticket);
+/* The primary has every change up to this seq. Changes in progress have higher numbers. */
+uint64_t journal_done_seq(const struct journal *);
+void journal_own_change(struct journal *, enum change_kind, const char *path);
+void journal_log_failure(struct journal *, unsigned backup, const struct message_applied *);
+
+/* group.c */
+void group_commit(struct journal *);
+uint64_t group_due_ms(const struct journal *);
+void group_forget_notes(struct journal *);
+/* True if the failure was only no space for the next segment. The journal can continue. */
+bool journal_is_full(const struct journal *, const struct report *);
+void journal_append_note(struct journal *, enum record_type, const struct message *);
+void journal_append_noted(struct journal *, unsigned backup, uint64_t seq);
+
+/* promises.c */
+void op_free(struct op **);
+void on_commit(void *, struct envelope *);
+void tell_refused(struct journal *, const struct op *, enum outcome, const struct report *);
+void primary_applied(struct journal *, const struct message_applied *);
+void ask_rename(struct journal *);
+void rename_flushed(struct journal *, const struct message_flushed *);
+/*
+ * Enqueue a path where a backup differs from the primary, although recovery would find no such
+ * change in the journal. `kind` as for ledger_compare: PUT, or REMOVE_TREE to include the subtree.
+ */
+void journal_owe(struct journal *, unsigned backup, enum change_kind, const char *path,
+    uint64_t size);
+/* Like journal_owe, but only append the record: the ledger already has the path. */
+void journal_note_owed(struct journal *, unsigned backup, enum change_kind, const char *path,
+    uint64_t size);
+void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
+/* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
+size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
+/* Convert stable ids to a set of backups. Ids that are not configured are ignored. */
+uint64_t journal_targets(const struct journal *, struct view ids);
+
+/* versions.c */
+void version_note(struct journal *, const struct op *);
+/*
+ * Put the file's hash into the body, for a store that fetches the file and passes the hash on. The
+ * body stays empty if the file is small or the hash is unknown.
+ */
+void version_tell_hash(struct journal *, const char *path, uint64_t size, struct body *);
+
+/* rollback.c */
+void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
+bool rollback_applied(struct journal *, const struct message_applied *); /* false: another change */
+enum outcome rollback_commit(struct journal *, struct report *);         /* after that flush */
+void rollback_check_backup(struct journal *, unsigned backup, uint64_t marked_seq);
+
+/* checkpoint.c */
+void on_finish(void *, struct envelope *);
+void on_settle(void *, struct envelope *);
+void checkpoint_consider(struct journal *);
+void checkpoint_begin(struct journal *);
+void checkpoint_flushed(struct journal *, const struct message_flushed *);
+
+/* recovery_open.c */
+enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);
+/*
+ * The index of the backup with this name and place; backup_count: none. A store that hung during a
+ * reload may send late, when its index belongs to another backup. So the name decides, if the name
+ * still means the same place.
+ */
+unsigned backup_at(const struct journal *, struct view name, struct view place);
+void on_placed(void *, struct envelope *);
+
+/* recovery.c */
+void recovery_applied(struct journal *, const struct message_applied *);
+void recovery_checkpointed(struct journal *);
+void recovery_close(struct journal *);
+
+/* routes.c */
+void on_mend(void *, struct envelope *);
+void on_route(void *, struct envelope *);
+size_t routes_fresh(struct journal *, const char *path, char order[BACKUPS_MAX]);
+
+/* adopt.c */
+/* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
+void hand_over(struct journal *);
+
+/* away.c */
+void away_open(struct journal *);
+/* Update the table of redirected files for a change that the primary has applied. */
+void away_note(struct journal *, const struct op *);
+/* A failed change of the path may have been applied anyway, hidden by the stub. */
+void away_doubt(struct journal *, const char *path);
+void on_left(void *, struct envelope *); /* litter.c */
+/* Generate an id for content without a change number: new, and above every seq. */
+uint64_t kept_made_up(struct journal *);
+uint64_t kept_now(void); /* above every id generated so far */
+/* Process the changes and recalls that waited for the end of a checkpoint. */
+void away_catch_up(struct journal *);
+/* Check that the file has not changed since the STUB was requested, and add the keepers to `op`. */
+enum outcome away_check(struct journal *, struct op *, struct report *);
+/* Pass the list of stubs to the primary's backend. */
+enum outcome away_load(struct journal *, struct report *);
+void on_locate(void *, struct envelope *);
+void on_recall(void *, struct envelope *);
+
+/* maps.c */
+#define MAP_NAME ".redirect.json"
+enum map_state {
+    MAP_IS_CURRENT,
+    MAP_IS_OLD,
+    MAP_IS_FROZEN, /* may have information that exists nowhere else */
+};
+void map_changes(struct journal *, const char *path); /* a stub was added or removed at path */
+/* Like map_changes, but without a journal record: write the map only after the catalog commits. */
+void map_loses(struct journal *, const char *path);
+void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
+void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
+bool maps_are_frozen(const struct journal *);             /* at least one map */
+bool maps_write(
+    struct journal *); /* before the last flush of a checkpoint; false: no map to write */
+void map_noted(struct journal *, const char *path, enum outcome); /* a map's write has ended */
+void maps_open(struct journal *);
+/* Call before a checkpoint commits: record the maps that are not up to date. */
+void maps_commit(struct journal *);
+void maps_committed(struct journal *);
+enum map_state map_state(struct journal *, const char *directory); /* at the last checkpoint */
+void map_write_later(struct journal *, const char *directory);
+void maps_free(struct journal *);
+
+/* offload.c */
+void moves_soon(struct journal *);
+uint64_t moves_work(struct journal *); /* returns the next due time */
+bool moves_applied(struct journal *, const struct message_applied *); /* false: not for an errand */
+void moves_flushed(struct journal *, const struct message_flushed *);
+/* Write a map on the primary. The change is not logged in the journal. */
+void moves_note(struct journal *, const char *path, const struct message_apply *,
+    struct body *take_body);
+void moves_free(struct journal *);
+void moves_recall(struct journal *, const struct op *);
+/* `backup` inherits the content kept by the backup `id`, because both are the same place. */
+void moves_inherit(struct journal *, uint32_t id, unsigned backup);
+
+/* litter.c */
+void litter_committed(struct journal *);
+
+/* arrange.c */
+void arrange_open(struct journal *);
+void arrange_close(struct journal *);
+void arrange_commits(struct journal *); /* before a checkpoint commits */
+void arrange_committed(struct journal *);
+void on_rearrange(void *, struct envelope *);
+void arrange_walked(struct journal *, const struct message_walked *, struct view places);
+uint64_t arrange_work(struct journal *); /* returns the next due time */
+uint64_t outages_work(struct journal *); /* returns the next due time */
+
+/* older.c */
+void older_know(struct journal *, unsigned backup, bool is_counted);
+uint64_t older_work(struct journal *); /* returns the next due time */
+void older_walked(struct journal *, const struct message_walked *, struct view places);
+bool older_has(const struct journal *, unsigned backup, const struct catalog_version *);
+void older_close(struct journal *);
+
+/* silence.c */
+uint64_t silence_work(struct journal *);                /* returns the next due time */
+void silence_broken(struct journal *, unsigned backup); /* the store has sent a message */
+
+/* compare.c */
+void on_walked(void *, struct envelope *);
+void on_passed(void *, struct envelope *);
+
+/* extras.c */
+void on_extra(void *, struct envelope *);
+/* Pack the backup's held files below the path, each with a NUL. False: too many files. */
+bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
+void extras_survey(struct journal *, const struct message_survey *);
+uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
+
+/* heirs.c */
+void heirs_tell(struct journal *);
+void heirs_take(struct journal *, struct envelope *const *told, size_t count);
+
+/* survey.c */
+void on_survey(void *, struct envelope *);
+void on_gather(void *, struct envelope *);
+void on_await(void *, struct envelope *);
+void on_give_up(void *, struct envelope *);
+void on_revive(void *, struct envelope *);
+void on_returned(void *, struct envelope *);
+void on_reached(void *, struct envelope *);
+void tell_waited(struct journal *, struct wait *, bool is_late);
+/* Pack a COPY message for each backup of the wait. */
+void pack_copies(struct journal *, const struct wait *, struct body *);
+
+#endif

@@ -1,0 +1,474 @@
+/*
+ * promises - from a COMMIT to the journal record (a "promise"), and the primary's answer.
+ *
+ *     COMMIT     becomes an op and a PROMISE record, in the order of arrival;
+ *                a directory rename waits until all earlier changes are durable
+ *                on the primary, and all later changes wait for the rename
+ *     applied    the change is enqueued for the backups; the client gets the answer or waits
+ *     refused    an ABORT record; the client gets the answer when the record is durable
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "actors/policy/plan.h"
+#include "actors/store/store.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <string.h>
+#include <utlist.h>
+
+/* ---- ops ---------------------------------------------------------------------- */
+
+void
+op_free(struct op **op)
+{
+    if (!*op)
+        return;
+    free((*op)->path);
+    free((*op)->to);
+    free((*op)->stage);
+    body_clear(&(*op)->body);
+    free(*op);
+    *op = NULL;
+}
+
+static char *
+dup_or_null(struct view text)
+{
+    return text.length > 0 ? view_dup(text) : NULL;
+}
+
+static struct op *
+op_of(const struct message_commit *m, struct body *take_body)
+{
+    struct op *op = memory_new(sizeof *op);
+
+    op->request = m->request;
+    op->kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    op->is_sealed = m->kind & BODY_IS_SEALED;
+    op->path = view_dup(m->path);
+    op->to = dup_or_null(m->to);
+    op->stage = dup_or_null(m->stage);
+    op->size = m->size;
+    op->mode = (uint32_t) m->mode;
+    op->mtime_ns = m->mtime_ns;
+    op->inode = m->inode;
+    op->targets = m->targets;
+    op->compared = m->compared;
+    op->acks = m->acks;
+    op->timeout_ms = m->timeout_ms;
+    op->kept = m->kept;
+    op->has_hash = m->hash.length == sizeof op->hash;
+    if (op->has_hash)
+        memcpy(op->hash, m->hash.at, sizeof op->hash);
+    body_move(&op->body, take_body);
+    return op;
+}
+
+static void
+tell_committed(struct journal *self, uint64_t request, const struct message_committed *m,
+    struct body *take_body)
+{
+    struct message message = { .tag = COMMITTED, .committed = *m };
+
+    message.committed.request = request;
+    host_post(self->host, "router", &message, take_body);
+}
+
+void
+tell_refused(struct journal *self, const struct op *op, enum outcome outcome,
+    const struct report *report)
+{
+    tell_committed(self, op->request,
+        &(struct message_committed){ .outcome = outcome,
+            .cause = report->cause,
+            .reason = view_of(report->text),
+            .is_final = true },
+        NULL);
+}
+
+/* ---- records ------------------------------------------------------------------ */
+
+size_t
+journal_ids(const struct journal *self, uint64_t targets, char *ids)
+{
+    size_t length = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (targets & (UINT64_C(1) << b)) {
+            for (unsigned byte = 0; byte < 4; byte++)
+                ids[length++] = (char) (self->ids[b] >> (8 * byte));
+        }
+    return length;
+}
+
+uint64_t
+journal_targets(const struct journal *self, struct view ids)
+{
+    uint64_t targets = 0;
+
+    for (size_t i = 0; i + 4 <= ids.length; i += 4) {
+        const uint8_t *at = (const uint8_t *) ids.at + i;
+        uint32_t id =
+            at[0] | (uint32_t) at[1] << 8 | (uint32_t) at[2] << 16 | (uint32_t) at[3] << 24;
+
+        for (unsigned b = 0; b < self->backup_count; b++)
+            if (self->ids[b] == id)
+                targets |= UINT64_C(1) << b;
+    }
+    return targets;
+}
+
+static enum outcome
+append_promise(struct journal *self, const struct op *op, struct report *report)
+{
+    char ids[4 * BACKUPS_MAX], compared_ids[4 * BACKUPS_MAX], header[RECORD_HEADER_ROOM];
+    struct message message = {
+        .tag = PROMISE,
+        .promise = {
+            .kind = journal_kind(op),
+            .path = view_of(op->path),
+            .to = view_of(op->to ? op->to : ""),
+            .stage = view_of(op->stage ? op->stage : ""),
+            .size = op->size,
+            .mode = op->mode,
+            .mtime_ns = op->mtime_ns,
+            .hash = { (const char *) op->hash, op->has_hash ? sizeof op->hash : 0 },
+            .inode = op->inode,
+            .targets = { ids, journal_ids(self, op->targets, ids) },
+            .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
+            .kept = op->kept,
+        },
+    };
+    size_t length = message_pack(&message, header, sizeof header);
+
+    return wal_append(self->wal, RECORD_PROMISE, op->seq, (struct view){ header, length },
+        body_view(&op->body), report);
+}
+
+/*
+ * Log the pending path before the backup gets any data. A power cut may tear the copy but leave the
+ * right size and time. No later comparison would find the damage.
+ */
+void
+journal_note_owed(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+    uint64_t size)
+{
+    char ids[4];
+
+    journal_append_note(self, RECORD_OWED,
+        &(struct message){
+            .tag = PROMISE,
+            .promise = { .kind = kind,
+                .path = view_of(path),
+                .size = size,
+                .compared = { ids, journal_ids(self, UINT64_C(1) << backup, ids) } },
+        });
+    self->has_owed = true;
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+void
+journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+    uint64_t size)
+{
+    /* With the seq of a change in progress, the mark would be mistaken for that change. */
+    const struct promise p = {
+        .seq = journal_done_seq(self),
+        .kind = kind,
+        .path = path,
+        .size = size,
+    };
+
+    ledger_compare(self->ledger, backup, &p, NULL);
+    journal_note_owed(self, backup, kind, path, size);
+}
+
+/* ---- committing --------------------------------------------------------------- */
+
+void
+journal_keep_stage(struct journal *self, uint64_t seq, const char *path)
+{
+    size_t length = strlen(path);
+    struct stage_left *left = memory_new(sizeof *left + length + 1);
+
+    left->seq = seq;
+    memcpy(left->path, path, length);
+    LL_APPEND(self->stages, left);
+}
+
+static bool
+renames_directory(const struct op *op)
+{
+    return op->kind == RENAME && op->inode != 0;
+}
+
+static void
+promise(struct journal *self, struct op *op)
+{
+    struct report report;
+
+    op->seq = self->next_seq++;
+    if (append_promise(self, op, &report) != DONE) {
+        tell_refused(self, op, REFUSED, &report);
+        op_free(&op);
+        return;
+    }
+    if (op->stage)
+        journal_keep_stage(self, op->seq, op->stage);
+    HASH_ADD(hh, self->ops, seq, sizeof op->seq, op);
+    DL_APPEND(self->group, op);
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+static void
+admit(struct journal *self, struct op *op)
+{
+    if (self->renaming) {
+        DL_APPEND(self->deferred, op);
+    } else if (renames_directory(op)) {
+        self->renaming = op;
+        self->rename_asks = true;
+    } else {
+        promise(self, op);
+    }
+}
+
+/* A backup can have an old file at a new path only if the path or a parent is still pending. */
+static void
+compare_less(struct journal *self, struct op *op)
+{
+    struct lack lack;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const uint64_t backup = UINT64_C(1) << b;
+
+        if ((op->compared & backup) && !ledger_lacks(self->ledger, b, op->path, &lack))
+            op->compared &= ~backup;
+    }
+}
+
+/* A file that vanished from the primary may have its last copy on a backup. */
+static enum outcome
+check_base(struct journal *self, const struct op *op, struct report *report)
+{
+    struct catalog_version version;
+    unsigned backup;
+
+    if (op->targets == 0 || !catalog_version_get(self->catalog, op->path, &version) ||
+        version.kind == MKDIR)
+        return DONE;
+    backup = (unsigned) __builtin_ctzll(op->targets);
+    journal_owe(self, backup, PUT, op->path, 0); /* the store reports the file as missing */
+    if (op->stage)
+        journal_keep_stage(self, journal_done_seq(self), op->stage);
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "The file is missing on the primary, though no client removed it. Get it back with knarr "
+        "restore %s --missing, or write the whole file: %s",
+        self->backups[backup].name, op->path);
+}
+
+void
+on_commit(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    const struct message_commit *m = &envelope_message(envelope)->commit;
+    struct op *op = op_of(m, envelope_body(envelope));
+    enum outcome outcome = DONE;
+    struct report report;
+
+    if (m->is_new)
+        compare_less(self, op);
+    if (self->is_broken)
+        outcome =
+            report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
+    else if (op->kind == STUB)
+        outcome = away_check(self, op, &report);
+    else if (m->lacks_base)
+        outcome = check_base(self, op, &report);
+    if (outcome == DONE) {
+        admit(self, op);
+        return;
+    }
+    tell_refused(self, op, outcome, &report);
+    op_free(&op);
+}
+
+/* A FLUSH makes the earlier changes durable only if it follows all their APPLYs. */
+void
+ask_rename(struct journal *self)
+{
+    if (!self->rename_asks)
+        return;
+    self->rename_asks = false;
+    journal_flush(self, TICKET_RENAME);
+}
+
+/* All changes before the directory rename are durable. The rename can be logged now. */
+void
+rename_flushed(struct journal *self, const struct message_flushed *m)
+{
+    struct op *op = self->renaming, *waiting = self->deferred, *next;
+    struct report report = { .cause = m->cause };
+
+    if (!op)
+        return;
+    self->renaming = NULL;
+    self->deferred = NULL;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome == DONE) {
+        promise(self, op);
+    } else {
+        tell_refused(self, op, RETRY, &report);
+        op_free(&op);
+    }
+    DL_FOREACH_SAFE(waiting, op, next)
+    {
+        DL_DELETE(waiting, op);
+        admit(self, op);
+    }
+}
+
+/* ---- the primary's answers ------------------------------------------------------ */
+
+/* The op, as the ledger needs it. */
+static struct promise
+promise_of(const struct op *op)
+{
+    return (struct promise){
+        .seq = op->seq,
+        .kind = op->kind,
+        .path = op->path,
+        .to = op->to,
+        .is_directory = renames_directory(op),
+        .mode = op->mode,
+        .size = op->size,
+        .mtime_ns = op->mtime_ns,
+        .body = op->kind == PUT && !op->stage ? &op->body : NULL,
+    };
+}
+
+static void
+owe(struct journal *self, const struct op *op, struct wait *wait)
+{
+    struct promise p = promise_of(op);
+
+    p.is_excluded = true;
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        bool gets_it = op->targets & (UINT64_C(1) << b);
+
+        if (op->compared & (UINT64_C(1) << b))
+            ledger_compare(self->ledger, b, &p, gets_it ? wait : NULL);
+        else if (gets_it)
+            ledger_promise(self->ledger, b, &p, wait);
+    }
+}
+
+/* Record which receiving backups do not get this change, and why. */
+static void
+note_excluded(struct journal *self, const struct op *op, struct wait *wait)
+{
+    if (op->kind == STUB)
+        return; /* the file is unchanged */
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!self->backups[b].receives || (op->targets & (UINT64_C(1) << b)))
+            continue;
+        wait->excluded |= UINT64_C(1) << b;
+        wait->backup[b].rule = plan_rule(self->conf, b, op->to ? op->to : op->path, op->size);
+        self->excluded[b]++;
+    }
+}
+
+static bool
+leaves_file(const struct op *op)
+{
+    return op->kind == PUT || ((op->kind == CHMOD || op->kind == RENAME) && op->inode == 0);
+}
+
+static void
+begin_wait(struct journal *self, const struct op *op, struct wait *wait)
+{
+    if (leaves_file(op)) {
+        wait->path = view_dup(view_of(op->to ? op->to : op->path));
+        wait->size = op->size;
+    }
+    if (op->targets == 0)
+        wait->deadline_ms = clock_ms(); /* no backup will answer */
+    else if (op->timeout_ms > 0)
+        wait->deadline_ms = clock_ms() + op->timeout_ms;
+    DL_APPEND(self->waits, wait);
+}
+
+/* The primary has the change. Enqueue the change, and answer the client or start the wait. */
+static void
+primary_done(struct journal *self, struct op *op)
+{
+    struct wait *wait = wait_new(self->backup_count, op->request, op->seq, op->targets);
+    struct body copies;
+
+    wait->required = wait_required(op->acks, op->targets);
+    note_excluded(self, op, wait);
+    version_note(self, op);
+    away_note(self, op);
+    owe(self, op, wait->required > 0 ? wait : NULL);
+    body_init(&copies);
+    if (wait->required > 0) {
+        begin_wait(self, op, wait);
+    } else {
+        wait->pending = op->targets;
+        pack_copies(self, wait, &copies);
+    }
+    tell_committed(self, op->request,
+        &(struct message_committed){ .outcome = DONE,
+            .seq = op->seq,
+            .is_final = wait->required == 0,
+            .required = wait->required },
+        &copies);
+    if (wait->required == 0)
+        wait_free(wait);
+}
+
+/* The state of the primary is unknown now, so every backup compares the path. */
+static void
+owe_comparison(struct journal *self, const struct op *op)
+{
+    const struct promise p = promise_of(op);
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((op->targets | op->compared) & (UINT64_C(1) << b))
+            ledger_compare(self->ledger, b, &p, NULL);
+}
+
+/* The primary has refused. Answer the client only when recovery can no longer redo the change. */
+static void
+primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
+{
+    owe_comparison(self, op);
+    away_doubt(self, op->to ? op->to : op->path);
+    op->outcome = m->outcome;
+    op->report.cause = m->cause;
+    snprintf(op->report.text, sizeof op->report.text, "%.*s", VIEW(m->reason));
+    journal_append_note(self, RECORD_ABORT,
+        &(struct message){ .tag = ABORT, .abort = { .seq = op->seq } });
+    DL_APPEND(self->aborted, op);
+}
+
+void
+primary_applied(struct journal *self, const struct message_applied *m)
+{
+    struct op *op;
+
+    HASH_FIND(hh, self->ops, &m->attempt, sizeof m->attempt, op);
+    if (!op)
+        return; /* an internal change of the journal */
+    HASH_DEL(self->ops, op);
+    if (m->outcome != DONE) {
+        primary_refused(self, op, m);
+        return;
+    }
+    primary_done(self, op);
+    op_free(&op);
+}

@@ -1,0 +1,484 @@
+/*
+ * recovery - at a start, replay the records in the journal.
+ *
+ * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
+ * change. "Owed" in a name means pending for a backup.
+ *
+ *     record                      on the primary                 for the backups it names
+ *     ------------------------    ---------------------------    ------------------------
+ *     PROMISE up to checkpoint    nothing                        nothing: in the catalog
+ *     PROMISE with an ABORT       nothing                        compare: the state after
+ *                                                                  the refusal is unknown
+ *     PROMISE that policies       as below                       compare
+ *       affect
+ *     PROMISE before the last     nothing: flushed before the    enqueue again
+ *       RENAME of a directory       RENAME was recorded
+ *     that RENAME                 repeat if the directory        enqueue: compare both
+ *                                   still has its old name         trees
+ *     PUT                         write its bytes or its stage   enqueue again; copy the
+ *                                   again; if a restore lost       current file
+ *                                   the stage: nothing
+ *     RENAME of a file            write its bytes or its stage   enqueue: compare both
+ *                                   to the new name, remove        paths
+ *                                   the old name
+ *     STUB                        repeat: remove the content     nothing: they have it
+ *     any other PROMISE           repeat                         enqueue again
+ *     OWED                        nothing                        compare
+ *     NOTED                       nothing                        no longer pending
+ *     any, and no catalog         as above                       compare the whole tree
+ *
+ * Recovery ends with a flush of all repeated changes and a checkpoint. After a crash during
+ * recovery, the next start simply recovers again.
+ */
+
+#include "actors/journal/recovery_internal.h"
+
+#include "actors/store/store.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <utlist.h>
+
+/* A flag in an attempt number: a later record may have removed the file of this change. */
+#define MAY_FIND_NOTHING (UINT64_C(1) << 62)
+
+#define STAGE_DIRECTORY "/.knarr-stage"
+
+struct again {         /* a change found in the journal */
+    UT_hash_handle hh; /* by seq */
+    uint64_t seq;
+    struct op *op;
+    char *ids; /* of its targets */
+    size_t ids_length;
+    char *compared_ids;
+    size_t compared_ids_length;
+    bool is_aborted, is_owed;
+    struct again *prev, *next; /* in redo->owed */
+};
+
+struct noted {
+    uint32_t backup; /* stable id */
+    uint64_t seq;
+};
+
+/* ---- reading -------------------------------------------------------------------- */
+
+static struct op *
+op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
+{
+    struct op *op = memory_new(sizeof *op);
+
+    op->seq = seq;
+    op->kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    op->is_sealed = m->kind & BODY_IS_SEALED;
+    op->path = view_dup(m->path);
+    op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
+    op->stage = m->stage.length > 0 ? view_dup(m->stage) : NULL;
+    op->size = m->size;
+    op->mode = (uint32_t) m->mode;
+    op->mtime_ns = m->mtime_ns;
+    op->inode = m->inode;
+    op->kept = m->kept;
+    body_copy(&op->body, body);
+    return op;
+}
+
+static struct again *
+find(struct redo *redo, uint64_t seq)
+{
+    struct again *again;
+
+    HASH_FIND(hh, redo->found, &seq, sizeof seq, again);
+    return again;
+}
+
+static void
+again_free(struct again *again)
+{
+    op_free(&again->op);
+    free(again->ids);
+    free(again->compared_ids);
+    free(again);
+}
+
+static void
+forget(struct redo *redo, struct again *again)
+{
+    HASH_DEL(redo->found, again);
+    again_free(again);
+}
+
+/* An OWED record has no seq of its own, but the seq of the last PROMISE before it. */
+static enum outcome
+read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
+    struct view body, struct report *report)
+{
+    const bool is_owed = record->type == RECORD_OWED;
+    struct redo *redo = self->redo;
+    struct again *again;
+
+    if ((m->promise.kind & ~BODY_IS_SEALED) >= CHANGE_KINDS || path_flaw(m->promise.path) ||
+        (m->promise.to.length > 0 && path_flaw(m->promise.to)))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
+            record->segment);
+    if (record->seq <= self->checkpoint_seq && !is_owed)
+        return DONE;
+    again = memory_new(sizeof *again);
+    again->op = op_of_promise(&m->promise, record->seq, body);
+    again->seq = record->seq;
+    again->ids_length = m->promise.targets.length;
+    again->ids = memory_copy(m->promise.targets.at, again->ids_length);
+    again->compared_ids_length = m->promise.compared.length;
+    again->compared_ids = memory_copy(m->promise.compared.at, again->compared_ids_length);
+    again->is_owed = is_owed;
+    if (is_owed) {
+        DL_APPEND(redo->owed, again);
+        return DONE;
+    }
+    HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
+    self->moves.are_used |= again->op->kind == STUB;
+    return DONE;
+}
+
+static void
+read_noted(struct redo *redo, const struct message_noted *m)
+{
+    if (redo->noted_count == redo->noted_room) {
+        redo->noted_room = redo->noted_room ? 2 * redo->noted_room : 256;
+        redo->noted = memory_resize(redo->noted, redo->noted_room * sizeof *redo->noted);
+    }
+    redo->noted[redo->noted_count++] = (struct noted){ (uint32_t) m->backup, m->seq };
+}
+
+enum outcome
+recovery_read(void *context, const struct wal_record *record, struct report *report)
+{
+    struct journal *self = context;
+    struct view data = record->data;
+    struct message message;
+    struct again *again;
+
+    if (!message_next(&data, &message))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "journal: record %" PRIu64 " in segment %" PRIx64
+            " is of a kind this version does not know",
+            record->seq, record->segment);
+    switch ((enum record_type) record->type) {
+    case RECORD_OWED:
+    case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
+    case RECORD_ABORT:
+        again = find(self->redo, message.abort.seq);
+        if (again)
+            again->is_aborted = true;
+        return DONE;
+    case RECORD_NOTED: read_noted(self->redo, &message.noted); return DONE;
+    }
+    return DONE;
+}
+
+/* ---- pending changes of backups ---------------------------------------------------- */
+
+static void
+owe_again(struct journal *self, const struct again *again)
+{
+    uint64_t targets = journal_targets(self, (struct view){ again->ids, again->ids_length });
+    uint64_t compared =
+        journal_targets(self, (struct view){ again->compared_ids, again->compared_ids_length });
+    const struct op *op = again->op;
+    struct promise p = {
+        .seq = op->seq,
+        .kind = op->kind,
+        .path = op->path,
+        .to = op->to,
+        .mode = op->mode,
+        .size = op->size,
+        .mtime_ns = op->mtime_ns,
+        .is_directory = op->inode != 0,
+        .is_excluded = !again->is_aborted && !again->is_owed,
+    };
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        uint64_t backup = UINT64_C(1) << b;
+
+        if (self->backups[b].is_fresh || !self->backups[b].receives ||
+            !((targets | compared) & backup))
+            continue;
+        if (again->is_aborted || (compared & backup))
+            ledger_compare(self->ledger, b, &p, NULL);
+        else
+            ledger_promise_again(self->ledger, b, &p);
+    }
+}
+
+static void
+believe_noted(struct journal *self, const struct noted *noted)
+{
+    struct again *again = find(self->redo, noted->seq);
+
+    if (!again || again->op->kind == RENAME)
+        return;
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->ids[b] == noted->backup && !self->backups[b].is_fresh)
+            ledger_was_applied(self->ledger, b, again->op->path, noted->seq);
+}
+
+/*
+ * The resync gets its own seq. A change with the same seq would count as part of the resync,
+ * although the resync may have read the path earlier. One checkpoint saves both the mark (the queue
+ * entry) and the catalog number, and fails if either cannot be saved.
+ */
+static void
+owe_whole(struct journal *self, unsigned b)
+{
+    struct report report;
+
+    ledger_resync(self->ledger, b, "/", self->next_seq++);
+    recovery_set_whole(self, b, IS_WHOLE, &report);
+}
+
+/*
+ * A redirect map may name files for which no target could be asked. A backup may then have the only
+ * copy of a file that the primary seems to lack. The comparison waits until a start knows more.
+ */
+static void
+owe_whole_or_spare(struct journal *self, unsigned b)
+{
+    struct report report;
+
+    if (!maps_are_frozen(self)) {
+        owe_whole(self, b);
+        return;
+    }
+    self->spared |= UINT64_C(1) << b;
+    recovery_set_whole(self, b, IS_NOT_WHOLE, &report);
+}
+
+/* Load the stubs in their state before the first repeated change. */
+static enum outcome
+load_stubs(struct journal *self, struct report *report)
+{
+    self->redo->has_stubs = true;
+    return away_load(self, report);
+}
+
+static enum outcome
+owe_all_again(struct journal *self, struct report *report)
+{
+    struct redo *redo = self->redo;
+    enum outcome outcome = DONE;
+
+    for (struct again *again = redo->found; again; again = again->hh.next) {
+        if (again->seq >= redo->begin_seq && !redo->has_stubs)
+            outcome = load_stubs(self, report);
+        if (!again->is_aborted) {
+            version_note(self, again->op);
+            away_note(self, again->op);
+        }
+        owe_again(self, again);
+    }
+    if (!redo->has_stubs)
+        outcome = load_stubs(self, report);
+    for (size_t i = 0; i < redo->noted_count; i++)
+        believe_noted(self, &redo->noted[i]);
+    while (redo->owed) {
+        struct again *owed = redo->owed;
+
+        DL_DELETE(redo->owed, owed);
+        owe_again(self, owed);
+        again_free(owed);
+    }
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->backups[b].is_fresh && self->backups[b].refills)
+            owe_whole(self, b);
+        else if ((redo->forgot || redo->returned[b]) && self->backups[b].receives)
+            owe_whole_or_spare(self, b);
+    return outcome;
+}
+
+/* ---- the primary -------------------------------------------------------------------- */
+
+static enum outcome
+look_at_primary(struct journal *self, const char *path, struct entry *entry, struct report *report)
+{
+    struct backend_args args = self->primary;
+    struct backend *primary;
+    enum outcome outcome;
+
+    args.is_reader = true;
+    outcome = self->primary_kind->open(&primary, &args, report);
+    if (outcome != DONE)
+        return RETRY;
+    outcome = backend_look(self->primary_kind, primary, path, entry, report);
+    self->primary_kind->close(&primary);
+    return outcome;
+}
+
+/* Recovery begins with the last RENAME of a directory: all earlier changes were flushed. */
+static enum outcome
+find_begin(struct journal *self, struct report *report)
+{
+    struct redo *redo = self->redo;
+    struct again *rename = NULL;
+    enum outcome outcome;
+    struct entry old;
+    bool is_unmoved;
+
+    for (struct again *again = redo->found; again; again = again->hh.next)
+        if (again->op->kind == RENAME && again->op->inode != 0 && !again->is_aborted)
+            rename = again;
+    if (!rename)
+        return DONE;
+    outcome = look_at_primary(self, rename->op->path, &old, report);
+    is_unmoved = outcome == DONE && old.is_directory && old.version == rename->op->inode;
+    redo->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    /* In a bucket, the last object with the old name may remain and would appear in listings. */
+    if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND) {
+        redo->left++;
+        journal_own_change(self, REMOVE_TREE, rename->op->path);
+    }
+    return outcome == RETRY ? outcome : DONE;
+}
+
+static void
+apply_again(struct journal *self, struct op *op)
+{
+    uint64_t attempt = op->seq;
+
+    if (op->stage)
+        journal_keep_stage(self, op->seq, op->stage);
+    self->redo->left++;
+    if (op->kind == CHMOD || op->kind == RENAME || (op->stage && self->redo->is_restored))
+        attempt |= MAY_FIND_NOTHING;
+    if (op->kind == REMOVE)
+        op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
+    if (op->kind == RENAME && op->inode == 0) {
+        self->redo->left++;
+        journal_own_change(self, REMOVE_TREE, op->path);
+        op->kind = op->kept ? STUB : PUT; /* the record has the content, wherever the file is now */
+        free(op->path);
+        op->path = op->to;
+        op->to = NULL;
+    }
+    journal_apply(self, op, attempt);
+}
+
+static void
+apply_all_again(struct journal *self)
+{
+    struct redo *redo = self->redo;
+    struct again *again, *next;
+
+    for (again = redo->found; again; again = again->hh.next)
+        if (again->seq >= redo->begin_seq && !again->is_aborted)
+            apply_again(self, again->op);
+    redo->redone = redo->left;
+    HASH_ITER(hh, redo->found, again, next)
+    {
+        forget(redo, again);
+    }
+    if (redo->left == 0)
+        checkpoint_begin(self);
+}
+
+enum outcome
+recovery_begin(struct journal *self, struct report *report)
+{
+    enum outcome outcome = find_begin(self, report);
+
+    if (outcome == DONE)
+        outcome = owe_all_again(self, report);
+    if (outcome == DONE)
+        apply_all_again(self);
+    return outcome;
+}
+
+static void
+tell_serving(struct journal *self)
+{
+    uint64_t pending = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct ledger_state state;
+
+        ledger_state(self->ledger, b, &state);
+        pending += state.pending;
+    }
+    host_post(self->host, "supervisor",
+        &(struct message){
+            .tag = SERVING,
+            .serving = { .seq = self->next_seq - 1,
+                .redone = self->redo->redone,
+                .pending = pending },
+        },
+        NULL);
+    recovery_close(self);
+}
+
+/* A missing file is no error if a later record may have removed the file. */
+static bool
+is_settled(const struct message_applied *m)
+{
+    return m->outcome == DONE || (m->cause == CAUSE_NOT_FOUND && (m->attempt & MAY_FIND_NOTHING));
+}
+
+void
+recovery_applied(struct journal *self, const struct message_applied *m)
+{
+    struct redo *redo = self->redo;
+    struct report report = { .cause = m->cause };
+
+    if (redo->clearing > 0) {
+        if (m->attempt == redo->clearing)
+            tell_serving(self);
+        return;
+    }
+    if ((m->attempt & OWN_ATTEMPT) && m->attempt < (OWN_ATTEMPT | self->epoch << 32))
+        return; /* an attempt of an earlier journal */
+    redo->left--;
+    if (!is_settled(m) && !redo->is_stopped) {
+        redo->is_stopped = true;
+        report_set(&report, m->outcome, m->cause,
+            "cannot apply change %" PRIu64 " to the primary again, so nothing is served "
+            "(nothing is lost: mend this and start again): %.*s",
+            m->attempt & ~(OWN_ATTEMPT | MAY_FIND_NOTHING), VIEW(m->reason));
+        journal_break(self, &report);
+    }
+    if (redo->left == 0 && !redo->is_stopped)
+        checkpoint_begin(self);
+}
+
+/*
+ * A stage without a record was never committed, or is published and durable. Remove these stages
+ * before serving clients: the router creates new stages there without asking the journal.
+ */
+void
+recovery_checkpointed(struct journal *self)
+{
+    if (self->is_successor) {
+        tell_serving(self);
+        return;
+    }
+    self->redo->clearing = OWN_ATTEMPT | self->next_own;
+    journal_own_change(self, REMOVE_TREE, STAGE_DIRECTORY);
+}
+
+void
+recovery_close(struct journal *self)
+{
+    struct again *again, *next;
+
+    if (!self->redo)
+        return;
+    HASH_ITER(hh, self->redo->found, again, next)
+    {
+        forget(self->redo, again);
+    }
+    DL_FOREACH_SAFE(self->redo->owed, again, next)
+    {
+        again_free(again);
+    }
+    free(self->redo->noted);
+    free(self->redo);
+    self->redo = NULL;
+}

@@ -1,0 +1,69 @@
+#ifndef ACTORS_JOURNAL_RECOVERY_INTERNAL_H
+#define ACTORS_JOURNAL_RECOVERY_INTERNAL_H
+
+/*
+ * The state of a recovery, shared by
+ *
+ *     recovery_open.c   opens the catalog, the ledger and the journal
+ *     recovery.c        replays the journal
+ *     adopt.c           takes over OpenViking's state
+ *     adopt_map.c       takes over OpenViking's redirected files
+ */
+
+#include "actors/journal/journal_internal.h"
+#include "actors/openviking/sidecar.h"
+
+struct again;
+struct noted;
+
+struct redo {
+    struct again *found; /* PROMISE records, in seq order */
+    struct again *owed;  /* OWED records, in order: paths found wrong at a backup */
+    struct noted *noted;
+    size_t noted_count, noted_room;
+    uint64_t begin_seq; /* the first change to repeat on the primary */
+    uint64_t left;      /* applies not yet answered */
+    uint64_t redone;
+    uint64_t clearing;          /* the last attempt, which removes old stages; else 0 */
+    bool returned[BACKUPS_MAX]; /* backups in an unknown state: compare the whole tree */
+    bool forgot;                /* the catalog is new, but the journal is not */
+    bool has_stubs;             /* the stubs are loaded into the primary */
+    bool is_restored;           /* the primary is a copy of a backup: stages are gone */
+    bool is_stopped;            /* a repeated change failed: the program ends */
+    uint64_t last_seq;          /* in the journal; the catalog may be older */
+    uint64_t least_seq;         /* OpenViking has used the lower numbers */
+    uint64_t foretold_seq;      /* from OpenViking's global state; 0: none */
+};
+
+/* A wal_open visitor that keeps a record. The context is the journal. */
+enum outcome recovery_read(void *context, const struct wal_record *, struct report *);
+/*
+ * Is every path of the backup equal to the primary's, or pending? The catalog stores these numbers.
+ */
+enum whole {
+    MAY_BE_WHOLE,
+    IS_WHOLE,
+    IS_NOT_WHOLE, /* the backup has missed changes */
+    LEAVES_OLDER, /* the backup does not get older files; they are only counted */
+};
+enum outcome recovery_set_whole(struct journal *, unsigned backup, enum whole, struct report *);
+enum outcome recovery_doubt_whole(struct journal *, unsigned backup, struct report *);
+/* After all records are read: enqueue pending changes, and repeat changes on the primary. */
+enum outcome recovery_begin(struct journal *, struct report *);
+
+/* Put the paths that OpenViking lists as pending into the catalog. The backups must have ids. */
+enum outcome adopt(struct journal *, const struct sidecar_home *primary, struct report *);
+/*
+ * Take over .redirect.json, directory by directory, also for directories without that file.
+ * is_behind: the journal has changes that the catalog does not know yet.
+ */
+struct maps;
+struct maps *maps_adopt_begin(struct journal *, const struct sidecar_home *primary, bool is_behind);
+/* According to its log, OpenViking has changed this name in the next directory. */
+void maps_adopt_changed(struct maps *, const char *name);
+void maps_adopt(struct maps *, const char *directory, bool is_there);
+bool maps_adopt_end(struct maps **); /* false: the next start must try again */
+/* Before the first change: writes the global number, and removes the logs.  Cannot fail. */
+void adopt_end(struct journal *, const struct sidecar_home *primary);
+
+#endif

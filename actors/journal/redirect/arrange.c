@@ -1,0 +1,483 @@
+/*
+ * arrange - migrate existing files to match the current policies.
+ *
+ * After a reload, a file stays in place until its next write. On request, the journal checks every
+ * file of the primary, page by page. One walk of the tree is a "pass".
+ *
+ *     wanted                    found                     action
+ *     ----------------------    ----------------------    -------------------------------------
+ *     on backups instead of     on the primary            redirect like a new write, copy again
+ *       the primary             on some targets           the other targets keep it, too
+ *                               also on other backups     the other backups release it
+ *     on the primary            kept by backups           recall the content
+ *     encrypted, or not         the opposite, or with     write the file again
+ *                                 a retired key
+ *     also on a backup          missing or different      enqueue the path, unless the backup is
+ *                                                           a cache that may omit the file
+ *     a directory               not on a backup           the same
+ *     not on a backup           on that backup            compare the path, as if the primary
+ *                                                           had no file
+ *
+ * A backup's store checks its files by size, time and encryption. A finding becomes a pending path
+ * or an open redirect, and survives a crash like the result of any change. The request to migrate
+ * (the "wish") is durable, too, until a pass finds nothing wrong. Recalled content is not in the
+ * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
+ *
+ * A directory that may not be listed does not block the migration. The answer to the client reports
+ * the directory, and the next start tries again.
+ */
+
+#include "actors/journal/redirect/offload_internal.h"
+
+#include "actors/policy/plan.h"
+#include "actors/store/store.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/uri.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    CHECKS_MAX = ERRANDS_MAX / 2, /* for one page of the tree */
+    RECALLS_MAX = 64,             /* in progress; more recalls delay the next page */
+    REST_MIN_MS = 100,            /* delay before the next pass; grows each time */
+    REST_MAX_MS = 10 * 60 * 1000,
+    DOUBLINGS = 6, /* of the delay before a failed page is requested again */
+};
+
+#define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
+
+static bool
+has_retired_key(const struct journal *self)
+{
+    return self->conf->keys && keys_count(self->conf->keys) > 1;
+}
+
+/*
+ * Content in transit to a backup may have been read before it got the new key. So after a key
+ * change, the first pass is never the last.
+ */
+static struct arranging
+first_time(const struct journal *self)
+{
+    return (struct arranging){ .is_on = true, .is_right = !has_retired_key(self) };
+}
+
+/* The request is answered after a checkpoint has saved the wish. */
+static void
+begin(struct journal *self, uint64_t request)
+{
+    struct report report;
+
+    arrange_close(self);
+    self->arranging = first_time(self);
+    self->arranging.request = request;
+    catalog_set_number(self->catalog, WISH, 1, &report);
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms(); /* a client waits, so a checkpoint is due */
+}
+
+void
+arrange_open(struct journal *self)
+{
+    self->arranging = first_time(self);
+    self->arranging.is_on = catalog_number(self->catalog, WISH) > 0;
+}
+
+void
+arrange_close(struct journal *self)
+{
+    free(self->arranging.after);
+    free(self->arranging.closed_last);
+}
+
+static void
+tell(struct journal *self, uint64_t request)
+{
+    const struct arranging *arranging = &self->arranging;
+    const bool is_partial = !arranging->is_on && arranging->closed > 0;
+    struct report report = { .cause = CAUSE_NONE };
+    char uri[URI_BYTES_MAX + 1];
+
+    if (is_partial)
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%" PRIu64
+            " files and copies were not in their places, and are now; but the server may "
+            "not list %" PRIu64 " directories, the last one is %s",
+            arranging->moved, arranging->closed,
+            path_to_uri(view_of(arranging->closed_last), uri) ? uri : arranging->closed_last);
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = COMMITTED,
+            .committed = { .request = request,
+                .outcome = is_partial ? REFUSED : DONE,
+                .cause = report.cause,
+                .reason = view_of(report.text),
+                .is_final = true,
+                .required = arranging->is_on,
+                .acked = arranging->moved },
+        },
+        NULL);
+}
+
+void
+on_rearrange(void *arg, struct envelope *envelope)
+{
+    const struct message_rearrange *m = &envelope_message(envelope)->rearrange;
+    struct journal *self = arg;
+
+    if (m->begin && !self->arranging.is_on) {
+        begin(self, m->request);
+        return;
+    }
+    if (m->begin) { /* files already checked may be wrong now: start another pass soon */
+        self->arranging.is_right = false;
+        self->arranging.rest_ms = 0;
+        self->arranging.due_ms = 0;
+    }
+    tell(self, m->request);
+}
+
+/* This checkpoint makes the results durable, so it can also clear the wish. */
+void
+arrange_commits(struct journal *self)
+{
+    struct report report;
+
+    if (self->arranging.is_over && self->arranging.is_right && self->arranging.closed == 0)
+        catalog_set_number(self->catalog, WISH, 0, &report);
+}
+
+void
+arrange_committed(struct journal *self)
+{
+    if (self->arranging.is_over && self->arranging.is_right) {
+        self->arranging.is_on = self->arranging.is_over = false;
+        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->arranging.moved,
+            self->arranging.closed);
+    }
+    if (self->arranging.request > 0)
+        tell(self, self->arranging.request);
+    self->arranging.request = 0;
+}
+
+/* ---- one file: redirects -------------------------------------------------------------- */
+
+/* Count only in the first pass. In later passes, the file is already being moved. */
+static void
+note_wrong(struct journal *self)
+{
+    self->arranging.is_right = false;
+    self->arranging.moved += self->arranging.rest_ms == 0;
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+static void
+put(struct journal *self, const struct catalog_away *away)
+{
+    struct report report;
+
+    catalog_away_put(self->catalog, away, &report); /* a failure breaks the catalog */
+    moves_soon(self);
+}
+
+/* A target's file may be old, so copy again before the primary releases the content. */
+void
+arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
+    uint32_t mode)
+{
+    const struct conf_targets *targets;
+
+    if (!plan_redirect(self->conf, path, size, &targets))
+        return;
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (targets->set >> b & 1)
+            journal_owe(self, b, PUT, path, size);
+    put(self,
+        &(struct catalog_away){ .path = path,
+            .kept = kept_made_up(self),
+            .size = size,
+            .mtime_ns = mtime_ns,
+            .mode = mode,
+            .is_open = true });
+}
+
+static void
+redirect(struct journal *self, const char *path, const struct message_place *place)
+{
+    struct catalog_away away;
+
+    note_wrong(self);
+    if (!catalog_away_get(self->catalog, path, &away) || !away.is_open)
+        arrange_redirect(self, path, place->size, place->mtime_ns, (uint32_t) place->mode);
+}
+
+/* Write the file again with the current settings, from the keepers or from the primary. */
+static void
+write_again(struct journal *self, const char *path)
+{
+    note_wrong(self);
+    host_post(self->host, "router",
+        &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path) } }, NULL);
+}
+
+static size_t
+copy_wanted(struct journal *self, struct view keepers, uint64_t wanted, char *ids)
+{
+    size_t length = 0;
+
+    for (size_t i = 0; i + 4 <= keepers.length && length < 4 * BACKUPS_MAX; i += 4)
+        if (journal_targets(self, (struct view){ keepers.at + i, 4 }) & wanted) {
+            memcpy(ids + length, keepers.at + i, 4);
+            length += 4;
+        }
+    return length;
+}
+
+/* Former targets release the content only when every current target has it. */
+static void
+change_keepers(struct journal *self, struct catalog_away *away, uint64_t wanted)
+{
+    uint64_t keepers = journal_targets(self, away->keepers);
+    char ids[4 * BACKUPS_MAX];
+
+    if (wanted & ~keepers) {
+        note_wrong(self);
+        away->is_open = true;
+        put(self, away);
+    } else if (keepers & ~wanted) {
+        note_wrong(self);
+        away->keepers = (struct view){ ids, copy_wanted(self, away->keepers, wanted, ids) };
+        put(self, away);
+        map_changes(self, away->path);
+        self->moves.unswept |= keepers & ~wanted;
+    }
+}
+
+/* ---- one file: backups ------------------------------------------------------------------- */
+
+/* The id of the file's kept content, if the content may need a retired key; otherwise 0. */
+static uint64_t
+kept_with_old_key(const struct journal *self, const char *path)
+{
+    struct catalog_away away;
+
+    if (!has_retired_key(self) || !catalog_away_get(self->catalog, path, &away) || !away.is_away)
+        return 0;
+    return away.kept;
+}
+
+/* `store` as in APPLIED: 0 is the primary. */
+static void
+ask_store(struct journal *self, uint64_t store, const char *path, const struct message_place *place)
+{
+    struct errand *errand = errand_ask(self, CHECKING, store, path,
+        &(struct message_apply){ .kind = APPLY_KEEP,
+            .size = place->size,
+            .mtime_ns = place->mtime_ns,
+            .inlined = true,
+            .kept = store > 0 ? kept_with_old_key(self, path) : 0 },
+        NULL);
+
+    errand->store = store;
+    errand->size = place->size;
+    errand->is_directory = place->is_directory;
+    self->arranging.checks++;
+}
+
+static void
+ask_backup(struct journal *self, unsigned backup, const char *path,
+    const struct message_place *place)
+{
+    struct target owed;
+    struct lack lack;
+
+    if (!self->backups[backup].receives)
+        return;
+    if (ledger_target(self->ledger, backup, path, &owed)) { /* already pending */
+        if (has_retired_key(self) && owed.is_sent && owed.seq <= self->arranging.since)
+            self->arranging.is_right = false; /* but maybe with the old key */
+        return;
+    }
+    /* A pending parent may stand for that directory alone, without this path. */
+    if (!ledger_lacks(self->ledger, backup, path, &lack) && errand_may_go(self, backup))
+        ask_store(self, backup + 1, path, place);
+    else
+        self->arranging.is_right = false; /* the state is unknown */
+}
+
+/* A full cache evicts files, and a lazy cache gets only newly written files. */
+static bool
+may_lack(const struct journal *self, unsigned backup)
+{
+    const struct conf_backend *conf = &self->conf->backups[backup];
+
+    return conf->max_bytes > 0 || conf->refill == REFILL_LAZY;
+}
+
+void
+arrange_checked(struct journal *self, const struct errand *errand, const struct message_applied *m)
+{
+    const unsigned backup = (unsigned) errand->store - 1;
+    const bool has_directory = m->cause == CAUSE_IS_A_DIRECTORY;
+    const bool is_there = m->outcome == DONE || m->cause == CAUSE_CONFLICT || has_directory;
+    bool is_wanted;
+
+    self->arranging.checks--;
+    if (m->outcome == RETRY) {
+        self->arranging.is_right = false;
+        return;
+    }
+    if (errand->store == 0) {
+        if (m->outcome != DONE)
+            write_again(self, errand->path);
+        return;
+    }
+    if (errand->is_directory) {
+        if (!has_directory) /* no further pass: some object stores have no directories */
+            journal_owe(self, backup, PUT, errand->path, 0);
+        return;
+    }
+    is_wanted = !plan_rule(self->conf, backup, errand->path, errand->size);
+    if (is_wanted ? m->outcome == DONE || (!is_there && may_lack(self, backup)) : !is_there)
+        return;
+    if (is_wanted && is_there && kept_with_old_key(self, errand->path)) {
+        write_again(self, errand->path); /* a new copy would need the old key, too */
+        return;
+    }
+    note_wrong(self);
+    journal_owe(self, backup, PUT, errand->path, errand->size);
+}
+
+/* ---- the whole tree ------------------------------------------------------------------------ */
+
+static void
+look_at_file(struct journal *self, const char *path, const struct message_place *place)
+{
+    const struct conf_targets *targets;
+    bool is_redirected = plan_redirect(self->conf, path, place->size, &targets);
+    struct catalog_away away;
+    bool is_away = catalog_away_get(self->catalog, path, &away) && away.is_away;
+
+    if (is_away && has_retired_key(self))
+        map_changes(self, path); /* rewrite the map, so it needs no retired key */
+    if (is_away && is_redirected)
+        change_keepers(self, &away, targets->set);
+    else if (is_away)
+        write_again(self, path);
+    else if (is_redirected)
+        redirect(self, path, place);
+    else if (place->odd)
+        ask_store(self, 0, path, place);
+}
+
+static void
+look_at(struct journal *self, const struct message_place *place)
+{
+    char *path = view_dup(place->path);
+
+    if (!place->is_directory)
+        look_at_file(self, path, place);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        ask_backup(self, b, path, place);
+    free(path);
+}
+
+/* A page may repeat the last directory of the previous page. */
+static void
+note_closed(struct journal *self, const struct message_unlisted *closed)
+{
+    struct arranging *arranging = &self->arranging;
+
+    if (arranging->closed > 0 && view_is(closed->path, arranging->closed_last))
+        return;
+    free(arranging->closed_last);
+    arranging->closed_last = view_dup(closed->path);
+    arranging->closed++;
+    if (arranging->rest_ms == 0) /* log only in the first pass */
+        LOG(WARN, "not_arranged", "path=%s", log_quote(arranging->closed_last));
+}
+
+void
+arrange_walked(struct journal *self, const struct message_walked *m, struct view places)
+{
+    struct arranging *arranging = &self->arranging;
+    struct message message;
+
+    if (!arranging->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
+        return; /* the answer is for a previous journal */
+    arranging->is_asked = false;
+    if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
+        if (arranging->failures == 0)
+            LOG(WARN, "arranging_waits", "reason=%.*s", VIEW(m->reason));
+        arranging->due_ms = clock_ms() + (REST_MIN_MS << arranging->failures);
+        arranging->failures += arranging->failures < DOUBLINGS;
+        return;
+    }
+    arranging->failures = 0;
+    while (message_next(&places, &message)) {
+        if (message.tag == PLACE)
+            look_at(self, &message.place);
+        else if (message.tag == UNLISTED)
+            note_closed(self, &message.unlisted);
+    }
+    free(arranging->after);
+    arranging->after = m->more ? view_dup(m->next) : NULL;
+    arranging->is_through = !m->more;
+}
+
+/* End a pass. If the pass found nothing wrong, a checkpoint is due; otherwise repeat. */
+static void
+conclude(struct journal *self)
+{
+    struct arranging *arranging = &self->arranging;
+
+    if (arranging->is_right && !litter_lies(self)) {
+        arranging->is_over = true;
+        if (self->dirty_ms == 0)
+            self->dirty_ms = clock_ms();
+        return;
+    }
+    arranging->is_through = arranging->is_over = false;
+    arranging->is_right = true;
+    arranging->closed = 0;
+    arranging->since = self->next_seq - 1;
+    arranging->rest_ms = arranging->rest_ms ? 2 * arranging->rest_ms : REST_MIN_MS;
+    if (arranging->rest_ms > REST_MAX_MS)
+        arranging->rest_ms = REST_MAX_MS;
+    arranging->due_ms = clock_ms() + arranging->rest_ms;
+}
+
+uint64_t
+arrange_work(struct journal *self)
+{
+    struct arranging *arranging = &self->arranging;
+
+    if (!arranging->is_on || arranging->is_asked || arranging->checks > 0 ||
+        self->moves.recalls >= RECALLS_MAX || self->redo || self->is_broken || self->is_finishing ||
+        self->moves.later)
+        return UINT64_MAX;
+    if (arranging->is_through && self->is_checkpointing)
+        return UINT64_MAX; /* only a new checkpoint covers the whole pass */
+    if (arranging->is_through)
+        conclude(self);
+    if (arranging->is_over)
+        return UINT64_MAX;
+    if (clock_ms() < arranging->due_ms)
+        return arranging->due_ms;
+    arranging->is_asked = true;
+    host_post(self->host, "reader",
+        &(struct message){
+            .tag = WALK,
+            .walk = { .ticket = OWN_ATTEMPT | self->epoch,
+                .path = view_of("/"),
+                .after = view_of(arranging->after ? arranging->after : ""),
+                .limit = 1 + CHECKS_MAX / (self->backup_count + 1),
+                .exact = true },
+        },
+        NULL);
+    return UINT64_MAX;
+}

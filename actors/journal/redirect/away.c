@@ -1,0 +1,404 @@
+/*
+ * away - the journal's records of redirected files.
+ *
+ * A redirected file has a row in the catalog's table `away`. Backups (the "keepers") store the
+ * content, and the primary has only a stub.
+ *
+ *     change of the path               effect on the row
+ *     -----------------------------    ------------------------------------------------
+ *     PUT, or RENAME to the path,      new row: the content is on the primary, and
+ *       if a policy redirects it         offload.c will move it
+ *     STUB                             the primary has only a stub
+ *     RENAME of a stub or directory    the row moves; the content stays in place
+ *     any other change                 the row is deleted
+ *
+ * The content id (`kept`) is the seq of the change that wrote the content. So the location of the
+ * content does not depend on the file name, and ids are unique.
+ */
+
+#include "actors/journal/redirect/offload_internal.h"
+
+#include "actors/policy/plan.h"
+#include "actors/store/store.h"
+#include "backends/tiered/tiered.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+#include <utlist.h>
+
+void
+away_open(struct journal *self)
+{
+    self->moves.are_used |= self->conf->redirects || catalog_has_aways(self->catalog);
+    self->moves.due_ms = self->moves.are_used ? 0 : UINT64_MAX;
+    self->moves.tidy_after = self->is_successor ? UINT64_MAX : 0;
+    self->moves.doubted = self->next_seq - 1;
+    maps_open(self);
+}
+
+uint64_t
+kept_now(void)
+{
+    return KEPT_MADE_UP | clock_wall_ns() % KEPT_MADE_UP; /* the catalog has 63 bits */
+}
+
+uint64_t
+kept_made_up(struct journal *self)
+{
+    const uint64_t now = kept_now();
+
+    self->moves.made_up = now > self->moves.made_up ? now : self->moves.made_up + 1;
+    return self->moves.made_up;
+}
+
+/* ---- following the primary's changes ------------------------------------------------ */
+
+/* If the catalog fails here, the next checkpoint fails and reports the cause. */
+static void
+put(struct journal *self, const struct catalog_away *away)
+{
+    struct report report;
+
+    catalog_away_put(self->catalog, away, &report);
+    if (away->is_open)
+        moves_soon(self);
+}
+
+/* Forget the row of the path and, for a directory, the rows below. */
+static void
+forget(struct journal *self, const char *path, bool is_tree)
+{
+    struct catalog_away away;
+    bool is_known = catalog_away_get(self->catalog, path, &away);
+
+    if (is_known && away.is_away)
+        map_changes(self, path);
+    if (is_known || is_tree)
+        catalog_away_forget(self->catalog, path);
+}
+
+/* The primary has new content at `path`. Add a row if a policy redirects the file. */
+static void
+note_content(struct journal *self, const char *path, const struct op *op)
+{
+    const struct conf_targets *targets;
+
+    forget(self, path, false);
+    if (!plan_redirect(self->conf, path, op->size, &targets))
+        return;
+    put(self,
+        &(struct catalog_away){ .path = path,
+            .kept = op->seq,
+            .size = op->size,
+            .mtime_ns = op->mtime_ns,
+            .mode = op->mode,
+            .is_open = true });
+}
+
+/* The row may be missing or different: a crash loses generated content ids. */
+static void
+note_stub(struct journal *self, const struct op *op)
+{
+    put(self,
+        &(struct catalog_away){ .path = op->path,
+            .kept = op->kept,
+            .keepers = body_view(&op->body),
+            .size = op->size,
+            .mtime_ns = op->mtime_ns,
+            .mode = op->mode,
+            .is_away = true,
+            .is_open = true });
+    map_changes(self, op->path);
+}
+
+static void
+note_mode(struct journal *self, const struct op *op)
+{
+    struct catalog_away away;
+
+    if (!catalog_away_get(self->catalog, op->path, &away))
+        return;
+    away.mode = op->mode;
+    put(self, &away);
+}
+
+static void
+note_rename(struct journal *self, const struct op *op)
+{
+    forget(self, op->to, op->inode != 0);
+    if (op->kept != 0) {
+        map_changes(self, op->path);
+        map_changes(self, op->to);
+    }
+    if (op->inode != 0)
+        maps_moved(self, op->path, op->to);
+    if (op->inode != 0 || op->kept != 0) {
+        catalog_away_move(self->catalog, op->path, op->to);
+        return;
+    }
+    forget(self, op->path, false);
+    note_content(self, op->to, op);
+}
+
+static void
+note(struct journal *self, const struct op *op)
+{
+    switch (op->kind) {
+    case PUT: note_content(self, op->path, op); break;
+    case STUB: note_stub(self, op); break;
+    case CHMOD: note_mode(self, op); break;
+    case RENAME: note_rename(self, op); break;
+    case REMOVE:
+    case REMOVE_TREE: forget(self, op->path, op->kind == REMOVE_TREE); break;
+    case MKDIR:
+    case LINK:
+    case CHANGE_KINDS: break;
+    }
+}
+
+/*
+ * Recovery repeats every change after the checkpoint, also in this table. So the checkpoint in
+ * progress must not contain later changes.
+ */
+static bool
+must_wait(const struct journal *self, uint64_t seq)
+{
+    return self->is_checkpointing && seq > self->pending_seq;
+}
+
+void
+away_note(struct journal *self, const struct op *op)
+{
+    struct op *copy;
+
+    if (!self->moves.are_used)
+        return;
+    if (!must_wait(self, op->seq)) {
+        note(self, op);
+        return;
+    }
+    copy = memory_new(sizeof *copy);
+    *copy = (struct op){ .seq = op->seq,
+        .kind = op->kind,
+        .path = memory_copy(op->path, strlen(op->path)),
+        .to = op->to ? memory_copy(op->to, strlen(op->to)) : NULL,
+        .size = op->size,
+        .mtime_ns = op->mtime_ns,
+        .inode = op->inode,
+        .kept = op->kept,
+        .mode = op->mode };
+    body_share(&copy->body, &op->body);
+    DL_APPEND(self->moves.later, copy);
+}
+
+void
+away_doubt(struct journal *self, const char *path)
+{
+    struct catalog_away away;
+
+    if (self->moves.are_used && catalog_away_get(self->catalog, path, &away) && away.is_away)
+        litter_tidy(self, path, away.kept);
+}
+
+/* Queue the recall after the deferred changes, which may have moved the file. */
+void
+on_recall(void *arg, struct envelope *envelope)
+{
+    const struct message_recall *m = &envelope_message(envelope)->recall;
+    struct journal *self = arg;
+    struct op *op = memory_new(sizeof *op);
+
+    op->request = m->request;
+    op->path = view_dup(m->path);
+    op->is_anew = m->anew;
+    body_init(&op->body);
+    DL_APPEND(self->moves.later, op);
+    if (self->moves.later == op)
+        away_catch_up(self);
+}
+
+void
+away_catch_up(struct journal *self)
+{
+    struct op *op, *next;
+
+    DL_FOREACH_SAFE(self->moves.later, op, next)
+    {
+        DL_DELETE(self->moves.later, op);
+        if (op->request > 0)
+            moves_recall(self, op);
+        else
+            note(self, op);
+        op_free(&op);
+    }
+}
+
+/* True if a deferred change affects the path. The table does not have that change yet. */
+static bool
+has_changed(const struct journal *self, const char *path)
+{
+    const struct op *op;
+
+    DL_FOREACH(self->moves.later, op)
+    if (path_overlaps(view_of(path), view_of(op->path)) ||
+        (op->to && path_overlaps(view_of(path), view_of(op->to))))
+        return true;
+    return false;
+}
+
+/*
+ * The router has looked up the file and holds the path lock. If the file differs or is gone, the
+ * primary applied a change after reporting its failure, and the table has the previous file. An
+ * equal file proves little: renames may have moved the file away and back, and then the file soon
+ * gets another row.
+ */
+enum outcome
+away_check(struct journal *self, struct op *op, struct report *report)
+{
+    const struct conf_targets *targets;
+    struct catalog_away away;
+
+    if (has_changed(self, op->path) || !catalog_away_get(self->catalog, op->path, &away) ||
+        away.kept != op->kept || away.is_away)
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s has changed since", op->path);
+    if (op->size == SIZE_UNKNOWN) {
+        forget(self, op->path, false);
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
+    }
+    if (away.size != op->size || away.mtime_ns != op->mtime_ns) {
+        arrange_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
+    }
+    if (!plan_redirect(self->conf, op->path, op->size, &targets)) /* asked for before a reload */
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
+    if (away.keepers.length == 0)
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
+    body_copy(&op->body, away.keepers);
+    return DONE;
+}
+
+/* ---- startup --------------------------------------------------------------------------- */
+
+struct loading {
+    struct backend *primary;
+    uint64_t last;
+    uint64_t stubs;
+};
+
+static void
+load_one(void *context, const struct catalog_away *away)
+{
+    struct loading *loading = context;
+
+    loading->last = away->kept;
+    loading->stubs += away->is_away;
+    if (away->is_away)
+        tiered_know(loading->primary, away->path,
+            &(struct entry){ .mode = away->mode,
+                .size = away->size,
+                .mtime_ns = away->mtime_ns,
+                .kept = away->kept });
+}
+
+enum outcome
+away_load(struct journal *self, struct report *report)
+{
+    struct backend_args args = self->primary;
+    struct loading loading = { 0 };
+    enum outcome outcome;
+
+    if (!self->moves.are_used || self->is_successor) /* the primary already knows the stubs */
+        return DONE;
+    assert(self->primary_kind == &backend_tiered);
+    args.is_reader = true;
+    outcome = self->primary_kind->open(&loading.primary, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    while (catalog_aways(self->catalog, false, loading.last, 1024, load_one, &loading) == 1024)
+        ;
+    self->primary_kind->close(&loading.primary);
+    LOG(INFO, "stubs_known", "files=%" PRIu64, loading.stubs);
+    return DONE;
+}
+
+/* ---- finding the keepers ----------------------------------------------------------------- */
+
+struct naming {
+    struct view keepers;
+    char names[REPORT_TEXT_BYTES / 2];
+};
+
+static void
+name_absent(void *context, const struct catalog_backup *row)
+{
+    struct naming *naming = context;
+    size_t used = strlen(naming->names);
+
+    if (catalog_is_keeper(naming->keepers, row->id))
+        snprintf(naming->names + used, sizeof naming->names - used, "%s%s", used ? ", " : "",
+            row->name);
+}
+
+/* Keepers that are up come first. Within both groups, keep the order of the targets. */
+static size_t
+order_keepers(struct journal *self, struct view keepers, char order[BACKUPS_MAX])
+{
+    size_t count = 0;
+
+    for (unsigned down = 0; down < 2; down++)
+        for (size_t i = 0; i + 4 <= keepers.length; i += 4) {
+            uint64_t set = journal_targets(self, (struct view){ keepers.at + i, 4 });
+            unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
+
+            if (set && ledger_is_down(self->ledger, b) == down && count < BACKUPS_MAX)
+                order[count++] = (char) b;
+        }
+    return count;
+}
+
+/* Find backups with a copy of a damaged file, and have the primary's file rewritten. */
+static size_t
+find_copies(struct journal *self, struct view damaged, char order[BACKUPS_MAX])
+{
+    char *path = view_dup(damaged);
+    const size_t count = routes_fresh(self, path, order);
+
+    free(path);
+    if (count > 0)
+        host_post(self->host, "router",
+            &(struct message){ .tag = OFFLOAD, .offload = { .path = damaged, .damaged = true } },
+            NULL);
+    return count;
+}
+
+void
+on_locate(void *arg, struct envelope *envelope)
+{
+    const struct message_locate *m = &envelope_message(envelope)->locate;
+    struct journal *self = arg;
+    struct naming naming = { 0 };
+    char order[BACKUPS_MAX];
+    struct catalog_away away;
+    size_t count = 0;
+
+    if (m->kept == 0) {
+        count = find_copies(self, m->path, order);
+    } else if (catalog_away_find(self->catalog, m->kept, &away)) {
+        naming.keepers = away.keepers;
+        count = order_keepers(self, away.keepers, order);
+        if (count == 0) /* no keeper is configured */
+            catalog_backups(self->catalog, name_absent, &naming);
+    }
+    host_post(self->host, "reader",
+        &(struct message){
+            .tag = LOCATED,
+            .located = { .ticket = m->ticket,
+                .keepers = { order, count },
+                .absent = view_of(naming.names) },
+        },
+        NULL);
+}

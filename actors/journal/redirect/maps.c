@@ -1,0 +1,314 @@
+/*
+ * maps - the .redirect.json of each directory on the primary (actors/openviking/redirectmap.h).
+ *
+ * Each checkpoint writes the maps of the directories in which a stub was added or removed since the
+ * last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
+ * Recovery finds later changes again in the journal. A map moves with a renamed directory.
+ *
+ * A map cannot contain names that are not UTF-8. Only the catalog has these names.
+ *
+ * A recall of content is not logged, so a crash may undo the recall. The map therefore lists the
+ * file until a checkpoint has saved the recall.
+ *
+ * The catalog records which maps are out of date or could not be written. A start does not mistake
+ * such a map for data from OpenViking, and writes the map again.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "actors/openviking/redirectmap.h"
+#include "actors/store/store.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <string.h>
+#include <utlist.h>
+
+#define OLD "map/" /* prefix of catalog numbers; the directory follows */
+
+struct map {
+    UT_hash_handle hh;
+    bool is_frozen;
+    bool is_early; /* too early to write: until the next checkpoint, a crash undoes the change */
+    char directory[];
+};
+
+static struct map *
+map_of(struct journal *self, struct view directory)
+{
+    struct map *map;
+
+    HASH_FIND(hh, self->moves.maps, directory.at, directory.length, map);
+    if (map)
+        return map;
+    map = memory_new(sizeof *map + directory.length + 1);
+    memcpy(map->directory, directory.at, directory.length);
+    HASH_ADD_KEYPTR(hh, self->moves.maps, map->directory, directory.length, map);
+    return map;
+}
+
+void
+map_changes(struct journal *self, const char *path)
+{
+    map_of(self, path_parent(view_of(path)));
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms(); /* a target may keep a file long after the last change */
+}
+
+void
+map_loses(struct journal *self, const char *path)
+{
+    map_of(self, path_parent(view_of(path)))->is_early = true;
+}
+
+void
+map_freeze(struct journal *self, const char *directory)
+{
+    map_of(self, view_of(directory))->is_frozen = true;
+}
+
+/* ---- outdated maps ------------------------------------------------------------------------- */
+
+static uint64_t
+state_of(struct catalog *catalog, const char *directory)
+{
+    char *name = memory_print(OLD "%s", directory);
+    const uint64_t state = catalog_number(catalog, name);
+
+    free(name);
+    return state;
+}
+
+static void
+set_state(struct catalog *catalog, const char *directory, enum map_state state)
+{
+    char *name = memory_print(OLD "%s", directory);
+    struct report report;
+
+    if (state != state_of(catalog, directory))
+        catalog_set_number(catalog, name, state, &report); /* a failure breaks the catalog */
+    free(name);
+}
+
+enum map_state
+map_state(struct journal *self, const char *directory)
+{
+    return (enum map_state) state_of(self->catalog, directory);
+}
+
+void
+map_write_later(struct journal *self, const char *directory)
+{
+    map_of(self, view_of(directory));
+}
+
+static void
+remember(void *context, const char *directory)
+{
+    struct journal *self = context;
+    struct map *map = map_of(self, view_of(directory));
+
+    if (self->is_successor) /* after a start, the backups were asked again */
+        map->is_frozen = state_of(self->catalog, directory) == MAP_IS_FROZEN;
+}
+
+void
+maps_open(struct journal *self)
+{
+    catalog_numbers(self->catalog, OLD, remember, self);
+}
+
+void
+maps_commit(struct journal *self)
+{
+    for (const struct map *map = self->moves.maps; map; map = map->hh.next)
+        set_state(self->catalog, map->directory, map->is_frozen ? MAP_IS_FROZEN : MAP_IS_OLD);
+}
+
+void
+maps_committed(struct journal *self)
+{
+    for (struct map *map = self->moves.maps; map; map = map->hh.next) {
+        if (map->is_early && self->dirty_ms == 0)
+            self->dirty_ms = clock_ms(); /* the next checkpoint writes the map */
+        map->is_early = false;
+    }
+}
+
+void
+map_noted(struct journal *self, const char *path, enum outcome outcome)
+{
+    char *directory = view_dup(path_parent(view_of(path)));
+
+    if (outcome == DONE)
+        set_state(self->catalog, directory, MAP_IS_CURRENT);
+    else
+        map_write_later(self, directory);
+    free(directory);
+}
+
+static void
+make_old(void *context, const struct catalog_away *away)
+{
+    char *directory;
+
+    if (!away->is_away)
+        return;
+    directory = view_dup(path_parent(view_of(away->path)));
+    set_state(context, directory, MAP_IS_OLD);
+    free(directory);
+}
+
+void
+redirectmaps_are_old(struct catalog *catalog)
+{
+    catalog_kept(catalog, make_old, catalog);
+}
+
+bool
+maps_are_frozen(const struct journal *self)
+{
+    for (const struct map *map = self->moves.maps; map; map = map->hh.next)
+        if (map->is_frozen)
+            return true;
+    return false;
+}
+
+/* Pending maps at and below the old name are also pending under the new name. */
+void
+maps_moved(struct journal *self, const char *path, const char *to)
+{
+    struct view from = view_of(path);
+    struct map *map, *next;
+
+    HASH_ITER(hh, self->moves.maps, map, next)
+    {
+        struct view directory = view_of(map->directory);
+        struct map *there;
+        char *moved;
+
+        if (!view_is(directory, path) && !path_is_under(directory, from))
+            continue;
+        moved = memory_print("%s%s", to, map->directory + from.length);
+        if (strlen(moved) <= PATH_BYTES_MAX) {
+            there = map_of(self, view_of(moved));
+            there->is_frozen = map->is_frozen;
+            there->is_early = there->is_early || map->is_early;
+        }
+        free(moved);
+    }
+}
+
+/* ---- the text of a map ---------------------------------------------------------------- */
+
+struct drawing {
+    struct journal *journal;
+    json_t *entries;
+};
+
+static void
+add_entry(void *context, const struct catalog_away *away)
+{
+    struct drawing *drawing = context;
+    struct journal *self = drawing->journal;
+    struct view name = path_name(view_of(away->path));
+    json_t *targets = json_array();
+
+    for (size_t i = 0; i + 4 <= away->keepers.length; i += 4) {
+        uint64_t set = journal_targets(self, (struct view){ away->keepers.at + i, 4 });
+
+        if (set)
+            json_array_append_new(targets, json_string(self->backups[__builtin_ctzll(set)].name));
+    }
+    json_object_set_new(drawing->entries, name.at, targets);
+}
+
+/* NULL: the map has no entries. */
+static char *
+draw(struct journal *self, const char *directory)
+{
+    struct drawing drawing = { .journal = self, .entries = json_object() };
+
+    catalog_away_in(self->catalog, directory, add_entry, &drawing);
+    return redirectmap_print(drawing.entries);
+}
+
+/* ---- writing a map ------------------------------------------------------------------------ */
+
+static void
+write_map(struct journal *self, const char *directory)
+{
+    char *path = memory_print("%s/%s", directory[1] ? directory : "", MAP_NAME);
+    char *text = draw(self, directory);
+    size_t length = text ? strlen(text) : 0;
+    struct body body;
+
+    body_init(&body);
+    if (text)
+        body_wrap(&body, text, length);
+    if (strlen(path) <= PATH_BYTES_MAX)
+        moves_note(self, path,
+            &(struct message_apply){ .kind = text ? APPLY_NOTE : REMOVE,
+                .size = length,
+                .mode = 0644,
+                .inlined = true },
+            &body);
+    else
+        body_clear(&body);
+    free(path);
+}
+
+static bool
+takes_away(const struct op *op, const char *directory)
+{
+    return (op->kind == REMOVE_TREE || (op->kind == RENAME && op->inode != 0)) &&
+        (strcmp(op->path, directory) == 0 || path_is_under(view_of(directory), view_of(op->path)));
+}
+
+/*
+ * True if the directory was or will soon be removed or renamed, but the catalog does not show this
+ * yet. The path may now be a different directory. The map is written later, under the new name.
+ */
+static bool
+is_taken_away(const struct journal *self, const char *directory)
+{
+    const struct op *op;
+
+    for (op = self->ops; op; op = op->hh.next)
+        if (takes_away(op, directory))
+            return true;
+    DL_FOREACH(self->moves.later, op)
+    if (op->request == 0 && takes_away(op, directory))
+        return true;
+    return false;
+}
+
+bool
+maps_write(struct journal *self)
+{
+    struct map *map, *next;
+    bool is_any = false;
+
+    HASH_ITER(hh, self->moves.maps, map, next)
+    {
+        if (map->is_frozen || map->is_early || is_taken_away(self, map->directory))
+            continue;
+        write_map(self, map->directory);
+        is_any = true;
+        HASH_DEL(self->moves.maps, map);
+        free(map);
+    }
+    return is_any;
+}
+
+void
+maps_free(struct journal *self)
+{
+    struct map *map, *next;
+
+    HASH_ITER(hh, self->moves.maps, map, next)
+    {
+        HASH_DEL(self->moves.maps, map);
+        free(map);
+    }
+}

@@ -1,0 +1,68 @@
+/*
+ * silence - detects a hanging place, which its store cannot report.
+ *
+ * The journal regularly asks each backup's store whether its place can be opened. A store that is
+ * blocked in a system call receives no messages. After a timeout, the backup is down, and the
+ * silence is the reason. The question also makes a store check an unreachable place again.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "actors/store/store.h"
+#include "base/clock.h"
+
+#include <inttypes.h>
+
+enum {
+    ASK_MS = 5000,
+    SILENT_MS = 30000, /* a busy disk may need this time for a large flush */
+    TELL_MS = 1000,    /* update the reason, which contains the duration */
+};
+
+void
+silence_broken(struct journal *self, unsigned backup)
+{
+    self->silences[backup].since_ms = 0;
+}
+
+static void
+ask(struct journal *self, unsigned backup, uint64_t now)
+{
+    char name[STORE_NAME_BYTES];
+
+    self->silences[backup] = (struct silence){ .since_ms = now, .ask_ms = now + ASK_MS };
+    store_name(name, backup + 1);
+    host_post(self->host, name, &(struct message){ .tag = REACH, .reach = { backup + 1 } }, NULL);
+}
+
+static void
+tell(struct journal *self, unsigned backup, uint64_t silent_ms)
+{
+    struct report report;
+
+    report_set(&report, RETRY, CAUSE_TIMEOUT, "%.200s does not answer since %" PRIu64 " s",
+        self->backups[backup].args.place, silent_ms / 1000);
+    ledger_reached(self->ledger, backup, view_of(report.text));
+}
+
+uint64_t
+silence_work(struct journal *self)
+{
+    const uint64_t now = clock_ms();
+    uint64_t due = UINT64_MAX;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct silence *silence = &self->silences[b];
+        uint64_t next;
+
+        if (silence->since_ms == 0 && now >= silence->ask_ms)
+            ask(self, b, now);
+        if (silence->since_ms > 0 && now >= silence->since_ms + SILENT_MS)
+            tell(self, b, now - silence->since_ms);
+        next = silence->since_ms == 0             ? silence->ask_ms
+            : now < silence->since_ms + SILENT_MS ? silence->since_ms + SILENT_MS
+                                                  : now + TELL_MS;
+        due = next < due ? next : due;
+    }
+    return due;
+}

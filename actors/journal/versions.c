@@ -1,0 +1,69 @@
+/*
+ * versions - records the newest change of each path of the primary, for queries.
+ *
+ * A removed path is forgotten. The rename of a directory counts as a change of every path in the
+ * directory. A missing row only means that an answer has no seq. The rows of a very large directory
+ * are therefore deleted instead of moved, which takes a twentieth of the time.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include <string.h>
+
+enum {
+    MOVED_MAX = 4096, /* rows; blocks the journal for about 50 ms */
+    HASHED_BYTES_MIN = 1 << 20,
+};
+
+static void
+note(struct journal *self, const char *path, const struct op *op)
+{
+    bool is_directory = op->inode != 0; /* CHMOD or RENAME; always recorded as MKDIR */
+    struct catalog_version version = { .path = path,
+        .seq = op->seq,
+        .kind = is_directory ? MKDIR : op->kind,
+        .size = op->size };
+    struct report report;
+
+    if (op->has_hash)
+        memcpy(version.hash, op->hash, sizeof version.hash);
+    /* If the catalog cannot store the row, the next checkpoint fails with the reason. */
+    catalog_version_put(self->catalog, &version, &report);
+}
+
+static void
+pass_over(void *context, const struct catalog_version *version)
+{
+    (void) context;
+    (void) version;
+}
+
+static bool
+is_small_tree(struct journal *self, const char *path)
+{
+    return catalog_versions(self->catalog, path, "", MOVED_MAX + 1, pass_over, NULL) <= MOVED_MAX;
+}
+
+void
+version_note(struct journal *self, const struct op *op)
+{
+    if (op->kind == RENAME && op->inode != 0 && is_small_tree(self, op->path))
+        catalog_version_move(self->catalog, op->path, op->to, op->seq);
+    if (op->kind == REMOVE || op->kind == REMOVE_TREE || op->kind == RENAME)
+        catalog_version_forget(self->catalog, op->path);
+    if (op->kind == RENAME)
+        note(self, op->to, op);
+    else if (op->kind == PUT || op->kind == MKDIR || op->kind == CHMOD)
+        note(self, op->path, op);
+}
+
+void
+version_tell_hash(struct journal *self, const char *path, uint64_t size, struct body *body)
+{
+    static const uint8_t unknown[CONTENT_HASH_BYTES];
+    struct catalog_version version;
+
+    if (size >= HASHED_BYTES_MIN && catalog_version_get(self->catalog, path, &version) &&
+        memcmp(version.hash, unknown, sizeof unknown) != 0)
+        body_copy(body, (struct view){ (const char *) version.hash, sizeof version.hash });
+}

@@ -1,0 +1,34 @@
+#ifndef ACTORS_OPENVIKING_REDIRECTMAP_H
+#define ACTORS_OPENVIKING_REDIRECTMAP_H
+
+/*
+ * redirectmap - OpenViking's list of the files in a directory whose content is on backups:
+ *
+ *     .redirect.json   {"version":1,"entries":{"big.pdf":{"targets":["one","two"]}}}
+ *
+ * In memory, the map is an object of arrays: {"big.pdf":["one","two"]}. The text is untrusted.
+ */
+
+#include "actors/catalog/catalog.h"
+#include "base/outcome.h"
+#include "base/view.h"
+
+#include <jansson.h>
+
+/*
+ * The caller owns the result. NULL and a report: the text is not a map. An empty text has no
+ * entries. Names that are not valid for a client's file in `directory` are skipped, and so are
+ * targets that are not strings.
+ */
+json_t *redirectmap_read(struct view text, const char *directory, struct report *);
+
+/* Takes ownership of the object. The caller frees the text. NULL: the map is empty. */
+char *redirectmap_print(json_t *entries);
+
+/*
+ * After a backup is renamed, the next start rewrites all maps. The catalog's next commit saves this
+ * request.
+ */
+void redirectmaps_are_old(struct catalog *);
+
+#endif

@@ -1,0 +1,358 @@
+#include "actors/openviking/sidecar_internal.h"
+
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/seal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+enum { DIRECTORY_MODE = 0755, NAME_ROOM = 64 };
+
+static int
+open_directory(const struct sidecar *self)
+{
+    const char *path = self->directory[1] ? self->directory + 1 : ".";
+
+    return disk->openat(self->home->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+}
+
+/* Backends hide names with this prefix, and remove such files after a crash. */
+static void
+name_draft(const struct sidecar *self, char name[NAME_ROOM])
+{
+    /* No change has such a high number. */
+    snprintf(name, NAME_ROOM, BACKEND_TEMPORARY "ffffffffffffff%02x", (unsigned) self->name[1]);
+}
+
+static enum outcome
+failed(const struct sidecar *self, const char *act, struct report *report)
+{
+    return report_errno(report, errno, "cannot %s %s in %.200s", act, self->name, self->directory);
+}
+
+/* ---- encryption --------------------------------------------------------------------- */
+
+char *
+sidecar_path(const struct sidecar *self, const char *before)
+{
+    return memory_print("%s/%s%s", self->directory[1] ? self->directory : "", before, self->name);
+}
+
+static enum outcome
+open_text(const struct sidecar *self, char **text, size_t *length, struct report *report)
+{
+    const struct view stored = { *text, *length };
+    struct bytes plain = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
+    char *path;
+
+    if (*length == 0 || !self->home->sealed.keys ||
+        (!seal_is(stored) && !is_sealing(&self->home->sealed)) ||
+        (!seal_is(stored) && self->home->sealed.allows_other))
+        return DONE;
+    path = sidecar_path(self, "");
+    outcome = seal_open(self->home->sealed.keys, path, stored, &plain, report);
+    free(path);
+    free(*text);
+    bytes_add(&plain, (struct view){ "", 1 });
+    *text = plain.at;
+    *length = plain.length - 1;
+    report->cause = outcome == DONE ? report->cause : CAUSE_DAMAGED;
+    return outcome;
+}
+
+/* ---- reading ------------------------------------------------------------------------ */
+
+static enum outcome
+read_open(const struct sidecar *self, int fd, size_t bytes_max, char **text, size_t *length,
+    struct report *report)
+{
+    struct stat found;
+    ssize_t got;
+
+    if (disk->stat(fd, &found) != 0)
+        return failed(self, "look at", report);
+    if (!S_ISREG(found.st_mode))
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+    if ((uintmax_t) found.st_size > bytes_max)
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "it has %ju bytes, more than %zu",
+            (uintmax_t) found.st_size, bytes_max);
+    *text = memory_resize(NULL, (size_t) found.st_size + 1);
+    got = disk_read_all(fd, *text, (size_t) found.st_size, 0);
+    if (got >= 0) {
+        *length = (size_t) got;
+        return open_text(self, text, length, report);
+    }
+    free(*text);
+    *text = NULL;
+    return failed(self, "read", report);
+}
+
+enum outcome
+sidecar_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *length,
+    struct report *report)
+{
+    enum outcome outcome = DONE;
+    int directory, fd;
+
+    *text = NULL;
+    *length = 0;
+    if (self->home->root < 0)
+        return stored_read(self, bytes_max, text, length, report);
+    directory = open_directory(self);
+    if (directory < 0)
+        return errno == ENOENT ? DONE : failed(self, "look for", report);
+    /* Without O_NONBLOCK, opening a pipe would wait for a writer. */
+    fd = disk->openat(directory, self->name, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
+    if (fd >= 0)
+        outcome = read_open(self, fd, bytes_max, text, length, report);
+    else if (errno == ELOOP || errno == ENXIO)
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+    else if (errno != ENOENT)
+        outcome = failed(self, "open", report);
+    if (fd >= 0)
+        disk->close(fd);
+    disk->close(directory);
+    return outcome;
+}
+
+static bool
+set_aside(const struct sidecar *self)
+{
+    char *aside;
+    int directory;
+    bool is_aside;
+
+    if (self->home->root < 0)
+        return stored_set_aside(self);
+    directory = open_directory(self);
+    aside = memory_print(SIDECAR_ASIDE "%s", self->name);
+    is_aside = directory >= 0 && disk->renameat(directory, self->name, directory, aside) == 0;
+    if (directory >= 0)
+        disk->close(directory);
+    free(aside);
+    return is_aside;
+}
+
+void
+sidecar_give_up(const struct sidecar *self, enum cause cause, const char *why)
+{
+    const bool is_aside = cause == CAUSE_DAMAGED && set_aside(self);
+
+    LOG(WARN, "metadata_unread", "directory=%s name=%s set_aside=%s%s reason=%s",
+        log_quote(self->directory), self->name, is_aside ? SIDECAR_ASIDE : "no",
+        is_aside ? self->name : "", log_quote(why));
+}
+
+/* ---- writing ------------------------------------------------------------------------ */
+
+static enum outcome
+write_stored(struct sidecar_draft *draft, struct view bytes, struct report *report)
+{
+    if (disk_write_all(draft->fd, bytes.at, bytes.length, (off_t) draft->size_bytes) != 0)
+        return report_errno(report, errno, "cannot write metadata");
+    draft->size_bytes += bytes.length;
+    return DONE;
+}
+
+static enum outcome
+write_bytes(struct sidecar_draft *draft, struct bytes *bytes, struct report *report)
+{
+    const enum outcome outcome =
+        write_stored(draft, (struct view){ bytes->at, bytes->length }, report);
+
+    bytes_free(bytes);
+    return outcome;
+}
+
+static enum outcome
+begin_sealing(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+{
+    struct bytes header = { NULL, 0, 0 };
+    char *path = sidecar_path(self, "");
+
+    draft->sealing = sealing_new(self->home->sealed.keys, path, SEAL_WHOLE, &header);
+    free(path);
+    return write_bytes(draft, &header, report);
+}
+
+enum outcome
+sidecar_begin(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+{
+    char name[NAME_ROOM];
+
+    name_draft(self, name);
+    draft->size_bytes = draft->used = 0;
+    draft->sealing = NULL;
+    draft->stored = NULL;
+    draft->fd = draft->directory = -1;
+    if (self->home->root < 0)
+        return stored_begin(self, &draft->stored, report);
+    draft->directory = open_directory(self);
+    if (draft->directory >= 0)
+        draft->fd = disk->openat(draft->directory, name,
+            O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, SIDECAR_MODE);
+    if (draft->fd < 0)
+        return failed(self, "write", report);
+    return is_sealing(&self->home->sealed) ? begin_sealing(self, draft, report) : DONE;
+}
+
+static enum outcome
+write_out(struct sidecar_draft *draft, struct view bytes, struct report *report)
+{
+    struct bytes sealed = { NULL, 0, 0 };
+
+    if (draft->stored)
+        return stored_write(draft->stored, bytes, report);
+    if (!draft->sealing)
+        return write_stored(draft, bytes, report);
+    sealing_add(draft->sealing, bytes, &sealed);
+    return write_bytes(draft, &sealed, report);
+}
+
+/* Writes the rest of the buffer, and the authentication tag. */
+static enum outcome
+complete(struct sidecar_draft *draft, struct report *report)
+{
+    enum outcome outcome = write_out(draft, (struct view){ draft->buffer, draft->used }, report);
+    struct bytes tag = { NULL, 0, 0 };
+
+    draft->used = 0;
+    if (!draft->sealing)
+        return outcome;
+    sealing_end(&draft->sealing, &tag);
+    return outcome == DONE ? write_bytes(draft, &tag, report) : outcome;
+}
+
+enum outcome
+sidecar_append(struct sidecar_draft *draft, struct view bytes, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    if (draft->used + bytes.length > sizeof draft->buffer) {
+        outcome = write_out(draft, (struct view){ draft->buffer, draft->used }, report);
+        draft->used = 0;
+    }
+    if (outcome == DONE && bytes.length > sizeof draft->buffer)
+        return write_out(draft, bytes, report);
+    if (outcome == DONE) {
+        memcpy(draft->buffer + draft->used, bytes.at, bytes.length);
+        draft->used += bytes.length;
+    }
+    return outcome;
+}
+
+void
+sidecar_drop(struct sidecar_draft *draft)
+{
+    struct bytes tag = { NULL, 0, 0 };
+
+    if (draft->sealing)
+        sealing_end(&draft->sealing, &tag);
+    bytes_free(&tag);
+    if (draft->fd >= 0)
+        disk->close(draft->fd);
+    if (draft->directory >= 0)
+        disk->close(draft->directory);
+    draft->fd = draft->directory = -1;
+    stored_drop(&draft->stored);
+}
+
+enum outcome
+sidecar_end(struct sidecar_draft *draft, struct report *report)
+{
+    enum outcome outcome = draft->fd >= 0 || draft->stored ? complete(draft, report) : DONE;
+
+    if (outcome == DONE && draft->stored)
+        outcome = stored_end(draft->stored, report);
+    sidecar_drop(draft);
+    return outcome;
+}
+
+enum outcome
+sidecar_place(const struct sidecar *self, struct report *report)
+{
+    enum outcome outcome = DONE;
+    char name[NAME_ROOM];
+    int directory;
+
+    if (self->home->root < 0)
+        return DONE; /* sidecar_end() has created the object */
+    directory = open_directory(self);
+    name_draft(self, name);
+    if (directory < 0 || disk->renameat(directory, name, directory, self->name) != 0)
+        outcome = failed(self, "write", report);
+    if (directory >= 0)
+        disk->close(directory);
+    return outcome;
+}
+
+enum outcome
+sidecar_remove(const struct sidecar *self, struct report *report)
+{
+    enum outcome outcome = DONE;
+    char name[NAME_ROOM];
+    int directory;
+
+    if (self->home->root < 0)
+        return stored_remove(self, report);
+    directory = open_directory(self);
+    if (directory < 0)
+        return errno == ENOENT || errno == ENOTDIR ? DONE : failed(self, "remove", report);
+    name_draft(self, name);
+    disk->unlinkat(directory, name, 0);
+    if (disk->unlinkat(directory, self->name, 0) != 0 && errno != ENOENT)
+        outcome = failed(self, "remove", report);
+    disk->close(directory);
+    return outcome;
+}
+
+enum outcome
+sidecar_make_directory(const struct sidecar *self, struct report *report)
+{
+    const struct sidecar_home *home = self->home;
+
+    if (home->root < 0)
+        return backend_do(home->kind, home->backend,
+            &(struct change){ .kind = MKDIR,
+                .path = self->directory,
+                .seq = SIDECAR_SEQ,
+                .mode = DIRECTORY_MODE },
+            NULL, report);
+    if (disk->mkdirat(home->root, self->directory + 1, DIRECTORY_MODE) != 0 && errno != EEXIST)
+        return report_errno(report, errno, "cannot make %s", self->directory);
+    return DONE;
+}
+
+/* Syncs the content first, and then the name. */
+static enum outcome
+place_durably(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+{
+    enum outcome outcome = complete(draft, report);
+
+    if (outcome == DONE && disk->datasync(draft->fd) != 0)
+        outcome = failed(self, "sync", report);
+    if (outcome == DONE)
+        outcome = sidecar_place(self, report);
+    if (outcome == DONE && disk->sync(draft->directory) != 0)
+        outcome = failed(self, "sync the name of", report);
+    return outcome;
+}
+
+enum outcome
+sidecar_put(const struct sidecar *self, struct view text, struct report *report)
+{
+    struct sidecar_draft *draft = memory_resize(NULL, sizeof *draft);
+    enum outcome outcome = sidecar_begin(self, draft, report);
+
+    if (outcome == DONE)
+        outcome = sidecar_append(draft, text, report);
+    if (outcome == DONE)
+        outcome = draft->stored ? sidecar_end(draft, report) : place_durably(self, draft, report);
+    sidecar_drop(draft);
+    free(draft);
+    return outcome;
+}

@@ -1,0 +1,200 @@
+/*
+ * Metadata files in a bucket are ordinary objects.  A draft is an unfinished PUT, so readers see only
+ * the complete file.
+ */
+#include "actors/openviking/sidecar_internal.h"
+
+#include "base/memory.h"
+
+enum outcome
+sidecar_open(struct sidecar_home *home, const struct backend_kind *kind,
+    const struct backend_args *args, struct report *report)
+{
+    struct backend_args own = *args;
+    enum outcome outcome;
+
+    /* In a directory, sidecar.c writes without the backend. */
+    own.is_reader = (args->wraps ? args->wraps : kind)->directory != NULL;
+    home->kind = kind;
+    home->sealed = args->sealed;
+    home->root = -1;
+    outcome = kind->open(&home->backend, &own, report);
+    if (outcome == DONE)
+        home->root = kind->directory(home->backend);
+    return outcome;
+}
+
+void
+sidecar_close(struct sidecar_home *home)
+{
+    if (home->backend)
+        home->kind->close(&home->backend);
+}
+
+/* ---- existing files --------------------------------------------------------------------- */
+
+static bool
+is_missing(const struct report *report)
+{
+    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY;
+}
+
+static enum outcome
+read_all(const struct sidecar *self, const char *path, size_t size, char **text, size_t *length,
+    struct report *report)
+{
+    struct reading reading = { .path = path };
+    enum outcome outcome;
+
+    *text = memory_new(size + 1);
+    do {
+        reading.offset = *length;
+        reading.into = *text + *length;
+        reading.length = size - *length;
+        outcome = backend_read(self->home->kind, self->home->backend, &reading, report);
+        *length += reading.got;
+    } while (outcome == DONE && reading.got > 0 && *length < size);
+    if (outcome == DONE)
+        return DONE;
+    free(*text);
+    *text = NULL;
+    return outcome;
+}
+
+enum outcome
+stored_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *length,
+    struct report *report)
+{
+    char *path = sidecar_path(self, "");
+    struct entry entry;
+    enum outcome outcome =
+        backend_look(self->home->kind, self->home->backend, path, &entry, report);
+
+    if (outcome == DONE && entry.is_directory)
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it is no file");
+    else if (outcome == DONE && entry.size > bytes_max)
+        outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "it has %ju bytes, more than %zu",
+            (uintmax_t) entry.size, bytes_max);
+    else if (outcome == DONE && entry.size > 0)
+        outcome = read_all(self, path, (size_t) entry.size, text, length, report);
+    else if (outcome != DONE && is_missing(report))
+        outcome = DONE;
+    if (outcome == RETRY &&
+        report->cause == CAUSE_DAMAGED) /* damaged in transit, not in the bucket */
+        report->cause = CAUSE_IO;
+    free(path);
+    return outcome;
+}
+
+static enum outcome
+change(const struct sidecar *self, enum change_kind kind, const char *before, struct report *report)
+{
+    char *path = sidecar_path(self, ""), *to = before ? sidecar_path(self, before) : NULL;
+    enum outcome outcome = backend_do(self->home->kind, self->home->backend,
+        &(struct change){ .kind = kind, .path = path, .to = to, .seq = SIDECAR_SEQ }, NULL, report);
+
+    free(path);
+    free(to);
+    return outcome;
+}
+
+bool
+stored_set_aside(const struct sidecar *self)
+{
+    struct report report;
+
+    return change(self, RENAME, SIDECAR_ASIDE, &report) == DONE;
+}
+
+enum outcome
+stored_remove(const struct sidecar *self, struct report *report)
+{
+    enum outcome outcome = change(self, REMOVE, NULL, report);
+
+    return outcome != DONE && is_missing(report) ? DONE : outcome;
+}
+
+/* ---- writing ---------------------------------------------------------------------------- */
+
+struct stored_draft {
+    struct change change; /* first */
+    const struct sidecar_home *home;
+    bool has_ended;
+    enum outcome outcome;
+    struct report report;
+};
+
+static void
+on_ended(struct change *change, enum outcome outcome, const struct report *report)
+{
+    struct stored_draft *draft = (struct stored_draft *) change;
+
+    draft->has_ended = true;
+    draft->outcome = outcome;
+    draft->report = *report;
+}
+
+static enum outcome
+has_failed(const struct stored_draft *draft, struct report *report)
+{
+    if (draft->has_ended && draft->outcome != DONE)
+        *report = draft->report;
+    return draft->has_ended ? draft->outcome : DONE;
+}
+
+enum outcome
+stored_begin(const struct sidecar *self, struct stored_draft **draft, struct report *report)
+{
+    const struct sidecar_home *home = self->home;
+    struct entry entry;
+    enum outcome outcome = backend_look(home->kind, home->backend, self->directory, &entry, report);
+
+    if (outcome == DONE && !entry.is_directory)
+        outcome = report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "it is a file");
+    if (outcome != DONE)
+        return outcome;
+    *draft = memory_new(sizeof **draft);
+    (*draft)->home = home;
+    (*draft)->change = (struct change){
+        .kind = PUT,
+        .path = sidecar_path(self, ""),
+        .seq = SIDECAR_SEQ,
+        .size = SIZE_UNKNOWN,
+        .expected = 1, /* OpenViking decrypts only files with a single block */
+        .is_aside = true,
+        .mode = SIDECAR_MODE,
+        .ended = on_ended,
+    };
+    home->kind->begin(home->backend, &(*draft)->change);
+    return has_failed(*draft, report);
+}
+
+enum outcome
+stored_write(struct stored_draft *draft, struct view bytes, struct report *report)
+{
+    if (!draft->has_ended && bytes.length > 0)
+        draft->home->kind->write(draft->home->backend, &draft->change, bytes.at, bytes.length);
+    return has_failed(draft, report);
+}
+
+enum outcome
+stored_end(struct stored_draft *draft, struct report *report)
+{
+    if (!draft->has_ended)
+        draft->home->kind->finish(draft->home->backend, &draft->change);
+    return has_failed(draft, report);
+}
+
+void
+stored_drop(struct stored_draft **draft)
+{
+    struct stored_draft *self = *draft;
+
+    *draft = NULL;
+    if (!self)
+        return;
+    if (!self->has_ended)
+        self->home->kind->cancel(self->home->backend, &self->change);
+    free((char *) (uintptr_t) self->change.path);
+    free(self);
+}

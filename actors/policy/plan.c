@@ -1,0 +1,59 @@
+#include "actors/policy/plan.h"
+
+#include "conf/policy.h"
+
+const char *
+plan_rule(const struct conf *conf, unsigned backup, const char *path, uint64_t size)
+{
+    const struct policy *exclude =
+        policies_match(conf->backups[backup].excludes, view_of(path), size);
+    const struct conf_targets *targets;
+    const struct policy *redirect = plan_redirect(conf, path, size, &targets);
+
+    if (exclude)
+        return exclude->text;
+    return redirect && !(targets->set >> backup & 1) ? redirect->text : NULL;
+}
+
+const struct policy *
+plan_redirect(const struct conf *conf, const char *path, uint64_t size,
+    const struct conf_targets **targets)
+{
+    const struct policy *rule = policies_match(conf->redirects, view_of(path), size);
+
+    *targets = rule ? &conf->redirect_targets[rule->index] : NULL;
+    return rule;
+}
+
+/* True if only the new name is redirected. The offload then needs a fresh copy. */
+static bool
+leaves(const struct conf *conf, const struct subject *s)
+{
+    const struct conf_targets *targets;
+
+    return plan_redirect(conf, s->to, s->size, &targets) &&
+        !plan_redirect(conf, s->path, s->size, &targets);
+}
+
+struct plan
+plan_change(const struct conf *conf, uint64_t receivers, const struct subject *s)
+{
+    struct plan plan = { .targets = receivers };
+
+    if (s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE)
+        return plan;
+    for (unsigned b = 0; b < conf->backup_count; b++) {
+        uint64_t backup = UINT64_C(1) << b;
+        const char *path = s->kind == RENAME ? s->to : s->path;
+
+        if (!(receivers & backup) || !(conf->backups[b].excludes || conf->redirects))
+            continue;
+        if (plan_rule(conf, b, path, s->size)) {
+            plan.targets &= ~backup;
+            plan.compared |= backup;
+        } else if (s->kind == RENAME && (plan_rule(conf, b, s->path, s->size) || leaves(conf, s))) {
+            plan.compared |= backup;
+        }
+    }
+    return plan;
+}

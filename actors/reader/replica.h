@@ -1,0 +1,39 @@
+#ifndef ACTORS_READER_REPLICA_H
+#define ACTORS_READER_REPLICA_H
+
+/*
+ * replica - the actor that reads from one backup, for clients.
+ *
+ *     receives  OPENED      from the backup's store
+ *               CONSULT     from the router
+ *               BROWSE      from the router
+ *               LEND        from the reader
+ *     sends     CONSULTED   to the router
+ *               BROWSED     to the router
+ *               LENT        to the reader
+ *
+ * The replica has its own handle of the backup's place, so a read waits for no flush. With its own
+ * thread, a hanging backup delays no other actor. The replica opens the place only while the store
+ * has the place open. At that time the place is verified and contains all changes that were
+ * acknowledged from the store's log.
+ *
+ * The replica reports the files as they are. The caller decides whether to trust the answer.
+ */
+
+#include "actors/runtime/actor.h"
+#include "backends/backend.h"
+
+struct replica_args {
+    uint64_t backup; /* the backup's index; returned in CONSULTED */
+    const struct backend_kind *kind;
+    struct backend_args backend;
+    const char *place_id; /* as in struct store_args */
+};
+
+extern const struct actor_kind replica_actor;
+
+/* The mailbox of a backup's replica. */
+enum { REPLICA_NAME_BYTES = 32 };
+void replica_name(char name[REPLICA_NAME_BYTES], uint64_t backup);
+
+#endif

@@ -1,0 +1,248 @@
+/*
+ * commits - send a change to the journal, and answer the client.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/policy/plan.h"
+#include "actors/store/store.h"
+#include "base/clock.h"
+#include "base/content_hash.h"
+#include "base/hex.h"
+#include "base/path.h"
+
+#include <string.h>
+
+/*
+ * --wait waits for every backup that the policies select. The configured count is limited to these
+ * backups, even to zero.
+ */
+static uint64_t
+acks_of(const struct request *r, uint64_t targets)
+{
+    const struct conf *conf = r->router->conf;
+
+    if (r->waits)
+        return (uint64_t) __builtin_popcountll(targets);
+    if (r->acks != UINT64_MAX)
+        return r->acks;
+    return conf->sync_type == SYNC_SYNC && targets != 0 ? conf->write_ack_count : 0;
+}
+
+static uint64_t
+timeout_of(const struct request *r)
+{
+    if (r->timeout_ms > 0)
+        return r->timeout_ms;
+    return r->waits ? 0 : r->router->conf->write_ack_timeout_ms;
+}
+
+static bool
+has_parent(struct request *r)
+{
+    struct view above = path_parent(view_of(r->path));
+    char *parent = view_dup(above);
+    struct report report;
+    struct entry entry;
+    const bool is_there = above.length == 1 || directory_is_known(r->router, parent) ||
+        look(r->router, parent, &entry, &report) == DONE;
+
+    free(parent);
+    return is_there;
+}
+
+static struct plan
+plan_of(struct request *r, enum change_kind kind)
+{
+    struct subject subject = {
+        .kind = kind,
+        .path = r->path,
+        .to = r->to,
+        .size = kind == PUT ? r->result_size : r->old.size,
+        .is_directory = r->old.is_directory,
+    };
+
+    if (kind == STUB)
+        return (struct plan){ 0 }; /* the backups already have the content */
+    return plan_change(r->router->conf, r->router->targets, &subject);
+}
+
+/* The size of the file after a PUT, or before any other change. */
+static uint64_t
+size_of(const struct request *r, enum change_kind kind)
+{
+    if (kind == PUT)
+        return r->result_size;
+    return r->old.is_directory ? 0 : r->old.size;
+}
+
+/* The file's mtime: the time of the write, equal to the nanosecond in every place. */
+static enum outcome
+find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct report *report)
+{
+    struct entry stage;
+    enum outcome outcome;
+
+    if (kind == STUB || kind == RENAME) {
+        *mtime_ns = r->old.mtime_ns;
+        return DONE;
+    }
+    if (!r->is_staged) {
+        *mtime_ns = r->mtime_ns ? r->mtime_ns : clock_wall_ns();
+        return DONE;
+    }
+    outcome = look(r->router, r->stage, &stage, report);
+    if (outcome == DONE)
+        *mtime_ns = stage.mtime_ns;
+    return outcome;
+}
+
+void
+change_plan(struct request *r, struct message_commit *m)
+{
+    const enum change_kind kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    const struct plan plan = plan_of(r, kind);
+
+    m->targets = plan.targets;
+    m->compared = plan.compared;
+    m->is_new = kind == PUT && plan.compared != 0 && r->old.version == 0 && has_parent(r);
+    m->lacks_base = (r->how == APPEND || r->how == AT_OFFSET) && r->old.version == 0;
+    m->acks = acks_of(r, plan.targets);
+    m->timeout_ms = timeout_of(r);
+}
+
+/* The encryption keys, or NULL. With encryption, only the client gets the content hash. */
+static struct keys *
+keys_of(const struct request *r)
+{
+    const struct sealed_args *sealed = &r->router->args->primary.sealed;
+
+    return is_sealing(sealed) ? sealed->keys : NULL;
+}
+
+static void
+commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_ns)
+{
+    struct message message = {
+        .tag = COMMIT,
+        .commit = {
+            .request = r->number,
+            .kind = kind | (r->is_sealed ? BODY_IS_SEALED : 0),
+            .path = view_of(r->path),
+            .to = view_of(r->to ? r->to : ""),
+            .stage = view_of(r->is_staged ? r->stage : ""),
+            .size = size_of(r, kind),
+            .mode = r->mode,
+            .mtime_ns = mtime_ns,
+            .hash = { (const char *) r->hash, r->has_hash && !keys_of(r) ? sizeof r->hash : 0 },
+            .inode = inode,
+            .kept = kind == STUB ? r->kept : kind == RENAME ? r->old.kept : 0,
+        },
+    };
+    struct body body;
+
+    r->is_committed = true;
+    change_plan(r, &message.commit);
+    body_move(&body, &r->body);
+    tell_journal(r->router, &message, &body);
+}
+
+void
+change_commit(struct request *r, enum change_kind kind, uint64_t inode)
+{
+    struct report report;
+    uint64_t mtime_ns;
+    const enum outcome outcome = find_mtime(r, kind, &mtime_ns, &report);
+
+    if (outcome == DONE)
+        commit(r, kind, inode, mtime_ns);
+    else
+        request_failed(r, outcome, &report);
+}
+
+/* Encrypt once, for the journal and all places. */
+static void
+ask_to_seal(struct request *r, enum change_kind kind)
+{
+    struct body body;
+
+    r->sealed_for = kind;
+    body_move(&body, &r->body);
+    host_post(r->router->host, "encryption",
+        &(struct message){
+            .tag = SEAL,
+            .seal = { .request = r->number, .path = view_of(kind == RENAME ? r->to : r->path) },
+        },
+        &body);
+}
+
+void
+on_sealed(void *arg, struct envelope *envelope)
+{
+    struct request *r = request_find(arg, envelope_message(envelope)->sealed.request);
+
+    if (!r)
+        return; /* the client is gone */
+    body_move(&r->body, envelope_body(envelope));
+    r->is_sealed = true;
+    change_commit(r, r->sealed_for, 0);
+}
+
+void
+change_commit_small(struct request *r, enum change_kind kind)
+{
+    struct view bytes = body_view(&r->body);
+
+    content_hash_write(r->hash, XXH3_128bits(bytes.at, bytes.length));
+    r->has_hash = true;
+    r->result_size = bytes.length;
+    if (keys_of(r))
+        ask_to_seal(r, kind);
+    else
+        change_commit(r, kind, 0);
+}
+
+static void
+answer_committed(struct request *r, const struct message_committed *m, struct body *copies)
+{
+    char hash[2 * sizeof r->hash + 1] = "";
+    struct report report = { .cause = m->cause };
+
+    if (r->has_hash)
+        hex_write(hash, r->hash, sizeof r->hash);
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (r->is_committed && m->outcome != DONE && m->seq == 0)
+        word_failure(r, &report, false); /* reword the primary's message for the client */
+    request_end(r,
+        &(struct message){
+            .tag = ANSWER,
+            .answer = { .id = r->id,
+                .outcome = m->outcome,
+                .cause = m->cause,
+                .reason = view_of(report.text),
+                .seq = m->seq,
+                .size = r->result_size,
+                .hash = view_of(hash),
+                .required = m->required,
+                .acked = m->acked },
+        },
+        copies);
+}
+
+void
+on_committed(void *arg, struct envelope *envelope)
+{
+    const struct message_committed *m = &envelope_message(envelope)->committed;
+    struct request *r = request_find(arg, m->request);
+
+    if (!r)
+        return;
+    if (r->has_claim) {
+        r->has_claim = false;
+        claim_drop(r->router->claims, &r->claim);
+    }
+    if (m->is_final)
+        answer_committed(r, m, envelope_body(envelope));
+    else if (!r->session)
+        request_abandon(r);
+}

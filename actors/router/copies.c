@@ -1,0 +1,472 @@
+/*
+ * copies - backups that serve reads. Such a backup is called a "copy" here.
+ *
+ *     ROUTE ──▶ ROUTED: the copies that may answer ──▶ CONSULT the first by priority
+ *                                  ▲                       │
+ *                                  └─ the file is missing or has another version,
+ *                                     or the copy fails or is too slow
+ *
+ * Each copy in turn increments exactly one counter: hit, miss, failure, stale (may not answer) or
+ * rested. So the sum of a copy's counters is the number of reads that no earlier copy answered.
+ *
+ * A failed copy is skipped for a time that grows with each failure. A slow copy is skipped until it
+ * answers. The primary is asked last, and only the primary can say that a file does not exist. But
+ * if a backup with files of its own does not answer, the result is an error, not "not found".
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/reader/replica.h"
+#include "actors/worker/remote.h"
+#include "backends/backend.h"
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <utlist.h>
+
+enum {
+    REST_MIN_MS = 250,
+    REST_MAX_MS = 30000,
+    NAMED_MS = 30000, /* for a backup that the client names; longer than any store's retries */
+};
+
+static int
+by_priority(const struct conf *conf, const struct copy *a, const struct copy *b)
+{
+    unsigned one = conf->backups[a->backup].read_priority;
+    unsigned other = conf->backups[b->backup].read_priority;
+
+    return one < other ? -1 : one > other;
+}
+
+/* Equal priorities keep the order of the configuration. */
+static void
+add_copy(struct router *self, unsigned backup)
+{
+    const struct conf_backend *conf = &self->conf->backups[backup];
+    struct copy copy = {
+        .backup = backup,
+        .name = conf->name,
+        .is_own = !conf->receives,
+        .is_cache = !(place_kind(conf->kind)->traits & KEEPS_OVER_RESTART),
+    };
+    size_t at = self->copy_count++;
+
+    for (; at > 0 && by_priority(self->conf, &self->copies[at - 1], &copy) > 0; at--)
+        self->copies[at] = self->copies[at - 1];
+    self->copies[at] = copy;
+}
+
+void
+copies_open(struct router *self)
+{
+    for (unsigned b = 0; b < self->conf->backup_count; b++)
+        if (self->conf->backups[b].serves_reads)
+            add_copy(self, b);
+}
+
+/* ---- asking the copies in turn ------------------------------------------------------ */
+
+static void
+note_failure(struct request *r, struct copy *copy)
+{
+    uint64_t longer = copy->rest_ms ? 2 * copy->rest_ms : REST_MIN_MS;
+
+    copy->failures++;
+    copy->rest_ms = longer < REST_MAX_MS ? longer : REST_MAX_MS;
+    copy->rest_until_ms = clock_ms() + copy->rest_ms;
+    if (copy->is_own)
+        r->doubted = copy;
+}
+
+/* Give the request a new number, so that a late answer from a copy finds no request. */
+static void
+renumber(struct request *r)
+{
+    struct router *self = r->router;
+
+    HASH_DELETE(hh, self->requests, r);
+    r->number = self->next_number++;
+    HASH_ADD(hh, self->requests, number, sizeof r->number, r);
+}
+
+static void
+consult(struct request *r, struct copy *copy)
+{
+    struct router *self = r->router;
+    char name[REPLICA_NAME_BYTES];
+
+    renumber(r);
+    copy->unanswered++;
+    r->asked = copy;
+    r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
+    DL_APPEND2(self->consulting, r, consult_prev, consult_next);
+    host_wake_at(self->host, self->consulting->due_ms);
+    replica_name(name, copy->backup);
+    host_post(self->host, name,
+        &(struct message){
+            .tag = CONSULT,
+            .consult = { .request = r->number,
+                .path = view_of(r->path),
+                .offset = r->offset,
+                .length = r->length },
+        },
+        NULL);
+}
+
+/* May this copy be asked now? If not, count the reason. */
+static bool
+is_ready(struct request *r, struct copy *copy)
+{
+    if (r->refused >> copy->backup & 1) {
+        copy->stale++;
+        return false;
+    }
+    if (!copy->is_stuck && clock_ms() >= copy->rest_until_ms)
+        return true;
+    copy->rested++;
+    if (copy->is_own)
+        r->doubted = copy;
+    return false;
+}
+
+static void
+ask_next(struct request *r)
+{
+    struct router *self = r->router;
+
+    while (r->turn < self->copy_count) {
+        struct copy *copy = &self->copies[r->turn++];
+
+        if (is_ready(r, copy)) {
+            consult(r, copy);
+            return;
+        }
+    }
+    read_primary(r);
+}
+
+void
+copies_ask(struct request *r)
+{
+    r->is_routed = true;
+    tell_journal(r->router,
+        &(struct message){
+            .tag = ROUTE,
+            .route = { .request = r->number,
+                .path = view_of(r->path),
+                .stale_ms = r->stale_ms,
+                .min_seq = r->min_seq },
+        },
+        NULL);
+}
+
+void
+on_routed(void *arg, struct envelope *envelope)
+{
+    const struct message_routed *m = &envelope_message(envelope)->routed;
+    struct router *self = arg;
+    struct request *r = request_find(self, m->request);
+    struct report report;
+
+    if (!r)
+        return;
+    r->is_routed = false;
+    if (r->tag == EXPLAIN) {
+        explain_routed(r, m->copies);
+        return;
+    }
+    if (m->ahead) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "there is no change %" PRIu64 " yet: min_seq is a seq from a receipt", r->min_seq);
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    r->turn = r->is_for_primary ? self->copy_count : 0;
+    r->refused = m->refused;
+    r->seq = m->seq;
+    body_clear(&r->body);
+    body_move(&r->body, envelope_body(envelope));
+    ask_next(r);
+}
+
+/* ---- a backup that the client names --------------------------------------------------- */
+
+static void
+ask_named(struct request *r, struct view backup, const struct message *question)
+{
+    const struct conf *conf = r->router->conf;
+    char name[REPLICA_NAME_BYTES];
+    struct report report;
+    unsigned b = 0;
+
+    while (b < conf->backup_count && !view_is(backup, conf->backups[b].name))
+        b++;
+    if (b == conf->backup_count) {
+        report_set(&report, REFUSED, CAUSE_NOT_FOUND, "there is no backup '%.*s'", VIEW(backup));
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    r->named = conf->backups[b].name;
+    r->due_ms = clock_ms() + NAMED_MS;
+    DL_APPEND2(r->router->naming, r, consult_prev, consult_next);
+    host_wake_at(r->router->host, r->router->naming->due_ms);
+    replica_name(name, b);
+    host_post(r->router->host, name, question, NULL);
+}
+
+void
+copies_read(struct request *r, const struct message_read_copy *m)
+{
+    r->version = m->version;
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = CONSULT,
+            .consult = { .request = r->number,
+                .path = view_of(r->path),
+                .offset = m->offset,
+                .length = m->length,
+                .named = true },
+        });
+}
+
+void
+copies_list(struct request *r, const struct message_list_copy *m)
+{
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = BROWSE,
+            .browse = { .request = r->number,
+                .path = view_of(r->path),
+                .after = m->after,
+                .limit = m->limit },
+        });
+}
+
+void
+on_browsed(void *arg, struct envelope *envelope)
+{
+    const struct message_browsed *m = &envelope_message(envelope)->browsed;
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE)
+        request_failed(r, m->outcome, &report);
+    else
+        request_end(r,
+            &(struct message){
+                .tag = PAGE,
+                .page = { .id = r->id, .count = m->count, .more = m->more, .next = m->next },
+            },
+            envelope_body(envelope));
+}
+
+static void
+answer_named(struct request *r, const struct message_consulted *m, struct found *found,
+    struct body *take_body)
+{
+    struct report report = { .cause = m->cause };
+
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    found->source = r->router->conf->backups[m->backup].name;
+    if (m->outcome != DONE) {
+        request_failed(r, m->outcome, &report);
+    } else if (r->version != 0 && r->version != found->version) {
+        report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
+        request_failed(r, RETRY, &report);
+    } else {
+        read_answer(r, found, take_body);
+    }
+}
+
+/* ---- answers ------------------------------------------------------------------------ */
+
+void
+copies_forget(struct request *r)
+{
+    if (r->named)
+        DL_DELETE2(r->router->naming, r, consult_prev, consult_next);
+    r->named = NULL;
+    if (!r->asked)
+        return;
+    DL_DELETE2(r->router->consulting, r, consult_prev, consult_next);
+    r->asked = NULL;
+}
+
+static struct copy *
+copy_of(struct router *self, uint64_t backup)
+{
+    for (size_t i = 0; i < self->copy_count; i++)
+        if (self->copies[i].backup == backup)
+            return &self->copies[i];
+    return NULL;
+}
+
+static bool
+is_missing(enum cause cause)
+{
+    return cause == CAUSE_NOT_FOUND || cause == CAUSE_NOT_A_DIRECTORY ||
+        cause == CAUSE_IS_A_DIRECTORY;
+}
+
+/* After a reload, the copy may be gone, or its index may belong to another backup. */
+static void
+note_answer(struct copy *copy)
+{
+    if (copy && copy->unanswered > 0 && --copy->unanswered == 0)
+        copy->is_stuck = false;
+}
+
+static void
+answer_from_copy(struct request *r, struct copy *copy, struct found *found, struct body *take_body)
+{
+    struct view lacks = body_view(&r->body);
+    struct message message;
+
+    copy->hits++;
+    copy->rest_ms = 0;
+    if (copy->is_cache)
+        r->router->tally.cache++;
+    else
+        r->router->tally.backup++;
+    found->source = copy->name;
+    found->seq = r->seq;
+    while (message_next(&lacks, &message))
+        if (message.lack.backup == copy->backup) {
+            found->stale_ms = message.lack.stale_ms;
+            found->seq = message.lack.seq;
+        }
+    read_answer(r, found, take_body);
+}
+
+void
+on_consulted(void *arg, struct envelope *envelope)
+{
+    const struct message_consulted *m = &envelope_message(envelope)->consulted;
+    struct router *self = arg;
+    struct request *r = request_find(self, m->request);
+    struct copy *copy = copy_of(self, m->backup);
+    struct found found = {
+        .offset = m->offset,
+        .size = m->size,
+        .version = read_version(m->size, m->mtime_ns),
+        .mode = m->mode,
+        .mtime_ns = m->mtime_ns,
+    };
+    struct report report = { .cause = m->cause };
+
+    note_answer(copy);
+    if (!r)
+        return; /* another copy was asked meanwhile */
+    if (r->tag == READ_COPY) {
+        answer_named(r, m, &found, envelope_body(envelope));
+        return;
+    }
+    copies_forget(r);
+    if (m->outcome == DONE && (r->version == 0 || r->version == found.version)) {
+        answer_from_copy(r, copy, &found, envelope_body(envelope));
+        return;
+    }
+    if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
+        tell_journal(self,
+            &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path) } }, NULL);
+    if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
+        snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+        note_failure(r, copy);
+        request_failed(r, RETRY, &report);
+        return;
+    }
+    if (m->outcome == DONE || is_missing(m->cause))
+        copy->misses++;
+    else
+        note_failure(r, copy);
+    ask_next(r);
+}
+
+/* The place hangs, for example on a dead file server. */
+static void
+give_up_named(struct router *self)
+{
+    struct report report;
+
+    while (self->naming && self->naming->due_ms <= clock_ms()) {
+        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
+            self->naming->named);
+        request_failed(self->naming, RETRY, &report);
+    }
+    if (self->naming)
+        host_wake_at(self->host, self->naming->due_ms);
+}
+
+void
+copies_woken(struct router *self)
+{
+    give_up_named(self);
+    while (self->consulting && self->consulting->due_ms <= clock_ms()) {
+        struct request *r = self->consulting;
+        struct copy *copy = r->asked;
+
+        copy->is_stuck = true;
+        copies_forget(r);
+        note_failure(r, copy);
+        renumber(r);
+        ask_next(r);
+    }
+    if (self->consulting)
+        host_wake_at(self->host, self->consulting->due_ms);
+}
+
+void
+copies_renew(struct router *self)
+{
+    const uint64_t first = self->next_number; /* requests asked again are numbered from here */
+    struct request *r, *next;
+    struct report report;
+
+    self->copy_count = 0;
+    copies_open(self);
+    HASH_ITER(hh, self->requests, r, next)
+    {
+        if (r->number >= first)
+            break;
+        r->doubted = NULL;
+        if ((r->tag == READ_COPY || r->tag == LIST_COPY) && r->is_working) {
+            report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
+            request_failed(r, RETRY, &report);
+            continue;
+        }
+        if (!r->is_routed && !r->asked)
+            continue;
+        copies_forget(r);
+        renumber(r);
+        copies_ask(r);
+    }
+}
+
+void
+copies_pack(const struct router *self, struct body *body)
+{
+    struct message tally = { .tag = TALLY, .tally = self->tally };
+    char packed[64 + BACKUPS_MAX * 192]; /* a name has at most 128 bytes */
+    size_t used = message_pack(&tally, packed, sizeof packed);
+
+    for (size_t i = 0; i < self->copy_count; i++) {
+        const struct copy *copy = &self->copies[i];
+
+        used += message_pack(
+            &(struct message){
+                .tag = READS,
+                .reads = { .backup = view_of(copy->name),
+                    .hits = copy->hits,
+                    .misses = copy->misses,
+                    .failures = copy->failures,
+                    .stale = copy->stale,
+                    .rested = copy->rested },
+            },
+            packed + used, sizeof packed - used);
+    }
+    body_copy(body, (struct view){ packed, used });
+}

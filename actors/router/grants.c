@@ -1,0 +1,369 @@
+/*
+ * grants - check and commit a change after its claim (the path lock) is granted.
+ *
+ * A resulting file of up to journal_body_bytes goes into the journal with its content, even after
+ * an append, a truncate or a rename. A larger file is staged. If the change needs no old content,
+ * staging comes before the claim, so a slow client blocks no other client. Otherwise, staging comes
+ * after the claim.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "base/memory.h"
+#include "base/path.h"
+#include "base/uri.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+bool
+is_small(const struct request *r, uint64_t size)
+{
+    return size <= r->router->conf->settings.journal_body_bytes;
+}
+
+static uint64_t
+kept_of(const struct request *r)
+{
+    return r->old.size < r->patch.size ? r->old.size : r->patch.size;
+}
+
+static void
+commit_patched(struct request *r)
+{
+    struct view fresh = body_view(&r->body);
+    char *bytes = memory_new(r->patch.size);
+    struct report report;
+    const enum outcome outcome = read_whole(r->router, r->path, kept_of(r), bytes, &report);
+
+    if (outcome != DONE) {
+        free(bytes);
+        request_failed(r, outcome, &report);
+        return;
+    }
+    if (fresh.length > 0)
+        memcpy(bytes + r->patch.head, fresh.at, fresh.length);
+    body_clear(&r->body);
+    body_wrap(&r->body, bytes, r->patch.size);
+    change_commit_small(r, PUT);
+}
+
+/* Build a small file from the old file and either new bytes at an offset or a new size. */
+static void
+patch_small(struct request *r, uint64_t head, uint64_t size)
+{
+    r->patch = (struct patch){ head, size };
+    ahead_read(r, kept_of(r), commit_patched);
+}
+
+static void
+answer_too_large(struct request *r, uint64_t size)
+{
+    struct report report;
+
+    report_set(&report, REFUSED, CAUSE_TOO_LARGE, "no file has %" PRIu64 " bytes", size);
+    request_answer(r, REFUSED, &report);
+}
+
+/* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
+static void
+patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
+{
+    uint64_t length = body_view(&r->body).length;
+    uint64_t fresh = r->size == SIZE_UNKNOWN ? length : r->size;
+    uint64_t size = tail && old->size > head + fresh ? old->size : head + fresh;
+    const char *base = old->version ? r->path : NULL;
+    struct body whole;
+
+    if (head > INT64_MAX || fresh > INT64_MAX - head) {
+        answer_too_large(r, size);
+        return;
+    }
+    if (r->is_upload || r->pieces) {
+        upload_begin(r, base, head, r->size, tail);
+        return;
+    }
+    if (is_small(r, size) && is_small(r, old->size)) {
+        patch_small(r, head, size);
+        return;
+    }
+    upload_begin(r, base, head, r->size, tail);
+    if (length > 0) { /* otherwise the stage expects no piece */
+        body_move(&whole, &r->body);
+        upload_piece(r, &whole, true);
+    }
+    r->is_upload = false;
+}
+
+enum outcome
+write_fits(struct request *r, struct entry *old, struct report *report)
+{
+    enum outcome outcome = look(r->router, r->path, old, report);
+
+    if (outcome == DONE && old->is_directory)
+        return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
+            "Directory URI is not writable as a file: %.400s.", r->uri);
+    if (outcome == DONE)
+        return r->how == CREATE ? word_cause(report, CAUSE_ALREADY_EXISTS, r->uri) : DONE;
+    *old = (struct entry){ 0 };
+    if (report->cause == CAUSE_NOT_FOUND)
+        return parents_fit(r, r->path, report);
+    word_failure(r, report, false);
+    return outcome;
+}
+
+/* The stage has the file's earlier mode, and would undo a MODE that was answered since. */
+static bool
+has_lost_mode(const struct request *r, const struct entry *old)
+{
+    return r->is_staged && r->keeps_mode && old->version && old->mode != r->mode;
+}
+
+static void
+granted_write(struct request *r)
+{
+    struct report report;
+    struct entry old;
+    enum outcome outcome = write_fits(r, &old, &report);
+
+    if (outcome != DONE) {
+        request_answer(r, outcome, &report);
+        return;
+    }
+    if (has_lost_mode(r, &old)) {
+        report_set(&report, RETRY, CAUSE_CONFLICT,
+            "The file got another mode while it was written: %.400s", r->uri);
+        request_answer(r, RETRY, &report);
+        return;
+    }
+    r->old = old;
+    if ((r->how == APPEND || r->how == AT_OFFSET) && recall(r, &old))
+        return;
+    if (r->mode == 0)
+        r->mode = old.version ? old.mode : MODE_FILE;
+    if (r->is_staged)
+        change_commit(r, PUT, 0);
+    else if (r->how == APPEND)
+        patch(r, &old, old.size, false);
+    else if (r->how == AT_OFFSET)
+        patch(r, &old, r->offset, true);
+    else
+        change_commit_small(r, PUT);
+}
+
+static void
+granted_truncate(struct request *r)
+{
+    struct report report;
+    struct entry old;
+    enum outcome outcome = look(r->router, r->path, &old, &report);
+
+    if (outcome != DONE) {
+        request_failed(r, outcome, &report);
+        return;
+    }
+    if (old.is_directory) {
+        report_set(&report, REFUSED, CAUSE_IS_A_DIRECTORY,
+            "Directory URI has no size to be set: %.400s", r->uri);
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    if (r->size > INT64_MAX) {
+        answer_too_large(r, r->size);
+        return;
+    }
+    if (r->size > 0 && recall(r, &old))
+        return;
+    r->old = old;
+    r->mode = old.mode;
+    if (is_small(r, r->size))
+        patch_small(r, 0, r->size);
+    else
+        upload_begin(r, r->path, r->size, 0, false);
+}
+
+static void
+granted_delete(struct request *r)
+{
+    struct report report;
+    struct entry old;
+    enum outcome outcome = look(r->router, r->path, &old, &report);
+
+    if (outcome != DONE && report.cause == CAUSE_NOT_FOUND) {
+        request_answer(r, DONE, &report);
+        return;
+    }
+    if (outcome == DONE && old.is_directory && !r->recursive) {
+        outcome = REFUSED;
+        report.cause = CAUSE_DIRECTORY_NOT_EMPTY;
+    }
+    r->old = old;
+    if (old.is_directory)
+        directories_forget(r->router);
+    if (outcome != DONE)
+        request_failed(r, outcome, &report);
+    else
+        change_commit(r, old.is_directory ? REMOVE_TREE : REMOVE, 0);
+}
+
+static void
+granted_make(struct request *r)
+{
+    struct report report;
+    struct entry old;
+    enum outcome outcome = look(r->router, r->path, &old, &report);
+
+    if (outcome == DONE)
+        outcome = word_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
+    else if (report.cause == CAUSE_NOT_FOUND)
+        outcome = parents_fit(r, r->path, &report);
+    else
+        word_failure(r, &report, false);
+    if (r->mode == 0)
+        r->mode = MODE_DIRECTORY;
+    if (outcome != DONE)
+        request_answer(r, outcome, &report);
+    else
+        change_commit(r, MKDIR, 0);
+}
+
+/* The report is already worded for the client. */
+static enum outcome
+target_fits(struct request *r, const struct entry *from, struct report *report)
+{
+    struct entry to;
+    enum outcome outcome = look(r->router, r->to, &to, report);
+
+    if (outcome == DONE && to.is_directory)
+        return word_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
+    if (outcome == DONE && from->is_directory)
+        return word_cause(report, CAUSE_NOT_A_DIRECTORY, r->to_uri);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
+        return parents_fit(r, r->to, report);
+    if (outcome != DONE)
+        word_failure(r, report, true);
+    return outcome;
+}
+
+/* on_move() does not know the kind of the source, and checks the target only as a directory. */
+static enum outcome
+target_takes_file(const struct request *r, struct report *report)
+{
+    struct view uri = view_of(r->to_uri);
+
+    if (uri.at[uri.length - 1] == '/') /* a MOVE ignores a final slash */
+        uri.length--;
+    return uri_permits(URI_FILE, uri, view_of(r->to), report);
+}
+
+static void
+move_small(struct request *r)
+{
+    const uint64_t size = r->old.size;
+    char *bytes = memory_new(size);
+    struct report report;
+    const enum outcome outcome = read_whole(r->router, r->path, size, bytes, &report);
+
+    if (outcome != DONE) {
+        free(bytes);
+        request_failed(r, outcome, &report);
+        return;
+    }
+    body_wrap(&r->body, bytes, size);
+    change_commit_small(r, RENAME);
+}
+
+/* The record carries the file's content, so recovery does not need to find the file. */
+static void
+move_file(struct request *r, const struct entry *from)
+{
+    r->mode = from->mode;
+    if (moves_as_stub(r, from)) {
+        change_commit(r, RENAME, 0);
+    } else if (recall(r, from)) {
+        return;
+    } else if (is_small(r, from->size)) {
+        ahead_read(r, from->size, move_small);
+    } else {
+        upload_begin(r, r->path, UINT64_MAX, 0, false);
+    }
+}
+
+static void
+granted_move(struct request *r)
+{
+    struct report report;
+    struct entry from;
+    enum outcome outcome = look(r->router, r->path, &from, &report);
+
+    if (outcome != DONE) {
+        request_failed(r, outcome, &report);
+        return;
+    }
+    if (path_is_under(view_of(r->to), view_of(r->path)))
+        outcome = report_set(&report, REFUSED, CAUSE_INVALID_OPERATION,
+            "Cannot move below itself: %.400s", r->uri);
+    else
+        outcome = target_fits(r, &from, &report);
+    if (outcome == DONE && !from.is_directory)
+        outcome = target_takes_file(r, &report);
+    r->old = from;
+    if (from.is_directory)
+        directories_forget(r->router);
+    if (outcome != DONE)
+        request_answer(r, outcome, &report);
+    else if (from.is_directory)
+        change_commit(r, RENAME, from.version);
+    else
+        move_file(r, &from);
+}
+
+static void
+granted_mode(struct request *r)
+{
+    struct report report;
+    struct entry old;
+    enum outcome outcome = look(r->router, r->path, &old, &report);
+
+    r->old = old;
+    if (outcome != DONE)
+        request_failed(r, outcome, &report);
+    else
+        change_commit(r, CHMOD, old.is_directory ? old.version : 0);
+}
+
+static void
+decide(struct request *r)
+{
+    switch (r->tag) {
+    case WRITE: granted_write(r); break;
+    case TRUNCATE: granted_truncate(r); break;
+    case DELETE: granted_delete(r); break;
+    case MAKE: granted_make(r); break;
+    case MOVE: granted_move(r); break;
+    case MODE: granted_mode(r); break;
+    case OFFLOAD: granted_offload(r); break;
+    default: break;
+    }
+}
+
+void
+change_granted(struct request *r)
+{
+    if (!r->router->is_closing)
+        ahead_ask(r, decide);
+}
+
+static void
+on_granted(struct claim *claim)
+{
+    change_granted((struct request *) claim);
+}
+
+void
+change_claim(struct request *r)
+{
+    r->has_claim = true;
+    r->claim.granted = on_granted;
+    claim_ask(r->router->claims, &r->claim, r->path, r->to);
+}

@@ -1,0 +1,500 @@
+/*
+ * lookups - reads and queries from clients.
+ *
+ *     request ──▶ may it begin? ──yes──▶ working ──▶ CONTENT or PAGE
+ *                     └─no──▶ waiting ──an answer is sent──┘
+ *
+ * A session runs at most LOOKUPS_AT_WORK lookups at a time. No lookup starts for a client that does
+ * not read its answers (answers.c).
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/reader/reader.h"
+#include "base/memory.h"
+#include "base/uri.h"
+
+#include <string.h>
+#include <utlist.h>
+
+void
+on_ping(void *arg, struct envelope *envelope)
+{
+    struct request *r = request_new(arg, envelope, envelope_message(envelope)->ping.id);
+
+    if (r)
+        request_answer(r, DONE, NULL);
+}
+
+static void
+seek(struct request *r, const struct message_seek *seek)
+{
+    struct message message = { .tag = SEEK, .seek = *seek };
+
+    message.seek.request = r->number;
+    message.seek.path = view_of(r->path);
+    host_post(r->router->host, "reader", &message, NULL);
+}
+
+/* Clients see a scope without files as a directory, as in a listing. */
+static enum outcome
+look_for_client(struct request *r, struct entry *entry, struct report *report)
+{
+    const enum outcome outcome = look(r->router, r->path, entry, report);
+
+    if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
+        return outcome;
+    *entry = (struct entry){ .is_directory = true, .mode = 0755 };
+    return DONE;
+}
+
+static void
+answer_stat(struct request *r)
+{
+    char uri[URI_BYTES_MAX + 1] = "viking://", packed[HEADER_BYTES_MAX];
+    struct report report;
+    struct entry entry;
+    struct body body;
+    const enum outcome outcome = look_for_client(r, &entry, &report);
+    size_t length;
+
+    if (outcome != DONE) {
+        request_failed(r, outcome, &report);
+        return;
+    }
+    path_to_uri(view_of(r->path), uri);
+    length = message_pack(
+        &(struct message){
+            .tag = ENTRY,
+            .entry = { .uri = view_of(uri),
+                .is_directory = entry.is_directory,
+                .mode = entry.mode,
+                .size = entry.size,
+                .mtime_ns = entry.mtime_ns },
+        },
+        packed, sizeof packed);
+    body_copy(&body, (struct view){ packed, length });
+    request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
+}
+
+/* ---- lookups that other actors answer ------------------------------------------------- */
+
+static void
+begin_list(struct request *r, const struct message *message)
+{
+    const struct message_list *m = &message->list;
+
+    seek(r,
+        &(struct message_seek){ .kind = SEEK_LIST,
+            .after = m->after,
+            .limit = m->limit,
+            .depth = m->depth,
+            .hidden = m->hidden });
+}
+
+static void
+begin_glob(struct request *r, const struct message *message)
+{
+    const struct message_glob *m = &message->glob;
+
+    seek(r,
+        &(struct message_seek){ .kind = SEEK_GLOB,
+            .pattern = m->pattern,
+            .after = m->after,
+            .limit = m->limit });
+}
+
+static void
+begin_grep(struct request *r, const struct message *message)
+{
+    const struct message_grep *m = &message->grep;
+
+    seek(r,
+        &(struct message_seek){ .kind = SEEK_GREP,
+            .pattern = m->pattern,
+            .after = m->after,
+            .limit = m->limit,
+            .depth = m->depth,
+            .ignore_case = m->ignore_case });
+}
+
+static void
+begin_status(struct request *r, const struct message *message)
+{
+    const struct message_status *m = &message->status;
+    struct body reads;
+
+    copies_pack(r->router, &reads);
+    tell_journal(r->router,
+        &(struct message){
+            .tag = SURVEY,
+            .survey = { .request = r->number,
+                .path = view_of(r->path ? r->path : ""),
+                .after = m->after,
+                .limit = m->limit },
+        },
+        &reads);
+}
+
+static void
+begin(struct request *r, const struct message *message)
+{
+    DL_APPEND2(r->session->working, r, lookup_prev, lookup_next);
+    r->session->working_count++;
+    r->is_working = true;
+    switch (message->tag) {
+    case READ: read_begin(r, &message->read); break;
+    case READ_COPY: copies_read(r, &message->read_copy); break;
+    case LIST_COPY: copies_list(r, &message->list_copy); break;
+    case STAT: ahead_ask(r, answer_stat); break;
+    case LIST: begin_list(r, message); break;
+    case GLOB: begin_glob(r, message); break;
+    case GREP: begin_grep(r, message); break;
+    default: begin_status(r, message); break;
+    }
+}
+
+/* ---- queueing ------------------------------------------------------------------------- */
+
+static bool
+may_begin(const struct session *session)
+{
+    return !session_is_late(session) && session->working_count < LOOKUPS_AT_WORK;
+}
+
+/* The envelope is freed before the lookup starts, so keep the message in wire format. */
+static void
+wait_for_turn(struct request *r, const struct message *message)
+{
+    char packed[HEADER_BYTES_MAX];
+
+    r->held_length = message_pack(message, packed, sizeof packed);
+    r->held = memory_copy(packed, r->held_length);
+    r->is_waiting = true;
+    DL_APPEND2(r->session->waiting, r, lookup_prev, lookup_next);
+}
+
+/* False: the request was refused and answered. An empty URI means all paths. */
+static bool
+optional_path(struct request *r, struct view uri)
+{
+    return uri.length == 0 || request_paths(r, uri, view_of(""));
+}
+
+/* Take a path as the backup names it, not a URI. False: the request was refused and answered. */
+static bool
+copy_path(struct request *r, struct view path)
+{
+    const char *flaw = path_flaw(path);
+    struct report report;
+
+    if (!flaw && !path_is_internal(path)) {
+        r->path = view_dup(path);
+        return true;
+    }
+    report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the path %s",
+        flaw ? flaw : "is the storage's own");
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
+static bool
+has_path(struct request *r, enum message_tag tag, struct view name)
+{
+    switch (tag) {
+    case STATUS: return optional_path(r, name);
+    case READ_COPY:
+    case LIST_COPY: return copy_path(r, name);
+    default: return request_paths(r, name, view_of(""));
+    }
+}
+
+/* `name` is a URI or a path. */
+static void
+lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
+{
+    const struct message *message = envelope_message(envelope);
+    struct request *r = request_new(arg, envelope, id);
+
+    if (!r || !has_path(r, message->tag, name))
+        return;
+    if (may_begin(r->session) && !r->session->waiting)
+        begin(r, message);
+    else
+        wait_for_turn(r, message);
+}
+
+void
+lookups_go_on(struct session *session)
+{
+    if (session->is_going_on)
+        return; /* a lookup may end at once; the running loop below starts the next */
+    session->is_going_on = true;
+    while (session->waiting && may_begin(session)) {
+        struct request *r = session->waiting;
+        struct view held = { r->held, r->held_length };
+        struct message message;
+
+        DL_DELETE2(session->waiting, r, lookup_prev, lookup_next);
+        r->is_waiting = false;
+        r->held = NULL;
+        if (message_next(&(struct view){ held.at, held.length }, &message))
+            begin(r, &message);
+        free((char *) (uintptr_t) held.at);
+    }
+    session->is_going_on = false;
+}
+
+void
+lookup_ended(struct request *r)
+{
+    struct session *session = r->session;
+
+    if (r->is_waiting) {
+        DL_DELETE2(session->waiting, r, lookup_prev, lookup_next);
+    } else {
+        DL_DELETE2(session->working, r, lookup_prev, lookup_next);
+        session->working_count--;
+    }
+    r->is_waiting = r->is_working = false;
+    lookups_go_on(session);
+}
+
+/* A running lookup continues and still counts. Otherwise a client could exceed the limit. */
+void
+lookup_cancel(struct request *r)
+{
+    if (r->is_waiting) {
+        request_free(r);
+        return;
+    }
+    HASH_DELETE(hh_client, r->session->requests, r);
+    r->is_cancelled = true;
+}
+
+void
+lookups_forget(struct session *session)
+{
+    struct request *r, *next;
+
+    session->is_going_on = true; /* start no more lookups */
+    DL_FOREACH_SAFE2(session->waiting, r, next, lookup_next)
+    {
+        request_free(r);
+    }
+    DL_FOREACH_SAFE2(session->working, r, next, lookup_next)
+    {
+        if (!r->is_cancelled)
+            HASH_DELETE(hh_client, session->requests, r);
+        DL_DELETE2(session->working, r, lookup_prev, lookup_next);
+        r->is_working = false;
+        r->session = NULL;
+    }
+}
+
+/* A cheap STAT does not wait in the queue. */
+void
+on_stat(void *arg, struct envelope *envelope)
+{
+    const struct message_stat *m = &envelope_message(envelope)->stat;
+    struct router *self = arg;
+    struct request *r;
+
+    if (self->slow) {
+        lookup(arg, envelope, m->id, m->uri);
+        return;
+    }
+    r = request_new(arg, envelope, m->id);
+    if (r && request_paths(r, m->uri, view_of("")))
+        answer_stat(r);
+}
+
+void
+on_read(void *arg, struct envelope *envelope)
+{
+    const struct message_read *m = &envelope_message(envelope)->read;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+void
+on_read_copy(void *arg, struct envelope *envelope)
+{
+    const struct message_read_copy *m = &envelope_message(envelope)->read_copy;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_list_copy(void *arg, struct envelope *envelope)
+{
+    const struct message_list_copy *m = &envelope_message(envelope)->list_copy;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_list(void *arg, struct envelope *envelope)
+{
+    const struct message_list *m = &envelope_message(envelope)->list;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+void
+on_glob(void *arg, struct envelope *envelope)
+{
+    const struct message_glob *m = &envelope_message(envelope)->glob;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+void
+on_grep(void *arg, struct envelope *envelope)
+{
+    const struct message_grep *m = &envelope_message(envelope)->grep;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+void
+on_status(void *arg, struct envelope *envelope)
+{
+    const struct message_status *m = &envelope_message(envelope)->status;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+/* ---- answers -------------------------------------------------------------------------- */
+
+void
+on_sought(void *arg, struct envelope *envelope)
+{
+    const struct message_sought *m = &envelope_message(envelope)->sought;
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (r->tag == READ)
+        read_sought(r, m, envelope_body(envelope));
+    else if (m->outcome != DONE)
+        request_failed(r, m->outcome, &report);
+    else
+        request_end(r,
+            &(struct message){
+                .tag = PAGE,
+                .page = { .id = r->id, .count = m->count, .more = m->more, .next = m->next },
+            },
+            envelope_body(envelope));
+}
+
+void
+on_surveyed(void *arg, struct envelope *envelope)
+{
+    const struct message_surveyed *m = &envelope_message(envelope)->surveyed;
+    struct request *r = request_find(arg, m->request);
+
+    if (r)
+        request_end(r,
+            &(struct message){
+                .tag = PAGE,
+                .page = { .id = r->id, .count = m->count, .more = m->more, .next = m->next },
+            },
+            envelope_body(envelope));
+}
+
+/* ---- requests for the journal ------------------------------------------------------- */
+
+static bool
+is_backup(struct request *r, struct view name)
+{
+    const struct conf *conf = r->router->conf;
+    struct report report;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (view_is(name, conf->backups[b].name))
+            return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
+void
+on_retry_sync(void *arg, struct envelope *envelope)
+{
+    const struct message_retry_sync *m = &envelope_message(envelope)->retry_sync;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && optional_path(r, m->uri))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = REVIVE,
+                .revive = { .request = r->number, .path = view_of(r->path ? r->path : "") },
+            },
+            NULL);
+}
+
+void
+on_extras(void *arg, struct envelope *envelope)
+{
+    const struct message_extras *m = &envelope_message(envelope)->extras;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && is_backup(r, m->backup))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = SURVEY,
+                .survey = { .request = r->number,
+                    .after = m->after,
+                    .limit = m->limit,
+                    .holder = m->backup },
+            },
+            NULL);
+}
+
+void
+on_prune(void *arg, struct envelope *envelope)
+{
+    const struct message_prune *m = &envelope_message(envelope)->prune;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && is_backup(r, m->backup))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = REVIVE,
+                .revive = { .request = r->number, .holder = m->backup },
+            },
+            NULL);
+}
+
+void
+on_arrange(void *arg, struct envelope *envelope)
+{
+    const struct message_arrange *m = &envelope_message(envelope)->arrange;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        tell_journal(r->router,
+            &(struct message){ .tag = REARRANGE, .rearrange = { r->number, m->begin } }, NULL);
+}
+
+void
+on_wait_sync(void *arg, struct envelope *envelope)
+{
+    const struct message_wait_sync *m = &envelope_message(envelope)->wait_sync;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && optional_path(r, m->uri))
+        tell_journal(r->router,
+            &(struct message){
+                .tag = AWAIT,
+                .await = { .request = r->number,
+                    .seq = m->seq,
+                    .path = view_of(r->path ? r->path : ""),
+                    .backup = m->backup,
+                    .timeout_ms = m->timeout_ms },
+            },
+            NULL);
+}

@@ -1,0 +1,257 @@
+/*
+ * reads - the content of files, for clients.
+ *
+ *     READ ──▶ no backup may answer ──▶ the primary ──▶ CONTENT
+ *         └──▶ copies.c ──▶ a backup ──▶ CONTENT
+ *                      └──none──▶ the primary
+ *
+ * The router itself reads small files that are probably in the page cache, because a round trip to
+ * the reader costs more than the read. The reader does all other reads.
+ *
+ * A client that reads in pieces names the version of the file. Every place has its own versions. If
+ * backups may answer, the client therefore gets a version that is equal for all copies: a hash of
+ * the file's size and time. The time is the time of the write, to the nanosecond.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/reader/reader.h"
+
+#include <xxhash.h>
+
+uint64_t
+read_version(uint64_t size, uint64_t mtime_ns)
+{
+    const uint64_t both[] = { size, mtime_ns };
+    uint64_t version = XXH3_64bits(both, sizeof both);
+
+    return version ? version : 1;
+}
+
+void
+read_answer(struct request *r, const struct found *found, struct body *take_body)
+{
+    request_end(r,
+        &(struct message){
+            .tag = CONTENT,
+            .content = { .id = r->id,
+                .offset = found->offset,
+                .size = found->size,
+                .version = found->version,
+                .mode = found->mode,
+                .mtime_ns = found->mtime_ns,
+                .source = view_of(found->source),
+                .stale_ms = found->stale_ms,
+                .seq = found->seq },
+        },
+        take_body);
+}
+
+/* ---- from the primary ------------------------------------------------------------- */
+
+/* NOT_FOUND from the primary is not final while a backup that did not answer may have the file. */
+void
+read_failed(struct request *r, enum outcome outcome, const struct report *report)
+{
+    struct report unsure;
+
+    r->router->tally.misses++;
+    if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
+        request_failed(r, outcome, report);
+        return;
+    }
+    report_set(&unsure, RETRY, CAUSE_NETWORK, "backup '%s', which may have it, does not answer",
+        r->doubted->name);
+    request_answer(r, RETRY, &unsure);
+}
+
+static bool
+backups_may_answer(const struct request *r)
+{
+    return r->router->copy_count > 0;
+}
+
+/*
+ * Accept both kinds of version. A client may have begun before a reload, with the other kind, and
+ * continues with the version that it knows.
+ */
+static bool
+is_version(const struct request *r, const struct found *found)
+{
+    return r->version == 0 || r->version == found->version ||
+        r->version == read_version(found->size, found->mtime_ns);
+}
+
+/* The lender may be a backup that a reload has removed. */
+static const char *
+source_of(const struct router *self, const struct found *found)
+{
+    return found->lender > 0 && found->lender <= self->conf->backup_count
+        ? self->conf->backups[found->lender - 1].name
+        : self->conf->primary.name;
+}
+
+static void
+answer_from_primary(struct request *r, const struct found *found, struct body *take_body)
+{
+    struct found told = *found;
+    struct report report;
+
+    if (r->version != 0)
+        told.version = r->version;
+    else if (backups_may_answer(r))
+        told.version = read_version(found->size, found->mtime_ns);
+    told.source = source_of(r->router, found);
+    told.seq = r->seq;
+    if (is_version(r, found)) {
+        if (found->lender)
+            r->router->tally.redirect++;
+        else
+            r->router->tally.primary++;
+        read_answer(r, &told, take_body);
+        return;
+    }
+    body_clear(take_body);
+    report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
+    read_failed(r, RETRY, &report);
+}
+
+static void
+seek_read(struct request *r)
+{
+    host_post(r->router->host, "reader",
+        &(struct message){
+            .tag = SEEK,
+            .seek = { .request = r->number,
+                .kind = SEEK_READ,
+                .path = view_of(r->path),
+                .offset = r->offset,
+                .limit = r->length },
+        },
+        NULL);
+}
+
+/* Backups keep the content, or may have a good copy of a damaged file. */
+static bool
+is_elsewhere(enum cause cause)
+{
+    return cause == CAUSE_ELSEWHERE || cause == CAUSE_DAMAGED || cause == CAUSE_IO;
+}
+
+struct small_read {
+    struct reading reading; /* first: the backend hands back a pointer to it */
+    struct request *request;
+};
+
+static void
+on_small_read(struct reading *reading, enum outcome outcome, const struct report *report)
+{
+    struct request *r = ((struct small_read *) reading)->request;
+    struct body body;
+
+    if (outcome != DONE && is_elsewhere(report->cause)) {
+        seek_read(r); /* the reader can get the content from a backup */
+        return;
+    }
+    if (outcome != DONE) {
+        read_failed(r, outcome, report);
+        return;
+    }
+    if (reading->got < r->length && reading->offset + reading->got < reading->entry.size) {
+        seek_read(r); /* the request is too large for the router */
+        return;
+    }
+    body_copy(&body, (struct view){ reading->into, reading->got });
+    answer_from_primary(r,
+        &(struct found){ .offset = reading->offset,
+            .size = reading->entry.size,
+            .version = reading->entry.version,
+            .mode = reading->entry.mode,
+            .mtime_ns = reading->entry.mtime_ns },
+        &body);
+}
+
+/* A client that does not know the file's size asks for many bytes, even of a small file. */
+static void
+read_here(struct request *r)
+{
+    char bytes[SMALL_READ_BYTES];
+    struct small_read small = {
+        .reading = { .path = r->path,
+            .offset = r->offset,
+            .into = bytes,
+            .length = r->length < sizeof bytes ? (size_t) r->length : sizeof bytes,
+            .is_hasty = true,
+            .ended = on_small_read },
+        .request = r,
+    };
+
+    r->router->primary_kind->read(r->router->primary, &small.reading);
+}
+
+void
+read_primary(struct request *r)
+{
+    /* The first piece may be the whole file. Later pieces belong to a large file. */
+    if (!r->router->slow_kind && (r->length <= SMALL_READ_BYTES || r->offset == 0))
+        read_here(r);
+    else
+        seek_read(r);
+}
+
+void
+read_sought(struct request *r, const struct message_sought *m, struct body *body)
+{
+    struct report report = { .cause = m->cause };
+
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE)
+        read_failed(r, m->outcome, &report);
+    else
+        answer_from_primary(r,
+            &(struct found){ .offset = m->offset,
+                .size = m->size,
+                .version = m->version,
+                .mode = m->mode,
+                .mtime_ns = m->mtime_ns,
+                .lender = m->lender },
+            body);
+}
+
+/* ---- from the primary or a backup --------------------------------------------------- */
+
+enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, CONSISTENCIES };
+
+static uint64_t
+allowed_stale_ms(const struct conf *conf, const struct message_read *m)
+{
+    switch (m->consistency) {
+    case AS_CONFIGURED: return conf->read_stale_ms;
+    case ANY: return UINT64_MAX;
+    case NO_OLDER: return m->stale_ms;
+    default: return 0;
+    }
+}
+
+void
+read_begin(struct request *r, const struct message_read *m)
+{
+    bool asks_copies = backups_may_answer(r) && m->consistency != PRIMARY_ONLY;
+    struct report report;
+
+    if (m->consistency >= CONSISTENCIES) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "READ: consistency is 0 to 4");
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    r->offset = m->offset;
+    r->length = m->length;
+    r->version = m->version;
+    r->stale_ms = allowed_stale_ms(r->router->conf, m);
+    r->min_seq = m->min_seq;
+    r->is_for_primary = !asks_copies;
+    if (asks_copies || m->min_seq > 0)
+        copies_ask(r);
+    else
+        read_primary(r);
+}

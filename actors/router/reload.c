@@ -1,0 +1,48 @@
+/*
+ * reload - a client may ask the server to read the configuration again, or to accept the files at a
+ * backup's place. The router forwards both requests to the supervisor.
+ */
+
+#include "actors/router/router_internal.h"
+
+void
+on_reload(void *arg, struct envelope *envelope)
+{
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, envelope_message(envelope)->reload.id);
+
+    if (r)
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = CONFIGURE, .configure = { r->number } }, NULL);
+}
+
+void
+on_accept(void *arg, struct envelope *envelope)
+{
+    const struct message_accept *m = &envelope_message(envelope)->accept;
+    struct router *self = arg;
+    struct request *r = request_new(self, envelope, m->id);
+
+    if (r)
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = TAKE_PLACE,
+                .take_place = { r->number, m->backup, m->forced } },
+            NULL);
+}
+
+void
+on_configured(void *arg, struct envelope *envelope)
+{
+    const struct message_configured *m = &envelope_message(envelope)->configured;
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (m->outcome != DONE)
+        request_answer(r, m->outcome, &report);
+    else
+        request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = m->count } },
+            envelope_body(envelope));
+}

@@ -1,0 +1,55 @@
+#ifndef ACTORS_ROUTER_ROUTER_H
+#define ACTORS_ROUTER_ROUTER_H
+
+/*
+ * router - the actor that communicates with clients.
+ *
+ *     receives  GREET, changes, reads, STATUS ...    from clients
+ *               COMMITTED SURVEYED ROUTED            from the journal
+ *               OFFLOAD RECALLED                     from the journal
+ *               STAGED STAGE_ROOM                    from the primary's store
+ *               SOUGHT                               from the reader
+ *               CONSULTED                            from the replicas
+ *               PAUSE RESUME CONFIGURED              from the supervisor
+ *     sends     WELCOME GO ANSWER CONTENT PAGE       to clients
+ *               COMMIT AWAIT REVIVE SURVEY ROUTE     to the journal
+ *               RECALL                               to the journal
+ *               STAGE STAGE_DATA                     to the primary's store
+ *               SEEK                                 to the reader
+ *               CONSULT                              to the replicas
+ *               RESUMED CONFIGURE TAKE_PLACE         to the supervisor
+ *
+ *     a change   checks ──▶ claim ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
+ *                              large: STAGE before or after the claim
+ *     a read     small: from the page cache, in the router; else SEEK
+ *                if backups serve reads: ROUTE, then CONSULT
+ *
+ * A claim is a lock on paths. A change holds its claim from the validation until the primary has
+ * applied the change. The validation therefore still holds when the journal records the change, and
+ * the journal never contains a change that cannot be applied.
+ */
+
+#include "actors/runtime/actor.h"
+#include "backends/backend.h"
+#include "conf/conf.h"
+
+struct router_args {
+    const struct conf *conf;
+    const char *endpoint;
+    const struct backend_kind *primary_kind;
+    struct backend_args primary;
+    const struct backend_kind *slow_kind; /* the primary, for slow requests; or NULL */
+    struct backend_args slow;
+    uint64_t targets;       /* set of backups that receive changes, by index */
+    size_t connections_max; /* includes connections without a GREET */
+    uint64_t run;           /* different at every start; part of the names of stages */
+};
+
+/*
+ * The arguments must live as long as the router. Between PAUSE and RESUME, the owner may change
+ * `conf`, `targets` and `connections_max`. The old configuration may be freed when RESUMED arrives.
+ */
+
+extern const struct actor_kind router_actor;
+
+#endif

@@ -1,0 +1,379 @@
+#ifndef ACTORS_ROUTER_ROUTER_INTERNAL_H
+#define ACTORS_ROUTER_ROUTER_INTERNAL_H
+
+/*
+ * The router's state, shared by
+ *
+ *     router.c     the actor; the life of a request
+ *     sessions.c   the connections of clients
+ *     answers.c    delivers answers to clients that may be slow
+ *     wording.c    error messages for clients
+ *     changes.c    requests for changes
+ *     grants.c     a change after its claim (the lock on its paths) is granted
+ *     commits.c    sends a change to the journal, and answers the client
+ *     uploads.c    bodies that arrive in many pieces
+ *     validate.c   checks a change against the primary
+ *     ahead.c      looks up paths in advance
+ *     lookups.c    searches and queries of clients
+ *     reads.c      the content of files, from the primary or from a backup
+ *     copies.c     selects the next backup for a read
+ *     tiers.c      redirected files: content that leaves the primary, or comes back
+ *     explain.c    the effect of the policies on a path
+ *     reload.c     a client asks for a reload of the configuration
+ *     pause.c      the replacement of the journal
+ */
+
+#include "actors/router/router.h"
+#include "base/claims.h"
+
+#include <uthash.h>
+
+enum {
+    SMALL_READ_BYTES = 65536,
+    STAGE_PATH_BYTES = 64,
+    REQUESTS_PER_SESSION = 1024, /* unanswered requests */
+    UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
+    LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
+    DIRECTORIES_REMEMBERED = 1024,
+};
+
+/* One client's connection. */
+struct session {
+    UT_hash_handle hh;           /* by peer */
+    struct session *prev, *next; /* least recently active first */
+    struct request *requests;    /* by the client's id */
+    char *account, *user;
+    uint64_t heard_ms;
+    uint64_t credit_bytes; /* as sent to the client */
+    uint64_t heard_id;     /* the highest request id */
+
+    /* answers.c */
+    struct unsent *unsent; /* oldest first; a session with unsent answers is late */
+    size_t unsent_count;
+    uint64_t offer_ms, offer_at_ms;
+    struct session *late_prev, *late_next;
+
+    /* lookups.c */
+    struct request *waiting, *working;
+    size_t working_count;
+    bool is_going_on;
+
+    size_t peer_length;
+    char peer[];
+};
+
+/* A part of a body that arrived before its stage (the temporary file) was begun. */
+struct piece {
+    struct piece *next;
+    struct body body;
+    bool is_last;
+};
+
+/* A request of a client that has no answer yet. */
+struct request {
+    struct claim claim; /* first: a grant hands back a pointer to it */
+    UT_hash_handle hh;  /* by number */
+    UT_hash_handle hh_client;
+    struct router *router;
+    struct session *session; /* NULL: the client is gone */
+    uint64_t number, id;
+    enum message_tag tag;
+    bool has_claim, is_committed;
+
+    char *uri, *to_uri; /* as the client wrote them, for error messages */
+    char *path, *to;
+    uint64_t how, offset, size, acks, timeout_ms;
+    uint64_t mtime_ns; /* from a PUT_BACK; else 0 */
+    uint32_t mode;
+    bool waits, recursive;
+    bool keeps_mode;  /* the client gave no mode: keep the mode of the existing file */
+    struct body body; /* a small file's bytes; READ: the LACKs of eligible backups */
+
+    /* uploads.c */
+    bool is_upload;    /* more pieces are expected */
+    bool is_staging;   /* the store was sent a STAGE */
+    bool takes_pieces; /* the store has written the bytes before the pieces */
+    bool is_staged;
+    uint64_t heard, taken; /* bytes of the body */
+    uint64_t heard_ms;
+    uint64_t credit_owed; /* bytes not yet granted in a GO */
+    struct piece *pieces; /* until takes_pieces */
+    unsigned piece_count;
+    char stage[STAGE_PATH_BYTES];
+
+    /* lookups.c */
+    bool is_waiting, is_working;
+    bool is_cancelled; /* still working, but the answer is not wanted */
+    char *held;        /* the message, while the request waits */
+    size_t held_length;
+    struct request *lookup_prev, *lookup_next;
+
+    /* reads.c, copies.c */
+    uint64_t length, version; /* of a READ, as is offset */
+    uint64_t stale_ms;        /* as in ROUTE */
+    uint64_t min_seq;
+    bool is_for_primary; /* no backup is asked */
+    bool is_damaged;     /* as in OFFLOAD */
+    bool is_routed;      /* the journal is asked which backups may answer */
+    uint64_t seq;        /* the primary's seq of the path, or 0 */
+    bool is_sealed;      /* the body is encrypted, for the journal */
+    enum change_kind sealed_for;
+    uint64_t refused;     /* backups that may not answer, by index */
+    size_t turn;          /* index in router.copies of the next backup to ask */
+    struct copy *asked;   /* the backup that is being asked, or NULL */
+    const char *named;    /* the backup that the client names, while being asked; or NULL */
+    struct copy *doubted; /* a backup that did not answer and may have the only copy */
+    uint64_t due_ms;      /* the time to ask the next backup */
+    struct request *consult_prev, *consult_next;
+
+    struct ahead *ahead; /* the lookups that the request waits for, or NULL */
+
+    uint64_t kept;    /* as in OFFLOAD; else the content that was recalled last */
+    struct entry old; /* the entry at path, read under the claim; zeros: no entry */
+    struct patch {
+        uint64_t head, size; /* the body's offset in a small file; the file's new size */
+    } patch;
+
+    /* for the answer */
+    uint64_t result_size;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    bool has_hash;
+};
+
+/* A backup that serves reads. */
+struct copy {
+    unsigned backup; /* the backup's index */
+    const char *name;
+    bool is_own;         /* receives no changes: the operator manages its files */
+    bool is_cache;       /* loses its files at a restart */
+    uint64_t unanswered; /* number of CONSULTs */
+    bool is_stuck;       /* was too slow, and still has not answered */
+    uint64_t rest_ms, rest_until_ms;
+    uint64_t hits, misses, failures, stale, rested; /* a READ at its turn adds to one counter */
+};
+
+struct ahead; /* lookups for one request */
+
+struct router {
+    struct host *host;
+    const struct router_args *args;
+    const struct conf *conf;
+    const struct backend_kind *primary_kind;
+    struct backend *primary; /* for lookups and reads */
+    const struct backend_kind *slow_kind;
+    struct backend *slow;  /* a slow primary, for concurrent requests; else NULL */
+    struct ahead *aheads;  /* in progress */
+    struct ahead *at_hand; /* lookup results for the current request, or NULL */
+    const char *place;     /* the primary's place; hidden from clients */
+    uint64_t directories[DIRECTORIES_REMEMBERED]; /* validate.c: by hash */
+    struct claims *claims;
+    struct session *sessions; /* by peer */
+    struct session *by_age;
+    struct session *late;
+    struct request *requests; /* by number */
+    uint64_t next_number;
+    uint64_t targets;
+    struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
+    size_t copy_count;
+    struct request *consulting;                   /* the request with the earliest deadline first */
+    struct request *naming;                       /* likewise, for requests that name a backup */
+    struct message_tally tally;                   /* counts of finished READs */
+    uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
+    uint64_t quorum_missed;
+    uint64_t check_ms;
+    struct kept *kept; /* messages to send to the journal after the pause */
+    bool is_paused;
+    bool is_closing; /* no new work begins */
+};
+
+/* sessions.c */
+struct session *session_of(struct router *, struct envelope *); /* NULL: no GREET yet */
+void session_end(struct router *, struct session *);
+/* End the sessions that have open requests and a disconnected client. */
+void sessions_probe(struct router *);
+void sessions_take_leave(struct router *);
+void refuse_peer(struct router *, struct view peer, uint64_t id, const struct report *);
+void on_greet(void *, struct envelope *);
+
+/* answers.c */
+void session_say(struct router *, struct session *, const struct message *, struct body *take_body);
+void session_say_go(struct request *, uint64_t credit);
+bool session_is_late(const struct session *);
+void answers_offer(struct router *, struct session *);
+void answers_drop(struct router *, struct session *);
+void answers_woken(struct router *);
+
+/* counters.c */
+void counters_note(const struct request *, const struct message *answer);
+void on_measure(void *, struct envelope *);
+
+/* wording.c */
+/* Write the error message for a cause, with a URI or with an internal path. Returns REFUSED. */
+enum outcome word_cause(struct report *, enum cause, const char *uri);
+enum outcome word_path(struct report *, enum cause, const char *path);
+/* Reword a backend's report about the request's path, or about its target, for the client. */
+void word_failure(const struct request *, struct report *, bool of_target);
+
+/* pause.c */
+void tell_journal(struct router *, const struct message *, struct body *take_body);
+void pause_fini(struct router *);
+void on_pause(void *, struct envelope *);
+void on_resume(void *, struct envelope *);
+
+/* reload.c */
+void on_reload(void *, struct envelope *);
+void on_accept(void *, struct envelope *);
+void on_configured(void *, struct envelope *);
+
+/* router.c */
+void router_take_args(struct router *); /* use the current values */
+/* Create a request in the sender's session. NULL: the request was refused and answered. */
+struct request *request_new(struct router *, struct envelope *, uint64_t id);
+struct request *request_find(struct router *, uint64_t number);
+struct request *request_of_client(struct session *, uint64_t id);
+/* Set the request's paths from URIs. false: the request was refused, answered and freed. */
+bool request_paths(struct request *, struct view uri, struct view to);
+void request_answer(struct request *, enum outcome, const struct report *);
+/* Like request_answer, for a backend's report. */
+void request_failed(struct request *, enum outcome, const struct report *);
+void request_end(struct request *, const struct message *, struct body *take_body);
+/* The client is gone or wants no answer. The change continues. */
+void request_abandon(struct request *);
+void request_free(struct request *);
+
+/* commits.c */
+/* Set the target backups and the time to wait for them, from the current configuration. */
+void change_plan(struct request *, struct message_commit *);
+void change_commit(struct request *, enum change_kind, uint64_t inode);
+/* The request's body is the whole file. */
+void change_commit_small(struct request *, enum change_kind);
+void on_sealed(void *, struct envelope *);
+void on_committed(void *, struct envelope *);
+
+/* grants.c */
+bool is_small(const struct request *, uint64_t size);
+/* May a file be written at the path? `old` gets the existing entry, or zeros. */
+enum outcome write_fits(struct request *, struct entry *old, struct report *);
+void change_claim(struct request *);
+void change_granted(struct request *); /* the request has locked its paths */
+
+/* changes.c */
+enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOWS };
+enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
+void on_write(void *, struct envelope *);
+void on_put_back(void *, struct envelope *);
+void on_truncate(void *, struct envelope *);
+void on_delete(void *, struct envelope *);
+void on_make(void *, struct envelope *);
+void on_move(void *, struct envelope *);
+void on_mode(void *, struct envelope *);
+
+/* tiers.c */
+void granted_offload(struct request *);
+/* true: the file's content is recalled to the primary first; then change_granted runs again. */
+bool recall(struct request *, const struct entry *old);
+/* true: the content stays on the backups when the file gets its new name. */
+bool moves_as_stub(const struct request *, const struct entry *from);
+void on_offload(void *, struct envelope *);
+void on_recalled(void *, struct envelope *);
+
+/* uploads.c */
+/* base: the file whose bytes surround the new bytes, or NULL. head UINT64_MAX: link base. */
+void upload_begin(struct request *, const char *base, uint64_t head, uint64_t size,
+    bool keeps_tail);
+/* Add the next bytes. Pieces may arrive before upload_begin. */
+void upload_piece(struct request *, struct body *take_body, bool is_last);
+void upload_fini(struct request *); /* removes a stage that was not committed */
+void uploads_expire(struct router *);
+void on_data(void *, struct envelope *);
+void on_staged(void *, struct envelope *);
+void on_stage_room(void *, struct envelope *);
+
+/* validate.c */
+/*
+ * Look up a path on the primary; NOT_FOUND is an ordinary outcome. Blocks unless the path was
+ * looked up in advance.
+ */
+enum outcome look(struct router *, const char *path, struct entry *, struct report *);
+enum outcome look_closely(struct router *, const char *path, struct entry *, struct report *);
+/* Check that every parent of path is a directory or does not exist. */
+enum outcome parents_fit(struct request *, const char *path, struct report *);
+void directories_forget(struct router *); /* when a directory is removed or renamed */
+bool directory_is_known(struct router *, const char *path);
+/* Read `size` bytes of a small file, for a change of a part of the file. */
+enum outcome read_whole(struct router *, const char *path, uint64_t size, char *into,
+    struct report *);
+
+/* ahead.c */
+/*
+ * Look up the request's paths in advance, then call `then`; look() will not block. If the primary
+ * never blocks, `then` is called at once.
+ */
+void ahead_ask(struct request *, void (*then)(struct request *));
+bool ahead_has(const struct router *, const char *path, struct entry *, enum outcome *,
+    struct report *);
+/* Like ahead_ask, for read_whole() of the file at the request's path. */
+void ahead_read(struct request *, uint64_t size, void (*then)(struct request *));
+bool ahead_has_content(const struct router *, const char *path, uint64_t size, char *into,
+    enum outcome *, struct report *);
+void ahead_forget(struct request *); /* when the request ends */
+void aheads_close(struct router *);
+
+/* explain.c */
+void on_explain(void *, struct envelope *);
+void explain_routed(struct request *, uint64_t copies); /* backups that may answer a READ */
+
+/* reads.c */
+void read_begin(struct request *, const struct message_read *);
+struct found { /* a file that was read; the body has the bytes from offset on */
+    uint64_t offset, size, version, mode, mtime_ns;
+    uint64_t lender;    /* as in SOUGHT */
+    const char *source; /* as in CONTENT, like the next two fields */
+    uint64_t stale_ms, seq;
+};
+void read_answer(struct request *, const struct found *, struct body *take_body);
+void read_primary(struct request *);
+void read_sought(struct request *, const struct message_sought *, struct body *);
+void read_failed(struct request *, enum outcome, const struct report *);
+/* The version that clients get if backups may answer, too. */
+uint64_t read_version(uint64_t size, uint64_t mtime_ns);
+
+/* copies.c */
+void copies_open(struct router *);
+/* The backups may have changed: send the open requests again. */
+void copies_renew(struct router *);
+/* Read from one named backup, regardless of the other backups. */
+void copies_read(struct request *, const struct message_read_copy *);
+void copies_list(struct request *, const struct message_list_copy *);
+void copies_ask(struct request *); /* ask which backups may answer; on_routed() continues */
+void copies_forget(struct request *);
+void copies_woken(struct router *);
+void copies_pack(const struct router *, struct body *); /* TALLY and READS */
+void on_routed(void *, struct envelope *);
+void on_consulted(void *, struct envelope *);
+
+/* lookups.c */
+/* A lookup of the session has ended, or an answer was sent: waiting lookups may begin. */
+void lookups_go_on(struct session *);
+void lookups_forget(struct session *); /* when the session ends */
+void lookup_cancel(struct request *);
+void lookup_ended(struct request *);
+void on_ping(void *, struct envelope *);
+void on_read(void *, struct envelope *);
+void on_read_copy(void *, struct envelope *);
+void on_list_copy(void *, struct envelope *);
+void on_browsed(void *, struct envelope *);
+void on_stat(void *, struct envelope *);
+void on_list(void *, struct envelope *);
+void on_glob(void *, struct envelope *);
+void on_grep(void *, struct envelope *);
+void on_status(void *, struct envelope *);
+void on_retry_sync(void *, struct envelope *);
+void on_extras(void *, struct envelope *);
+void on_prune(void *, struct envelope *);
+void on_arrange(void *, struct envelope *);
+void on_wait_sync(void *, struct envelope *);
+void on_sought(void *, struct envelope *);
+void on_surveyed(void *, struct envelope *);
+
+#endif

@@ -1,0 +1,205 @@
+/*
+ * sessions - the state of each client's connection.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/reader/reader.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/uri.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { PROTOCOL = 1, SILENT_MS = 4000 };
+
+static struct session *
+find_session(struct router *self, struct view peer)
+{
+    struct session *session;
+
+    HASH_FIND(hh, self->sessions, peer.at, peer.length, session);
+    return session;
+}
+
+/* The session's changes continue, except uploads that still need bytes from the client. */
+void
+session_end(struct router *self, struct session *session)
+{
+    lookups_forget(session);
+    while (session->requests) {
+        struct request *request = session->requests;
+
+        HASH_DELETE(hh_client, session->requests, request);
+        request->session = NULL;
+        request_abandon(request); /* may grant, refuse and free other requests */
+    }
+    answers_drop(self, session);
+    HASH_DEL(self->sessions, session);
+    DL_DELETE(self->by_age, session);
+    free(session->account);
+    free(session->user);
+    free(session);
+}
+
+/* ZeroMQ reports a disconnected peer only when a message is sent to the peer. */
+static bool
+is_there(struct router *self, const struct session *session)
+{
+    const struct message nothing = { .tag = GO };
+
+    return host_reply(self->host, (struct view){ session->peer, session->peer_length }, &nothing,
+               NULL) != REPLY_NEVER;
+}
+
+void
+sessions_probe(struct router *self)
+{
+    uint64_t now = clock_ms();
+    struct session *session, *next;
+
+    DL_FOREACH_SAFE(self->by_age, session, next)
+    {
+        if (now - session->heard_ms < SILENT_MS)
+            return;
+        if (session->requests && !is_there(self, session))
+            session_end(self, session);
+    }
+}
+
+/* Send LEAVING after all answers. The server ignores later requests. */
+void
+sessions_take_leave(struct router *self)
+{
+    const struct session *session;
+
+    DL_FOREACH(self->by_age, session)
+    {
+        const struct message message = { .tag = LEAVING, .leaving = { session->heard_id } };
+
+        if (!session_is_late(session))
+            host_reply(self->host, (struct view){ session->peer, session->peer_length }, &message,
+                NULL);
+    }
+}
+
+/*
+ * An idle session may stay until its slot is needed. Then end a session whose client has
+ * disconnected, however recently. If there is none, end the session with the longest silence.
+ */
+static void
+make_room(struct router *self)
+{
+    struct session *session;
+
+    if (HASH_COUNT(self->sessions) < self->conf->settings.clients_max)
+        return;
+    DL_FOREACH(self->by_age, session)
+    if (!is_there(self, session))
+        break;
+    session_end(self, session ? session : self->by_age);
+}
+
+/* A client that reads no answers may lose the refusals of requests beyond its limit. */
+void
+refuse_peer(struct router *self, struct view peer, uint64_t id, const struct report *report)
+{
+    struct session *session = find_session(self, peer);
+    const struct message answer = {
+        .tag = ANSWER,
+        .answer = { .id = id,
+            .outcome = report->cause == CAUSE_BUSY ? RETRY : REFUSED,
+            .cause = report->cause,
+            .reason = view_of(report->text) },
+    };
+
+    if (session && session->unsent_count < REQUESTS_PER_SESSION)
+        session_say(self, session, &answer, NULL);
+    else
+        host_reply(self->host, peer, &answer, NULL);
+}
+
+static bool
+is_account(struct view name)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct report report;
+
+    if (name.length == 0 || name.length > NAME_BYTES_MAX || name.at[0] == '_')
+        return false;
+    for (size_t i = 0; i < name.length; i++)
+        if (!strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.@-",
+                name.at[i]) ||
+            name.at[i] == '\0')
+            return false;
+    return uri_to_path(view_of("viking://"), name, view_of("default"), path, &report) == DONE &&
+        !view_is(name, ".") && !view_is(name, "..");
+}
+
+static struct session *
+session_new(struct router *self, struct view peer, struct view account, struct view user)
+{
+    struct session *session = memory_new(sizeof *session + peer.length);
+
+    memcpy(session->peer, peer.at, peer.length);
+    session->peer_length = peer.length;
+    session->account = view_dup(account);
+    session->user = view_dup(user);
+    session->heard_ms = clock_ms();
+    session->credit_bytes = self->conf->settings.credit_bytes;
+    HASH_ADD_KEYPTR(hh, self->sessions, session->peer, session->peer_length, session);
+    DL_APPEND(self->by_age, session);
+    return session;
+}
+
+void
+on_greet(void *arg, struct envelope *envelope)
+{
+    const struct message_greet *m = &envelope_message(envelope)->greet;
+    struct view peer = envelope_peer(envelope);
+    struct router *self = arg;
+    struct session *session = find_session(self, peer);
+    struct view account = m->account.length > 0 ? m->account : view_of(self->conf->default_account);
+    struct view user = m->user.length > 0 ? m->user : view_of(self->conf->default_user);
+    struct report report;
+
+    if (m->protocol != PROTOCOL || !is_account(account) || !is_account(user)) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            m->protocol != PROTOCOL
+                ? "this server speaks protocol 1"
+                : "an account or user is letters, digits and _.@-, not beginning with _");
+        refuse_peer(self, peer, 0, &report);
+        return;
+    }
+    if (session)
+        session_end(self, session);
+    make_room(self);
+    host_welcome(self->host, envelope);
+    session_say(self, session_new(self, peer, account, user),
+        &(struct message){
+            .tag = WELCOME,
+            .welcome = { .protocol = PROTOCOL,
+                .server = view_of("knarr/" KNARR_VERSION),
+                .chunk_bytes = CHUNK_BYTES,
+                .credit_bytes = self->conf->settings.credit_bytes },
+        },
+        NULL);
+}
+
+/* A client that sends may also have read answers, so offer the unsent answers again. */
+struct session *
+session_of(struct router *self, struct envelope *envelope)
+{
+    struct session *session = find_session(self, envelope_peer(envelope));
+
+    if (!session)
+        return NULL;
+    session->heard_ms = clock_ms();
+    DL_DELETE(self->by_age, session);
+    DL_APPEND(self->by_age, session);
+    if (session_is_late(session))
+        answers_offer(self, session);
+    return session;
+}

@@ -1,0 +1,132 @@
+/*
+ * tiers - redirected files whose content leaves the primary, or comes back. A stub is the entry
+ * that stays on the primary. A claim is a lock on a path.
+ *
+ *     OFFLOAD ──▶ claim ──granted──▶ COMMIT of a STUB, refused if the file has changed
+ *     a change that builds on a stub ──RECALL──▶ RECALLED ──▶ as if granted now
+ *     OFFLOAD with kept 0 ──▶ claim ──RECALL──▶ RECALLED    the content is elsewhere, not
+ *                                                           encrypted as it should be, or damaged
+ *
+ * Both directions hold the claim on the path, so no client sees a partial file.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "actors/policy/plan.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+/* Every read of a damaged file reports the damage again. */
+static bool
+is_being_mended(const struct router *self, struct view path)
+{
+    for (const struct request *r = self->requests; r; r = r->hh.next)
+        if (r->tag == OFFLOAD && r->is_damaged && view_is(path, r->path))
+            return true;
+    return false;
+}
+
+void
+on_offload(void *arg, struct envelope *envelope)
+{
+    const struct message_offload *m = &envelope_message(envelope)->offload;
+    struct router *self = arg;
+    struct request *r;
+
+    if (m->damaged && is_being_mended(self, m->path))
+        return;
+    r = memory_new(sizeof *r);
+    r->is_damaged = m->damaged;
+    r->router = self;
+    r->number = self->next_number++;
+    r->tag = OFFLOAD;
+    r->path = view_dup(m->path);
+    r->kept = m->kept;
+    if (m->damaged)
+        LOG(WARN, "mending", "path=%s", log_quote(r->path));
+    body_init(&r->body);
+    HASH_ADD(hh, self->requests, number, sizeof r->number, r);
+    change_claim(r);
+}
+
+void
+granted_offload(struct request *r)
+{
+    struct report report;
+    struct entry entry;
+    const bool is_there = look_closely(r->router, r->path, &entry, &report) == DONE;
+
+    if (r->kept == 0 && is_there && recall(r, &entry))
+        return;
+    if (r->kept == 0 || (is_there ? entry.kept != 0 : report.cause != CAUSE_NOT_FOUND)) {
+        request_free(r);
+        return;
+    }
+    if (!is_there || entry.is_directory) /* the journal does not know of this state */
+        entry = (struct entry){ .size = SIZE_UNKNOWN };
+    r->old = entry;
+    r->mode = entry.mode;
+    change_commit(r, STUB, 0);
+}
+
+/* Without this failure, the recall would repeat forever if the journal knows of no redirect. */
+static void
+did_not_come_back(struct request *r)
+{
+    struct report report;
+
+    report_set(&report, RETRY, CAUSE_ELSEWHERE, "its content did not come back");
+    request_failed(r, RETRY, &report);
+}
+
+bool
+recall(struct request *r, const struct entry *old)
+{
+    const bool is_anew = r->tag == OFFLOAD && (old->is_odd || r->is_damaged);
+
+    if (old->kept == 0 && !is_anew)
+        return false;
+    if (r->tag != OFFLOAD) {
+        if (r->kept == old->kept) {
+            did_not_come_back(r);
+            return true;
+        }
+        r->kept = old->kept;
+    }
+    tell_journal(r->router,
+        &(struct message){
+            .tag = RECALL,
+            .recall = { .request = r->number, .path = view_of(r->path), .anew = r->tag == OFFLOAD },
+        },
+        NULL);
+    return true;
+}
+
+void
+on_recalled(void *arg, struct envelope *envelope)
+{
+    const struct message_recalled *m = &envelope_message(envelope)->recalled;
+    struct request *r = request_find(arg, m->request);
+    struct report report = { .cause = m->cause };
+
+    if (!r)
+        return;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    r->is_damaged = false;
+    if (m->outcome == DONE)
+        change_granted(r);
+    else if (r->tag == OFFLOAD)
+        request_free(r);
+    else
+        request_failed(r, m->outcome, &report);
+}
+
+bool
+moves_as_stub(const struct request *r, const struct entry *from)
+{
+    const struct conf *conf = r->router->conf;
+    const struct conf_targets *before, *after;
+
+    return from->kept && plan_redirect(conf, r->path, from->size, &before) &&
+        plan_redirect(conf, r->to, from->size, &after) && before->set == after->set;
+}

@@ -1,0 +1,227 @@
+#include "actors/runtime/curve.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "conf/roster.h"
+
+#include <fcntl.h>
+
+/* czmq returns this text for a certificate without a secret key. */
+static const char no_secret[] = "0000000000000000000000000000000000000000";
+
+static enum outcome
+look_at_secret(const char *directory, struct report *report)
+{
+    char *path = memory_print("%s/server_secret", directory);
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    enum outcome outcome = DONE;
+    struct stat found;
+
+    if (fd < 0 && errno == ENOENT)
+        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "no key for encrypted connections at %.200s; make one with 'knarr keygen "
+            "%.200s/server'",
+            path, directory);
+    else if (fd < 0 || disk->stat(fd, &found) != 0)
+        outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
+    else if (found.st_mode & 077)
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+            "others may read the secret key %.200s; 'chmod 600' it, or make a new one", path);
+    if (fd >= 0)
+        disk->close(fd);
+    free(path);
+    return outcome;
+}
+
+zcert_t *
+curve_load(const char *directory, struct report *report)
+{
+    char *path = memory_print("%s/server", directory);
+    zcert_t *own = NULL;
+
+    if (look_at_secret(directory, report) == DONE) {
+        own = zcert_load(path);
+        if (!own || streq(zcert_secret_txt(own), no_secret)) {
+            zcert_destroy(&own);
+            report_set(report, REFUSED, CAUSE_CONFIG,
+                "%.200s_secret holds no secret key; make one with 'knarr keygen'", path);
+        }
+    }
+    free(path);
+    return own;
+}
+
+enum {
+    DOMAIN_BYTES_MAX = 255, /* libzmq's limit */
+    KIND_BYTES = 1,
+    TOLD_MS = 60000, /* least time between log lines about unknown keys */
+};
+
+/* ---- the porter --------------------------------------------------------------------------- */
+
+/*
+ * libzmq sends the authentication requests of all sockets to one address in the process. So one
+ * thread, the "porter", serves all sockets. A socket's ZAP domain holds the way to refuse and the
+ * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
+ * the connection silently.
+ */
+enum { TELLS = 't', SILENT = 's' };
+
+static struct {
+    pthread_mutex_t mutex;
+    size_t sockets;
+    zactor_t *thread;
+} porter = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+static void
+tell_twins(const struct roster *keys)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct roster_key *key = &keys->keys[i], *twin = roster_twin(keys, i);
+
+        if (twin && (key->is_new || twin->is_new))
+            LOG(WARN, "key_twice", "file=%s other=%s", log_quote(twin->file), log_quote(key->file));
+    }
+}
+
+static void
+roster_free(void **keys)
+{
+    roster_clear(*keys);
+    free(*keys);
+    *keys = NULL;
+}
+
+/* curve_guard() has already logged the duplicate keys that existed at the start. */
+static const struct roster *
+keys_in(zhashx_t *rosters, const char *directory)
+{
+    struct roster *keys = zhashx_lookup(rosters, directory);
+
+    if (keys) {
+        roster_refresh(keys, directory);
+        tell_twins(keys);
+        return keys;
+    }
+    keys = memory_new(sizeof *keys);
+    roster_refresh(keys, directory);
+    zhashx_insert(rosters, directory, keys);
+    return keys;
+}
+
+/* Limit the log rate: a refused peer retries several times per second. */
+static void
+tell_refused(const char *directory, const char *address)
+{
+    static uint64_t quiet_until_ms; /* only the porter's thread uses this variable */
+
+    if (clock_ms() < quiet_until_ms)
+        return;
+    quiet_until_ms = clock_ms() + TOLD_MS;
+    LOG(WARN, "unknown_key", "address=%s directory=%s", log_quote(address), log_quote(directory));
+}
+
+/* ZeroMQ's RFC 27: version, number, domain, address, identity, mechanism, key. */
+static void
+answer(zsock_t *door, zhashx_t *rosters)
+{
+    char *version, *number, *domain, *address, *identity, *mechanism, known[41] = "";
+    const char *directory, *status = "200";
+    zframe_t *key = NULL;
+    bool may_enter = false;
+
+    if (zsock_recv(door, "ssssssf", &version, &number, &domain, &address, &identity, &mechanism,
+            &key) != 0)
+        return;
+    directory = domain + KIND_BYTES;
+    if (streq(mechanism, "CURVE") && key && zframe_size(key) == 32) {
+        zmq_z85_encode(known, zframe_data(key), 32);
+        may_enter = roster_has(keys_in(rosters, directory), known);
+    }
+    if (!may_enter) {
+        status = *domain == SILENT ? "300" : "400";
+        tell_refused(directory, address);
+    }
+    zsock_send(door, "ssssss", "1.0", number, status, may_enter ? "OK" : "No access",
+        may_enter ? known : "", "");
+    freen(version);
+    freen(number);
+    freen(domain);
+    freen(address);
+    freen(identity);
+    freen(mechanism);
+    zframe_destroy(&key);
+}
+
+static void
+porter_main(zsock_t *pipe, void *arg)
+{
+    zsock_t *door = zsock_new(ZMQ_REP);
+    zhashx_t *rosters = zhashx_new();
+    zpoller_t *poller = zpoller_new(pipe, door, NULL);
+    const int port = zsock_bind(door, "inproc://zeromq.zap.01");
+
+    (void) arg;
+    assert(port == 0);
+    zhashx_set_destructor(rosters, roster_free);
+    zsock_signal(pipe, 0);
+    while (zpoller_wait(poller, -1) == door)
+        answer(door, rosters);
+    zpoller_destroy(&poller);
+    zhashx_destroy(&rosters);
+    zsock_destroy(&door);
+}
+
+static void
+porter_count(int sockets)
+{
+    pthread_mutex_lock(&porter.mutex);
+    porter.sockets += (size_t) sockets;
+    if (porter.sockets > 0 && !porter.thread)
+        porter.thread = zactor_new(porter_main, NULL);
+    if (porter.sockets == 0)
+        zactor_destroy(&porter.thread);
+    pthread_mutex_unlock(&porter.mutex);
+}
+
+/* A guard only keeps the porter running while the guard's socket exists. */
+static void
+guard_main(zsock_t *pipe, void *arg)
+{
+    (void) arg;
+    porter_count(+1);
+    zsock_signal(pipe, 0);
+    free(zstr_recv(pipe));
+    porter_count(-1);
+}
+
+enum outcome
+curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
+    struct report *report)
+{
+    zcert_t *own = curve_load(directory, report);
+    char domain[DOMAIN_BYTES_MAX + 1];
+    struct roster keys = { NULL, 0 };
+
+    if (!own)
+        return REFUSED;
+    if (strlen(directory) > DOMAIN_BYTES_MAX - KIND_BYTES) {
+        zcert_destroy(&own);
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s: the path of a directory of keys has at most %d bytes", directory,
+            DOMAIN_BYTES_MAX - KIND_BYTES);
+    }
+    roster_refresh(&keys, directory);
+    tell_twins(&keys);
+    roster_clear(&keys);
+    zcert_apply(own, socket);
+    zcert_destroy(&own);
+    *guard = zactor_new(guard_main, NULL);
+    assert(*guard);
+    snprintf(domain, sizeof domain, "%c%s", is_silent ? SILENT : TELLS, directory);
+    zsock_set_zap_domain(socket, domain);
+    zsock_set_curve_server(socket, 1);
+    return DONE;
+}

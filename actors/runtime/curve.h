@@ -1,0 +1,31 @@
+#ifndef ACTORS_RUNTIME_CURVE_H
+#define ACTORS_RUNTIME_CURVE_H
+
+/*
+ * curve - encrypted connections (ZeroMQ's CURVE) for peers with known keys.
+ *
+ * A directory holds certificates in the format of `knarr keygen` and czmq:
+ *
+ *     server, server_secret    the server's key pair
+ *     laptop, ...              a client's public key: the holder of the secret key may connect
+ *
+ * The directory is checked at each new connection, so adding or removing a client needs no restart.
+ * A duplicate key, as in a copy "laptop~", is logged and harmless. Without a guard, libzmq would
+ * accept any key.
+ */
+
+#include "base/outcome.h"
+
+#include <czmq.h>
+
+/* Load the server's certificate. On failure, returns NULL and a report. */
+zcert_t *curve_load(const char *directory, struct report *);
+
+/*
+ * Call before binding the socket. Destroy the guard (zactor_destroy) after the socket. A refused
+ * peer gets an error, unless `is_silent`.
+ */
+enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
+    struct report *);
+
+#endif

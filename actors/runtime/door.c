@@ -1,0 +1,263 @@
+#include "actors/runtime/door.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <czmq.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <uthash.h>
+
+enum {
+    ENDPOINT_BYTES = 64,
+    PATIENCE_MS = 30000, /* for a connection to be welcomed */
+    LOOK_MS = 1000,      /* interval of the check for that timeout */
+    PARTING_MS = 200,    /* longest wait in door_close() */
+    PARTING_NAP_MS = 5,
+};
+
+/* A connection that is not welcomed yet. */
+struct guest {
+    UT_hash_handle hh; /* by descriptor; oldest first */
+    int descriptor;
+    uint64_t since_ms;
+};
+
+/*
+ * The monitor reports a connection before its first message can be received. So a thread that holds
+ * the lock and has read all events knows every guest that sent a message. The thread never confuses
+ * a guest with an earlier connection that had the same descriptor.
+ */
+struct door {
+    void *socket; /* not owned */
+    pthread_t thread;
+    pthread_mutex_t lock; /* protects the fields below */
+    zsock_t *ear;         /* receives the monitor's events */
+    struct guest *guests;
+    size_t count, most;
+    bool is_full; /* the limit was exceeded and logged */
+    bool is_over;
+};
+
+/*
+ * A monitor event: its number and the descriptor at that time. A second frame names the endpoint.
+ */
+struct event {
+    uint16_t number;
+    int descriptor;
+};
+
+static bool
+hear(struct door *self, struct event *event)
+{
+    zframe_t *frame, *endpoint = NULL;
+    int32_t value = -1;
+    bool is_heard =
+        zsock_events(self->ear) & ZMQ_POLLIN && zsock_recv(self->ear, "ff", &frame, &endpoint) == 0;
+
+    if (!is_heard)
+        return false;
+    *event = (struct event){ 0, -1 };
+    if (frame && zframe_size(frame) == sizeof event->number + sizeof value) {
+        memcpy(&event->number, zframe_data(frame), sizeof event->number);
+        memcpy(&value, zframe_data(frame) + sizeof event->number, sizeof value);
+        event->descriptor = value;
+    }
+    zframe_destroy(&frame);
+    zframe_destroy(&endpoint);
+    return true;
+}
+
+static void
+forget(struct door *self, int descriptor)
+{
+    struct guest *guest;
+
+    HASH_FIND_INT(self->guests, &descriptor, guest);
+    if (guest)
+        HASH_DEL(self->guests, guest);
+    free(guest);
+}
+
+/*
+ * If the peer has disconnected meanwhile, the descriptor may be in use again. For a file,
+ * shutdown() has no effect. A newer connection is shut down in place of the old connection.
+ */
+static void
+on_accepted(struct door *self, int descriptor)
+{
+    struct guest *guest;
+
+    if (++self->count > self->most) {
+        shutdown(descriptor, SHUT_RDWR);
+        if (!self->is_full)
+            LOG(WARN, "connections_refused", "most=%zu", self->most);
+        self->is_full = true;
+        return;
+    }
+    forget(self, descriptor);
+    guest = memory_new(sizeof *guest);
+    guest->descriptor = descriptor;
+    guest->since_ms = clock_ms();
+    HASH_ADD_INT(self->guests, descriptor, guest);
+}
+
+static void
+on_disconnected(struct door *self, int descriptor)
+{
+    forget(self, descriptor);
+    if (self->count > 0)
+        self->count--;
+    if (self->count < self->most)
+        self->is_full = false;
+}
+
+static void
+hear_all(struct door *self)
+{
+    struct event event;
+
+    while (!self->is_over && hear(self, &event)) {
+        if (event.number == ZMQ_EVENT_ACCEPTED)
+            on_accepted(self, event.descriptor);
+        else if (event.number == ZMQ_EVENT_DISCONNECTED)
+            on_disconnected(self, event.descriptor);
+        self->is_over = event.number == ZMQ_EVENT_MONITOR_STOPPED;
+    }
+}
+
+static void
+show_out(struct door *self)
+{
+    size_t count = 0;
+
+    while (self->guests && clock_ms() - self->guests->since_ms >= PATIENCE_MS) {
+        shutdown(self->guests->descriptor, SHUT_RDWR);
+        forget(self, self->guests->descriptor);
+        count++;
+    }
+    if (count > 0)
+        LOG(WARN, "connections_silent", "count=%zu after_ms=%d", count, PATIENCE_MS);
+}
+
+static void *
+thread_main(void *arg)
+{
+    struct door *self = arg;
+    struct pollfd told = { (int) zsock_fd(self->ear), POLLIN, 0 };
+    bool is_over = false, has_guests;
+
+    while (!is_over) {
+        pthread_mutex_lock(&self->lock);
+        hear_all(self);
+        show_out(self);
+        is_over = self->is_over;
+        has_guests = self->guests != NULL;
+        pthread_mutex_unlock(&self->lock);
+        if (!is_over)
+            poll(&told, 1, has_guests ? LOOK_MS : -1);
+    }
+    return NULL;
+}
+
+struct door *
+door_open(void *socket, size_t connections_max)
+{
+    struct door *self = memory_new(sizeof *self);
+    char endpoint[ENDPOINT_BYTES];
+    int failed;
+
+    self->socket = socket;
+    self->most = connections_max;
+    snprintf(endpoint, sizeof endpoint, "inproc://knarr-door/%p", (void *) self);
+    failed = zmq_socket_monitor(socket, endpoint,
+        ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_MONITOR_STOPPED);
+    assert(!failed);
+    self->ear = zsock_new(ZMQ_PAIR);
+    assert(self->ear);
+    zsock_set_rcvhwm(self->ear, 0);
+    failed = zsock_connect(self->ear, "%s", endpoint) || pthread_mutex_init(&self->lock, NULL) ||
+        pthread_create(&self->thread, NULL, thread_main, self);
+    assert(!failed);
+    return self;
+}
+
+void
+door_welcome(struct door *self, int descriptor)
+{
+    pthread_mutex_lock(&self->lock);
+    hear_all(self);
+    forget(self, descriptor);
+    pthread_mutex_unlock(&self->lock);
+}
+
+void
+door_allow(struct door *self, size_t connections_max)
+{
+    pthread_mutex_lock(&self->lock);
+    self->most = connections_max;
+    pthread_mutex_unlock(&self->lock);
+}
+
+static bool
+is_empty(struct door *self)
+{
+    bool nobody;
+
+    pthread_mutex_lock(&self->lock);
+    hear_all(self);
+    nobody = self->count == 0;
+    pthread_mutex_unlock(&self->lock);
+    return nobody;
+}
+
+bool
+door_guard(const char *endpoint)
+{
+    const char *path = endpoint + strlen("ipc://");
+    struct stat found;
+
+    if (strncmp(endpoint, "ipc://", strlen("ipc://")) != 0)
+        return true;
+    if (stat(path, &found) != 0)
+        return false;
+    return (found.st_mode & 077) == 070 || chmod(path, 0600) == 0;
+}
+
+/*
+ * If the last answer and the disconnect reach a client together, libzmq may drop the answer
+ * (ZMQ_IMMEDIATE). So wait briefly before closing.
+ */
+static void
+let_read(struct door *self)
+{
+    const uint64_t until_ms = clock_ms() + PARTING_MS;
+
+    while (!is_empty(self) && clock_ms() < until_ms)
+        poll(NULL, 0, PARTING_NAP_MS);
+}
+
+void
+door_close(struct door **door)
+{
+    struct door *self = *door;
+
+    *door = NULL;
+    if (!self)
+        return;
+    let_read(self);
+    zmq_socket_monitor(self->socket, NULL, 0);
+    pthread_join(self->thread, NULL);
+    while (self->guests)
+        forget(self, self->guests->descriptor);
+    pthread_mutex_destroy(&self->lock);
+    zsock_destroy(&self->ear);
+    free(self);
+}

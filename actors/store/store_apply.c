@@ -1,0 +1,231 @@
+#include "actors/store/store_internal.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <utlist.h>
+
+enum { GATHER_DELAYS = 10 }; /* a change waits at most this many flush_delay_ms for its flush */
+
+void
+apply_free(struct apply *apply)
+{
+    apply->store->unsettled -= !apply->is_recall;
+    if (apply->store->turns)
+        turn_end(apply);
+    held_drop(&apply->held);
+    prune_free(&apply->prune);
+    absence_free(&apply->absence);
+    aside_free(&apply->newer);
+    body_clear(&apply->body);
+    free(apply->path);
+    free(apply->to);
+    free(apply);
+}
+
+/*
+ * Delay the flush until changes stop arriving, but only up to a limit. Each flush makes the file
+ * system commit, and the journal's next sync waits for that commit.
+ */
+static void
+gather(struct store *self)
+{
+    uint64_t now = clock_ms();
+
+    if (self->applied.count == 0)
+        self->flush_late_ms = now + GATHER_DELAYS * self->flush_delay_ms;
+    self->flush_due_ms = now + self->flush_delay_ms;
+    if (self->flush_due_ms > self->flush_late_ms)
+        self->flush_due_ms = self->flush_late_ms;
+}
+
+/* A change that needs a flush is reported after the flush. A lost handle never reports DONE. */
+static void
+tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
+{
+    struct store *self = apply->store;
+    uint64_t attempt = apply->change.seq;
+
+    if (outcome == RETRY)
+        self->watch_ms = 0;
+    if (outcome == DONE && apply->change.as_of > self->highest &&
+        apply->change.as_of < KEPT_MADE_UP)
+        self->highest = apply->change.as_of;
+    if (apply->change.has_left)
+        host_post(self->host, "journal",
+            &(struct message){
+                .tag = LEFT,
+                .left = { view_of(apply->to ? apply->to : apply->path), apply->change.kept },
+            },
+            NULL);
+    if (outcome == DONE && self->is_lost) {
+        tell_applied(self, attempt, RETRY, &self->down);
+    } else if (outcome == DONE && self->number > 0 && !apply->is_logged) {
+        gather(self);
+        seqs_add(&self->applied, attempt);
+    } else {
+        tell_applied(self, attempt, outcome, report);
+    }
+}
+
+void
+apply_end(struct apply *apply, enum outcome outcome, const struct report *report)
+{
+    struct store *self = apply->store;
+
+    if (apply->has_ended)
+        *apply->has_ended = true;
+    fetch_stop(apply);
+    self->reserved -= apply->reserved;
+    DL_DELETE(self->started, apply);
+    self->running--;
+    if (!apply->is_logged) {
+        self->unlogged_running--;
+        self->has_unlogged = true;
+    } else if (outcome != DONE) {
+        intake_hurry(self->intake);
+    }
+    if (apply->is_barrier)
+        self->barrier_runs = false;
+    tell_end(apply, outcome, report);
+    apply_free(apply);
+    applies_advance(self);
+}
+
+static void
+on_change_ended(struct change *change, enum outcome outcome, const struct report *report)
+{
+    struct apply *apply = (struct apply *) change;
+    const bool is_in_conflict = outcome == RETRY && report->cause == CAUSE_CONFLICT;
+
+    if (!is_in_conflict || !change->hash || !fetch_unnamed(apply))
+        apply_end(apply, outcome, report);
+}
+
+static void
+on_consumed(struct change *change, size_t bytes)
+{
+    struct apply *apply = (struct apply *) change;
+
+    held_consume(&apply->held, bytes);
+    if (!apply->held)
+        fetch_more(apply);
+}
+
+/* The hash of the content to fetch. With encryption, the hash does not match the fetched bytes. */
+static const uint8_t *
+hash_of(const struct apply *apply)
+{
+    const struct view hash = body_view(&apply->body);
+    const bool is_of_bytes = !apply->is_inlined && !is_sealing(&apply->store->opened.sealed);
+
+    return is_of_bytes && hash.length == CONTENT_HASH_BYTES ? (const uint8_t *) hash.at : NULL;
+}
+
+struct apply *
+apply_new(struct store *self, const struct message_apply *m, struct body *take)
+{
+    struct apply *apply = memory_new(sizeof *apply);
+    const bool is_sealed = m->kind & BODY_IS_SEALED;
+
+    apply->store = self;
+    apply->path = view_dup(m->path);
+    apply->to = m->to.length > 0 ? view_dup(m->to) : NULL;
+    body_move(&apply->body, take);
+    apply->is_inlined = m->inlined;
+    apply->is_barrier = m->barrier;
+    apply->is_awaited = m->awaited;
+    apply->removes = m->removes;
+    apply->compares = m->compares;
+    apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
+    self->unsettled += !apply->is_recall;
+    apply->change = (struct change){
+        .kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED),
+        .path = apply->path,
+        .to = apply->to,
+        .seq = m->attempt,
+        .size = is_sealed ? body_view(&apply->body).length : m->size,
+        .is_sealed = is_sealed,
+        .mode = (uint32_t) m->mode,
+        .mtime_ns = m->mtime_ns,
+        .kept = m->kept,
+        .as_of = m->seq,
+        .hash = hash_of(apply),
+        .ended = on_change_ended,
+        .consumed = on_consumed,
+    };
+    return apply;
+}
+
+bool
+apply_begin(struct apply *apply)
+{
+    struct store *self = apply->store;
+    bool has_ended = false;
+
+    apply->is_begun = true;
+    apply->has_ended = &has_ended;
+    self->kind->begin(self->backend, &apply->change);
+    if (!has_ended)
+        apply->has_ended = NULL;
+    return !has_ended;
+}
+
+void
+apply_cancel(struct apply *apply)
+{
+    if (apply->is_begun)
+        apply->store->kind->cancel(apply->store->backend, &apply->change);
+    apply->is_begun = false;
+    held_drop(&apply->held);
+}
+
+void
+apply_give(struct apply *apply, struct body *take)
+{
+    const struct view bytes = held_add(&apply->held, take);
+
+    apply->store->kind->write(apply->store->backend, &apply->change, bytes.at, bytes.length);
+}
+
+static void
+start(struct apply *apply)
+{
+    struct store *self = apply->store;
+    enum change_kind kind = apply->change.kind;
+    bool has_content = kind == PUT && apply->is_inlined && apply->change.size > 0;
+
+    DL_APPEND(self->started, apply);
+    self->running++;
+    self->unlogged_running += !apply->is_logged;
+    self->barrier_runs = apply->is_barrier;
+    if (!handle_is_open(self))
+        apply_end(apply, RETRY, &self->down);
+    else if ((unsigned) kind == APPLY_KEEP)
+        keep_start(apply);
+    else if ((unsigned) kind == APPLY_SWEEP)
+        sweep_start(apply);
+    else if ((unsigned) kind == APPLY_NOTE)
+        note_start(apply);
+    else if ((unsigned) kind == APPLY_PRUNE || (kind == PUT && !apply->is_inlined))
+        fetch_start(apply);
+    else if (apply_begin(apply) && has_content)
+        apply_give(apply, &apply->body);
+}
+
+void
+applies_advance(struct store *self)
+{
+    if (self->is_advancing || self->is_lost)
+        return;
+    self->is_advancing = true;
+    while (self->waiting && !self->barrier_runs && !store_is_dropping(self) &&
+        (self->running == 0 || !self->waiting->is_barrier) && fetch_has_room(self, self->waiting) &&
+        intake_admits(self, self->waiting)) {
+        struct apply *apply = self->waiting;
+
+        DL_DELETE(self->waiting, apply);
+        start(apply);
+    }
+    self->is_advancing = false;
+}

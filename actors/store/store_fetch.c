@@ -1,0 +1,352 @@
+/*
+ * Fetch the content of a change from the primary, in its current state.
+ *
+ *     FETCH ──▶ CHUNK  bytes          begin, write, and FETCH the next bytes during the write
+ *                      replaced       begin again with the new file
+ *                      elsewhere      see store_keep.c: this backup may keep the content
+ *                      a directory    make a directory here; its entries stay
+ *                      no file, or a file that this backup excludes:
+ *                                     see actors/store/absence.h
+ *
+ * For a path that a comparison found, the first FETCH asks only for attributes. An equal copy
+ * stays. A different copy is reported to the journal (CONFLICT).
+ *
+ * A change has at most one open FETCH, so every CHUNK for the change answers its last FETCH.
+ */
+
+#include "actors/store/store_internal.h"
+
+#include "actors/policy/plan.h"
+
+#include <stdio.h>
+
+enum {
+    FETCH_TRIES = 16, /* replacements of a file during a fetch; then the path backs off */
+    /* For a slow backend: the limits of fetched bytes in memory, in total and per file. */
+    AT_ONCE_BYTES = 64 << 20,
+    AHEAD_BYTES = 2 << 20,
+    PARTS_AHEAD = 5, /* multipart upload: the parts being sent, and the next part */
+};
+
+void
+tell_fetch(struct apply *apply, const char *path, uint64_t length)
+{
+    struct store *self = apply->store;
+
+    apply->is_fetching = true;
+    host_post(self->host, "reader",
+        &(struct message){
+            .tag = FETCH,
+            .fetch = {
+                .mailbox = view_of(self->name),
+                .attempt = apply->change.seq,
+                .path = view_of(path),
+                .offset = apply->fetched,
+                .length = length,
+                .version = apply->version,
+                .plain = apply->newer != NULL,
+            },
+        },
+        NULL);
+}
+
+void
+fetch_stop(struct apply *apply)
+{
+    struct apply *found;
+
+    HASH_FIND(hh, apply->store->fetching, &apply->change.seq, sizeof apply->change.seq, found);
+    if (found == apply)
+        HASH_DEL(apply->store->fetching, apply);
+}
+
+bool
+apply_is_excluded(const struct apply *apply, const char *path, uint64_t size)
+{
+    const struct store *self = apply->store;
+
+    return self->number > 0 &&
+        plan_rule(self->conf, (unsigned) self->number - 1, path, size) != NULL;
+}
+
+/* ---- paths that the primary does not have ---------------------------------------------- */
+
+static void
+ask_primary(void *context, const char *path)
+{
+    tell_fetch(context, path, 0);
+}
+
+static void
+on_absence_ended(void *context, enum outcome outcome, const struct report *report)
+{
+    apply_end(context, outcome, report);
+}
+
+static void
+on_extra(void *context, const char *path, const struct entry *entry)
+{
+    const struct apply *apply = context;
+    const struct store *self = apply->store;
+
+    host_post(self->host, "journal",
+        &(struct message){ .tag = EXTRA,
+            .extra = { .store = self->number,
+                .attempt = apply->change.seq,
+                .path = view_of(path),
+                .is_directory = entry->is_directory,
+                .size = entry->size } },
+        NULL);
+}
+
+/* The path is gone on the primary, or is excluded from this backup. */
+static void
+begin_absence(struct apply *apply, bool removes)
+{
+    apply->absence = absence_new(apply->store->kind, apply->store->backend, apply->path,
+        apply->change.seq, removes, apply->is_barrier,
+        &(struct prune_caller){ .context = apply,
+            .ask = ask_primary,
+            .extra = on_extra,
+            .ended = on_absence_ended });
+    absence_begin(apply->absence);
+}
+
+static void
+on_prune_ended(void *context, enum outcome outcome, const struct report *report)
+{
+    struct apply *apply = context;
+
+    if (outcome == DONE && prune_found_nothing(apply->prune))
+        begin_absence(apply, apply->removes);
+    else
+        apply_end(apply, outcome, report);
+}
+
+static void
+on_passed(void *context, const char *path, bool is_directory, const struct report *report)
+{
+    const struct apply *apply = context;
+    const struct store *self = apply->store;
+
+    host_post(self->host, "journal",
+        &(struct message){ .tag = PASSED,
+            .passed = { .store = self->number,
+                .attempt = apply->change.seq,
+                .path = view_of(path),
+                .is_directory = is_directory,
+                .reason = view_of(report->text) } },
+        NULL);
+}
+
+static void
+begin_prune(struct apply *apply)
+{
+    apply->prune = prune_new(apply->store->kind, apply->store->backend, apply->path,
+        apply->change.seq, apply->removes, body_view(&apply->body),
+        &(struct prune_caller){ .context = apply,
+            .ask = ask_primary,
+            .passed = on_passed,
+            .extra = on_extra,
+            .ended = on_prune_ended });
+    prune_begin(apply->prune);
+}
+
+/* The bytes that the change keeps in memory until the backend has consumed them. */
+static uint64_t
+needed_for(const struct apply *apply)
+{
+    const struct bucket *bucket = apply->store->opened.bucket;
+    const uint64_t most = bucket ? PARTS_AHEAD * bucket->part_bytes : AHEAD_BYTES;
+
+    return apply->change.size < most ? apply->change.size : most;
+}
+
+void
+fetch_start(struct apply *apply)
+{
+    HASH_ADD(hh, apply->store->fetching, change.seq, sizeof apply->change.seq, apply);
+    apply->reserved = needed_for(apply);
+    apply->store->reserved += apply->reserved;
+    if ((unsigned) apply->change.kind == APPLY_PRUNE)
+        begin_prune(apply);
+    else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
+        tell_fetch(apply, apply->path, 0); /* only the attributes are needed */
+    else
+        tell_fetch(apply, apply->path, UINT64_MAX);
+}
+
+/* ---- content ---------------------------------------------------------------------------- */
+
+void
+fetch_anew(struct apply *apply)
+{
+    apply->fetched = 0;
+    apply->version = 0;
+    apply->is_sated = false;
+    tell_fetch(apply, apply->path, UINT64_MAX);
+}
+
+bool
+fetch_unnamed(struct apply *apply)
+{
+    struct apply *found;
+
+    HASH_FIND(hh, apply->store->fetching, &apply->change.seq, sizeof apply->change.seq, found);
+    if (found)
+        return false; /* the content is incomplete, so the hash is not the cause */
+    if (apply->has_ended)
+        *apply->has_ended = true;
+    apply->has_ended = NULL;
+    apply->is_begun = false;
+    apply->change.hash = NULL;
+    apply_cancel(apply);
+    HASH_ADD(hh, apply->store->fetching, change.seq, sizeof apply->change.seq, apply);
+    fetch_anew(apply);
+    return true;
+}
+
+void
+fetch_more(struct apply *apply)
+{
+    if (apply->is_sated)
+        tell_fetch(apply, apply->path, UINT64_MAX);
+    apply->is_sated = false;
+}
+
+bool
+fetch_has_room(const struct store *self, const struct apply *apply)
+{
+    return apply->is_inlined || apply->change.kind != PUT || (self->kind->traits & ENDS_AT_ONCE) ||
+        self->reserved == 0 || self->reserved + needed_for(apply) <= AT_ONCE_BYTES;
+}
+
+/* The file was replaced during the fetch: begin again with the new file. */
+static void
+fetch_again(struct apply *apply, const struct report *report)
+{
+    apply_cancel(apply);
+    apply->change.hash = NULL;
+    if (++apply->tries < FETCH_TRIES)
+        fetch_anew(apply);
+    else
+        apply_end(apply, RETRY, report);
+}
+
+static void
+begin_directory(struct apply *apply, uint32_t mode)
+{
+    fetch_stop(apply);
+    apply->change.kind = MKDIR;
+    apply->change.mode = mode;
+    apply_begin(apply);
+}
+
+static void
+fetch_failed(struct apply *apply, const struct message_chunk *m, const struct report *report)
+{
+    if (m->cause == CAUSE_CONFLICT || (m->outcome == REFUSED && apply->is_begun)) {
+        fetch_again(apply, report);
+    } else if (m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY) {
+        begin_absence(apply, apply->removes);
+    } else if (m->cause == CAUSE_IS_A_DIRECTORY) {
+        begin_directory(apply, (uint32_t) m->mode);
+    } else {
+        apply_cancel(apply);
+        apply_end(apply, m->outcome, report);
+    }
+}
+
+/* The total size of the bytes as they arrive, encrypted or plain. */
+static uint64_t
+size_of(const struct message_chunk *m)
+{
+    return m->sealed_size ? m->sealed_size : m->size;
+}
+
+/* false: the change has ended, by a refusal, or as an empty file of a kind that ends at once. */
+static bool
+fetch_begins(struct apply *apply, const struct message_chunk *m)
+{
+    apply->version = m->version;
+    if (apply->change.size != m->size)
+        apply->change.hash = NULL; /* the file has changed */
+    apply->change.size = size_of(m);
+    apply->change.is_sealed = m->sealed_size > 0;
+    apply->change.mode = (uint32_t) m->mode;
+    apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
+    return apply_begin(apply);
+}
+
+static void
+take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body)
+{
+    size_t length = body_view(body).length;
+    struct report report;
+
+    if (!apply->is_begun && apply_is_excluded(apply, apply->path, m->size)) {
+        begin_absence(apply, true); /* excluded, although the primary has the file */
+        return;
+    }
+    if (!apply->is_begun && m->kept && !apply->has_none_kept && apply->store->number > 0) {
+        keep_link(apply, m);
+        return;
+    }
+    if (!apply->is_begun && !fetch_begins(apply, m))
+        return;
+    if (apply->change.size == 0) { /* no bytes to write: the change ends later */
+        fetch_stop(apply);
+        return;
+    }
+    if (length == 0 || m->offset != apply->fetched) {
+        report_set(&report, RETRY, CAUSE_BUSY, "%s became another while it was read", apply->path);
+        fetch_again(apply, &report);
+        return;
+    }
+    apply->fetched += length;
+    if (apply->fetched >= size_of(m))
+        fetch_stop(apply);
+    else if (apply->held)
+        apply->is_sated = true;
+    else
+        tell_fetch(apply, apply->path, UINT64_MAX); /* read ahead during the write */
+    apply_give(apply, body);
+}
+
+/* An excluded file counts as missing, but a comparison leaves an existing copy in place. */
+static void
+hear_for_prune(struct apply *apply, const struct message_chunk *m, struct report *report)
+{
+    const char *path = prune_asked(apply->prune);
+    enum outcome outcome = m->outcome;
+
+    if (outcome == DONE && apply->removes && apply_is_excluded(apply, path, m->size))
+        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s is excluded", path);
+    prune_heard(apply->prune, outcome, report);
+}
+
+void
+fetch_heard(struct store *self, struct envelope *envelope)
+{
+    const struct message_chunk *m = &envelope_message(envelope)->chunk;
+    struct report report = { .cause = m->cause };
+    struct apply *apply;
+
+    HASH_FIND(hh, self->fetching, &m->attempt, sizeof m->attempt, apply);
+    if (!apply)
+        return; /* the change failed while the CHUNK was in transit */
+    apply->is_fetching = false;
+    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
+    if (apply->newer)
+        aside_heard(apply, m, envelope_body(envelope), &report);
+    else if (apply->compares)
+        compare_heard(apply, m, &report);
+    else if (apply->absence)
+        absence_heard(apply->absence, m->outcome, &report, (uint32_t) m->mode);
+    else if (apply->prune)
+        hear_for_prune(apply, m, &report);
+    else if (m->outcome != DONE)
+        fetch_failed(apply, m, &report);
+    else
+        take_bytes(apply, m, envelope_body(envelope));
+}

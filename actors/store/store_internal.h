@@ -1,0 +1,201 @@
+#ifndef ACTORS_STORE_STORE_INTERNAL_H
+#define ACTORS_STORE_STORE_INTERNAL_H
+
+/*
+ * store_internal - shared by the files of the store.
+ *
+ *     store.c         messages and flushes
+ *     store_turns.c   orders the changes of a slow primary
+ *     store_apply.c   one change: waiting, running, ended
+ *     store_fetch.c   fetches the current content from the primary
+ *     store_compare.c checks whether a copy is already equal
+ *     store_aside.c   gives a newer version on the backup a second name
+ *     store_intake.c  logs a change first if a client waits for the change
+ *     store_keep.c    content that this backup keeps instead of the primary
+ *     store_sweep.c   removes kept content that is no longer needed
+ *     store_handle.c  the backend's handle: opened, given up, opened again
+ *     store_place.c   checks that the place belongs to this backup
+ */
+
+#include "actors/runtime/held.h"
+#include "actors/store/absence.h"
+#include "actors/store/intake.h"
+#include "actors/store/prune.h"
+#include "actors/store/staging.h"
+#include "actors/store/store.h"
+#include "base/claims.h"
+
+#include <uthash.h>
+
+struct apply {
+    struct change change; /* first: the backend hands back a pointer to it */
+    struct store *store;
+    struct claim claim; /* locks the paths; only with `turns`, like the next two */
+    uint64_t heard;     /* position in the order of arrival */
+    struct apply *alive_prev, *alive_next;
+    struct apply *prev, *next; /* in `asking`, `waiting`, then `started` */
+    UT_hash_handle hh;         /* in `fetching`, by change.seq */
+    char *path, *to;
+    struct body body; /* inlined content */
+    bool is_inlined, is_barrier, is_begun;
+    bool is_sated; /* fetch more only after the earlier bytes are consumed */
+    bool is_awaited, is_logged;
+    bool removes, compares;  /* as in APPLY */
+    bool is_recall;          /* a recall to the primary: not recorded, so no flush waits for it */
+    bool is_fetching;        /* waits for the reader; else, if not begun, for the backend */
+    bool *has_ended;         /* set if the change ends while begin() runs; else NULL */
+    struct prune *prune;     /* APPLY_PRUNE, else NULL */
+    struct absence *absence; /* the primary does not have the path */
+    struct newer *newer;     /* store_aside.c, else NULL */
+    struct lookup lookup;    /* APPLY_KEEP, APPLY_NOTE */
+    struct change link;      /* links content that is already kept here */
+    char kept[KEPT_PATH_BYTES];
+    bool has_none_kept;
+    struct held *held;
+    uint64_t fetched; /* bytes received */
+    uint64_t version; /* of the file being fetched */
+    unsigned tries;
+    uint64_t reserved; /* the most bytes in memory while the change runs */
+};
+
+struct seqs {
+    uint64_t *at;
+    size_t count, room;
+};
+
+struct store {
+    struct host *host;
+    uint64_t number;
+    char name[STORE_NAME_BYTES];
+    const struct backend_kind *kind;
+    struct backend *backend;     /* NULL: not open yet, see `down` */
+    struct stagings *stagings;   /* only for the primary, else NULL */
+    struct loan *loan;           /* likewise */
+    struct backend_args opened;  /* owns its strings */
+    struct known_places *places; /* an owned copy; NULL: accept any place */
+    const struct backend_kind *primary_kind;
+    struct backend_args primary; /* for lookups on the primary */
+    struct marker *marker;       /* the place's marker, as last written; NULL: not judged yet */
+    struct marking *marking;     /* the read or write of the marker in progress, or NULL */
+    uint64_t marking_next_ms;    /* the earliest time for the next marker */
+    uint64_t checking_ms;        /* the time to read the marker again, even without a change */
+    uint64_t marked_seq;         /* the highest change, according to the marker at the place */
+    uint64_t highest;            /* the highest seq applied at the place */
+
+    struct report down; /* why the handle is missing or not trusted */
+    uint64_t open_next_ms;
+    uint64_t watch_ms; /* the time to check the path of a backup's place again; 0: now */
+    bool is_ahead;     /* the primary was set back: only clients that name the backup may read */
+    bool is_lost;      /* a flush failed: changes through this handle are uncertain */
+
+    struct intake *intake;   /* the backup's log, if any, while open; else NULL */
+    size_t unlogged_running; /* running changes that are not logged */
+    bool has_unlogged;       /* unlogged changes have ended and are not flushed */
+
+    struct claims *turns;       /* path locks of a slow primary; else NULL */
+    struct apply *alive;        /* with `turns`: unfinished changes, in order of arrival */
+    struct apply *asking;       /* changes that wait for their turn */
+    struct flush_turn *flushes; /* flushes that wait for changes in `alive` */
+    uint64_t heard;
+    struct apply *waiting; /* not begun: after a barrier, or to be logged first */
+    struct apply *started;
+    struct apply *fetching; /* started changes that fetch */
+    uint64_t reserved;      /* bytes reserved by all started changes */
+    size_t running;
+    size_t unsettled; /* changes received and not ended: a flush waits for them */
+    bool barrier_runs;
+    bool is_advancing;
+
+    uint64_t flush_delay_ms, flush_items;
+    const struct conf *conf;
+    bool has_replica;
+
+    struct seqs applied;    /* not yet durable */
+    struct seqs flushing;   /* changes covered by the running flush */
+    uint64_t flush_due_ms;  /* flush time, unless another change comes */
+    uint64_t flush_late_ms; /* the latest flush time */
+    struct seqs tickets, tickets_flushing;
+    bool is_flushing;
+    struct flush flush;
+};
+
+/* A stopping backup drops changes that have not begun. The changes stay pending. */
+bool store_is_dropping(const struct store *);
+void tell_applied(struct store *, uint64_t attempt, enum outcome, const struct report *);
+void seqs_add(struct seqs *, uint64_t seq);
+void store_flush(struct store *); /* flush applied changes; no flush may be running */
+
+/* store_turns.c: only for a store with `turns`, except turns_open */
+void turns_open(struct store *);
+void turn_ask(struct apply *); /* the change moves to `waiting` when its turn comes */
+void turn_ask_flush(struct store *, uint64_t ticket);
+void turn_end(struct apply *);
+void turns_close(struct store *); /* drops the changes that wait for a turn */
+
+/* store_apply.c */
+struct apply *apply_new(struct store *, const struct message_apply *, struct body *take);
+void apply_free(struct apply *);
+/* Begin the change in the backend. false: the change has ended and is freed. */
+bool apply_begin(struct apply *);
+void apply_cancel(struct apply *); /* cancel if begun; the change may begin again */
+/* Give bytes to the backend, and keep the bytes until they are consumed. */
+void apply_give(struct apply *, struct body *take);
+void apply_end(struct apply *, enum outcome, const struct report *);
+/* Begin the waiting changes that are no longer blocked. */
+void applies_advance(struct store *);
+
+/* store_fetch.c */
+void fetch_start(struct apply *); /* a PUT without its content, or a prune */
+void fetch_stop(struct apply *);
+void tell_fetch(struct apply *, const char *path, uint64_t length);
+void fetch_anew(struct apply *); /* from the first byte */
+/* Like fetch_anew, after the backend has found a wrong hash. false: the content was incomplete. */
+bool fetch_unnamed(struct apply *);
+void fetch_more(struct apply *); /* all fetched bytes are consumed */
+bool fetch_has_room(const struct store *, const struct apply *); /* for one more change */
+void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
+
+/* A policy excludes the file from this backup. */
+bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
+
+/* store_compare.c */
+void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
+void compare_differs(struct apply *); /* end the comparison: the journal has the file copied */
+
+/* store_aside.c */
+void aside_start(struct apply *); /* apply.lookup has found a newer file */
+void aside_heard(struct apply *, const struct message_chunk *, struct body *take,
+    const struct report *);
+void aside_free(struct newer **);
+
+/* store_keep.c */
+void keep_start(struct apply *); /* an APPLY_KEEP */
+void note_start(struct apply *); /* an APPLY_NOTE */
+/* Link kept content to the path. If this backup does not keep the content, fetch the content. */
+void keep_link(struct apply *, const struct message_chunk *);
+
+/* store_sweep.c */
+void sweep_start(struct apply *); /* an APPLY_SWEEP */
+
+/* store_intake.c */
+bool intake_admits(const struct store *, const struct apply *); /* the change may begin */
+void intake_work(struct store *); /* the mailbox is empty: log or flush for waiting changes */
+void intake_stop(struct store *); /* before the handle is closed */
+
+/* store_place.c */
+/* Call before the handle is opened. Fails if the place does not belong to this backup. */
+enum outcome place_check(struct store *, struct report *);
+/* Does the path still lead to the open directory? If not, `down` has the reason. */
+bool place_is_there(struct store *);
+/* Check the marker, and write the highest applied change there: when due, and at the end. */
+void place_tend_marker(struct store *, bool is_last);
+uint64_t place_marker_due_ms(const struct store *); /* in clock_ms(); UINT64_MAX: never */
+void place_forget_marking(struct store *);          /* when the handle is closed */
+
+/* store_handle.c */
+enum outcome handle_open(struct store *, struct report *);
+bool handle_is_open(struct store *);      /* periodically tries to open the handle */
+void handle_tell_reached(struct store *); /* tell the journal if the place opens, or why not */
+void handle_give_up(struct store *);      /* answer all changes and open the handle again */
+
+#endif

@@ -1,0 +1,148 @@
+#include "actors/worker/hub.h"
+
+#include "actors/runtime/curve.h"
+#include "actors/worker/hub_internal.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <openssl/crypto.h>
+#include <sys/stat.h>
+
+enum {
+    TICK_MS = 250,
+    AT_ONCE = 1000, /* messages */
+    WORKERS_MAX = 256,
+    FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
+    HANDSHAKE_MS = 5000,
+};
+
+/* Handle a limited number of messages, so a busy peer cannot starve the remaining peers. */
+static void
+hear_some(struct hub *self)
+{
+    struct envelope *envelope;
+    struct parcel parcel;
+    int got;
+
+    for (unsigned i = 0; i < AT_ONCE; i++) {
+        got = message_receive(zsock_resolve(self->handles), true, &envelope);
+        if (got == 0)
+            break;
+        if (got > 0)
+            handle_hear(self, &envelope);
+        envelope_close(&envelope);
+    }
+    for (unsigned i = 0; i < AT_ONCE; i++) {
+        got = parcel_receive(zsock_resolve(self->workers), true, &parcel);
+        if (got == 0)
+            break;
+        if (got < 0)
+            continue;
+        session_hear(self, &parcel);
+        parcel_clear(&parcel);
+    }
+}
+
+static void
+thread_main(zsock_t *pipe, void *arg)
+{
+    struct hub *self = arg;
+    zmq_pollitem_t items[] = {
+        { zsock_resolve(pipe), -1, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self->handles), -1, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self->workers), -1, ZMQ_POLLIN, 0 },
+    };
+
+    outlet_open(&self->journal, "journal");
+    zsock_signal(pipe, 0);
+    while (!(items[0].revents & ZMQ_POLLIN)) {
+        zmq_poll(items, 3, sessions_pump(self, TICK_MS));
+        hear_some(self);
+        sessions_tick(self);
+        handles_tick(self);
+    }
+    sessions_free(self);
+    handles_free(self);
+    outlet_close(&self->journal);
+    OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
+}
+
+/* ---- start and stop ------------------------------------------------------------------------- */
+
+static enum outcome
+listen_at(struct hub *self, const char *endpoint, struct report *report)
+{
+    zsock_t *socket = self->workers;
+
+    if (self->curve_dir && curve_guard(socket, self->curve_dir, true, &self->guard, report) != DONE)
+        return REFUSED;
+    zsock_set_maxmsgsize(socket, FRAME_MAX);
+    zsock_set_handshake_ivl(socket, HANDSHAKE_MS);
+    zsock_set_sndhwm(socket, 0); /* the handles limit the data under way */
+    zsock_set_router_mandatory(socket, 1);
+    zsock_set_ipv6(socket, 1);
+    self->door = door_open(zsock_resolve(socket), WORKERS_MAX);
+    if (zsock_bind(socket, "%s", endpoint) >= 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
+        endpoint, zmq_strerror(errno));
+}
+
+/* Only the owner may connect: the socket gives full access to the backups. */
+static void
+serve_others(struct hub *self, const char *endpoint)
+{
+    const char *path = strstr(endpoint, "://") + 3;
+
+    if (zsock_bind(self->handles, "%s", endpoint) < 0 || chmod(path, 0600) != 0)
+        LOG(WARN, "hub_not_shared", "endpoint=%s reason=%s", endpoint,
+            log_quote(zmq_strerror(errno)));
+}
+
+struct hub *
+hub_open(const struct hub_args *args, struct report *report)
+{
+    struct hub *self = memory_new(sizeof *self);
+    int failed;
+
+    keys_begin(self, args->curve_dir);
+    self->all_vacant_until_ms = clock_ms() + VACANT_MS;
+    self->handles = zsock_new(ZMQ_ROUTER);
+    self->workers = zsock_new(ZMQ_ROUTER);
+    assert(self->handles && self->workers);
+    zsock_set_sndhwm(self->handles, 0);
+    zsock_set_rcvhwm(self->handles, 0);
+    zsock_set_router_mandatory(self->handles, 1);
+    failed = zsock_bind(self->handles, HUB_ENDPOINT);
+    assert(!failed);
+    (void) failed;
+    if (args->own_endpoint)
+        serve_others(self, args->own_endpoint);
+    if (listen_at(self, args->endpoint, report) == DONE) {
+        self->thread = zactor_new(thread_main, self);
+        assert(self->thread);
+    } else {
+        hub_close(&self);
+    }
+    return self;
+}
+
+void
+hub_close(struct hub **hub)
+{
+    struct hub *self = *hub;
+
+    *hub = NULL;
+    if (!self)
+        return;
+    zactor_destroy(&self->thread);
+    door_close(&self->door);
+    zsock_destroy(&self->workers);
+    zsock_destroy(&self->handles);
+    zactor_destroy(&self->guard);
+    keys_end(self);
+    free(self);
+}

@@ -1,0 +1,43 @@
+#ifndef ACTORS_WORKER_HUB_H
+#define ACTORS_WORKER_HUB_H
+
+/*
+ * hub - accepts workers, and carries messages between workers and handles.
+ *
+ *     handle (actors/worker/remote.h) ──MOUNT, requests──▶ hub ══link══▶ worker
+ *                              ◀──answers, LOST────     ◀════════
+ *
+ * The hub does not interpret requests.  A session survives a broken connection, and handles notice
+ * no interruption.  After some seconds of silence the hub evicts the worker, and sends LOST to the
+ * handles.  A backup has one worker at a time.
+ *
+ * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then serve
+ * only the backup after which its key file is named.
+ */
+
+#include "base/outcome.h"
+
+#include <stddef.h>
+
+#define HUB_ENDPOINT "inproc://knarr-hub"
+
+struct hub;
+
+struct hub_args {
+    const char *endpoint;  /* "tcp://0.0.0.0:1935" */
+    const char *curve_dir; /* or NULL */
+    /* "ipc://...": lets further programs of the same user reach the workers; or NULL. */
+    const char *own_endpoint;
+};
+
+/* The hub listens when the call returns. */
+struct hub *hub_open(const struct hub_args *, struct report *);
+/*
+ * Set the order of the backups in ov.conf.  If two backups have the same key, the first backup gets
+ * the key.  May be called while the hub runs.
+ */
+void hub_know(struct hub *, const char *const *backups, size_t count);
+/* Close all handles first. */
+void hub_close(struct hub **);
+
+#endif

@@ -1,0 +1,109 @@
+#ifndef ACTORS_WORKER_HUB_INTERNAL_H
+#define ACTORS_WORKER_HUB_INTERNAL_H
+
+/*
+ * hub_internal - shared declarations of the hub.
+ *
+ *     hub.c           the loop
+ *     hub_handle.c    channels of handles
+ *     hub_session.c   sessions of workers
+ *     hub_keys.c      keys, and the backup of each key
+ */
+
+#include "actors/runtime/door.h"
+#include "actors/runtime/mailbox.h"
+#include "actors/worker/hub.h"
+#include "conf/roster.h"
+#include "transport/link.h"
+
+#include <czmq.h>
+
+/* A worker's session, which may span several connections. */
+struct session {
+    struct session *prev, *next;
+    struct link link;
+    struct body peer;
+    char *backup;
+    char *key; /* the worker's public key; NULL without keys */
+    uint64_t instance, heard_ms, beat_ms;
+    uint64_t arrived, arrived_ms; /* last seen value of link.arrived, and since when */
+    bool has_rival;               /* a second worker was refused and logged */
+};
+
+/* A request that waits for a worker. */
+struct held {
+    struct held *prev, *next;
+    struct envelope *envelope;
+};
+
+/* A handle's MOUNT. */
+struct mount {
+    struct mount *prev, *next;
+    struct body peer;
+    char *backup;
+    uint64_t channel;
+    struct session *session; /* NULL: waits for a worker, or is lost */
+    bool is_lost;
+    bool is_beside; /* the handle is in a separate process */
+    struct held *held;
+};
+
+/* A backup whose worker has just ended.  A successor may be starting. */
+struct vacancy {
+    struct vacancy *prev, *next;
+    uint64_t until_ms;
+    char backup[];
+};
+
+struct hub {
+    zactor_t *thread;
+    zsock_t *workers, *handles;
+    struct outlet journal; /* gets RETURNED; unconnected if no server runs */
+    zactor_t *guard;
+    struct door *door;
+    char *curve_dir;
+    struct roster keys; /* contents of curve_dir */
+    uint64_t keys_ms;   /* time of the next refresh */
+    char **order;       /* names of backups, in the order of ov.conf */
+    size_t order_count;
+    pthread_mutex_t order_mutex;
+    uint64_t next_channel;
+    uint64_t all_vacant_until_ms; /* deadline for workers of the previous server */
+    struct vacancy *vacancies;
+    unsigned strays; /* stray messages since the last tick */
+    struct session *sessions;
+    struct mount *mounts;
+    uint64_t look_ms; /* next check for killed programs */
+};
+
+/* hub_handle.c */
+void handle_hear(struct hub *, struct envelope **);
+void handle_answer(struct hub *, const struct session *, struct parcel *);
+void handles_serve(struct hub *, struct session *); /* send the held requests */
+void handles_lose(struct hub *, const struct session *, const char *reason);
+void handles_tick(struct hub *); /* fail mounts that get no worker */
+void handles_free(struct hub *);
+
+/* hub_session.c */
+struct session *session_for(const struct hub *, const char *backup); /* or NULL */
+void session_hear(struct hub *, struct parcel *);
+/* True if a worker may connect soon.  Requests then wait instead of failing. */
+bool is_vacant(const struct hub *, const char *backup);
+void sessions_free(struct hub *);
+void sessions_tick(struct hub *);
+/* Send data that waited for bandwidth.  Returns the time until the next call, at most timeout_ms. */
+int sessions_pump(struct hub *, int timeout_ms);
+
+enum { REASON_BYTES = 512 };
+
+/* hub_keys.c */
+void keys_begin(struct hub *, const char *directory);
+void keys_end(struct hub *);
+/* True if the key (may be NULL) is valid for the backup; else sets the reason. */
+bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
+/* Why the backup has no worker. */
+void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
+
+enum { VACANT_MS = 1500 };
+
+#endif

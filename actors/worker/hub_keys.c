@@ -1,0 +1,130 @@
+/*
+ * Workers and their keys: which key is valid for which backup.
+ */
+#include "actors/worker/hub_internal.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+
+enum { FRESH_MS = 200 }; /* the keys of each worker are checked every second */
+
+static void
+forget_order(struct hub *self)
+{
+    while (self->order_count > 0)
+        free(self->order[--self->order_count]);
+}
+
+void
+hub_know(struct hub *self, const char *const *backups, size_t count)
+{
+    pthread_mutex_lock(&self->order_mutex);
+    forget_order(self);
+    self->order = memory_resize(self->order, (count + 1) * sizeof *self->order);
+    for (size_t i = 0; i < count; i++)
+        self->order[i] = memory_copy(backups[i], strlen(backups[i]));
+    self->order_count = count;
+    pthread_mutex_unlock(&self->order_mutex);
+}
+
+void
+keys_begin(struct hub *self, const char *directory)
+{
+    pthread_mutex_init(&self->order_mutex, NULL);
+    self->curve_dir = directory ? memory_copy(directory, strlen(directory)) : NULL;
+}
+
+void
+keys_end(struct hub *self)
+{
+    forget_order(self);
+    free(self->order);
+    roster_clear(&self->keys);
+    free(self->curve_dir);
+    pthread_mutex_destroy(&self->order_mutex);
+}
+
+static const struct roster *
+keys_now(struct hub *self)
+{
+    if (self->curve_dir && clock_ms() >= self->keys_ms) {
+        roster_refresh(&self->keys, self->curve_dir);
+        self->keys_ms = clock_ms() + FRESH_MS;
+    }
+    return &self->keys;
+}
+
+static const struct roster_key *
+find(const struct roster *keys, const char *backup, const char *text)
+{
+    for (size_t i = 0; i < keys->count; i++)
+        if (streq(keys->keys[i].backup, backup) && streq(keys->keys[i].text, text))
+            return &keys->keys[i];
+    return NULL;
+}
+
+/* A file with the same key, of a backup that is earlier in ov.conf; or NULL. */
+static const struct roster_key *
+find_first(struct hub *self, const struct roster *keys, const struct roster_key *key)
+{
+    const struct roster_key *first = NULL;
+    bool is_known = false;
+
+    pthread_mutex_lock(&self->order_mutex);
+    for (size_t i = 0; i < self->order_count && !is_known; i++) {
+        is_known = streq(self->order[i], key->backup);
+        if (!is_known && !first)
+            first = find(keys, self->order[i], key->text);
+    }
+    pthread_mutex_unlock(&self->order_mutex);
+    return is_known ? first : NULL;
+}
+
+static void
+explain(const struct roster_key *key, const struct roster_key *first, char reason[REASON_BYTES])
+{
+    snprintf(reason, REASON_BYTES,
+        "%.180s holds the same key as %.180s, so only '%.60s' has it; make another key with 'knarr "
+        "keygen'",
+        key->file, first->file, first->backup);
+}
+
+bool
+keys_allow(struct hub *self, const char *text, const char *backup, char reason[REASON_BYTES])
+{
+    const struct roster *keys = keys_now(self);
+    const struct roster_key *key, *first;
+
+    snprintf(reason, REASON_BYTES, "its key is not that backup's");
+    if (!self->curve_dir)
+        return true;
+    key = text ? find(keys, backup, text) : NULL;
+    first = key ? find_first(self, keys, key) : NULL;
+    if (first)
+        explain(key, first, reason);
+    return key && !first;
+}
+
+/* With one key of its own, the backup only waits for a worker. */
+void
+keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
+{
+    const struct roster *keys = keys_now(self);
+
+    snprintf(reason, REASON_BYTES, "no worker has connected");
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct roster_key *key = &keys->keys[i], *first = NULL;
+
+        if (!streq(key->backup, backup))
+            continue;
+        first = find_first(self, keys, key);
+        if (first) {
+            explain(key, first, reason);
+            continue;
+        }
+        snprintf(reason, REASON_BYTES, "no worker has connected");
+        return;
+    }
+}

@@ -1,0 +1,387 @@
+/*
+ * Sessions of workers: admission, heartbeats and eviction.
+ */
+#include "actors/worker/hub_internal.h"
+
+#include "actors/worker/lease.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <openssl/rand.h>
+#include <utlist.h>
+
+enum {
+    PROTOCOL = 3,
+    BEAT_MS = 1000,
+    SILENT_MS = 2500,     /* after this silence, a second worker may take over */
+    KEPT_MAX = 256 << 20, /* unacknowledged bytes for a worker */
+    DEAF_MS = 10000,
+    STRAYS_MAX = 100, /* answered in one tick */
+};
+
+struct session *
+session_for(const struct hub *self, const char *backup)
+{
+    struct session *session;
+
+    DL_FOREACH(self->sessions, session)
+    {
+        if (strcmp(session->backup, backup) == 0)
+            break;
+    }
+    return session;
+}
+
+bool
+is_vacant(const struct hub *self, const char *backup)
+{
+    const struct vacancy *vacancy;
+
+    DL_FOREACH(self->vacancies, vacancy)
+    {
+        if (strcmp(vacancy->backup, backup) == 0)
+            return true;
+    }
+    return clock_ms() < self->all_vacant_until_ms;
+}
+
+static void
+add_vacancy(struct hub *self, const char *backup)
+{
+    struct vacancy *vacancy = memory_new(sizeof *vacancy + strlen(backup) + 1);
+
+    memcpy(vacancy->backup, backup, strlen(backup));
+    vacancy->until_ms = clock_ms() + VACANT_MS;
+    DL_APPEND(self->vacancies, vacancy);
+}
+
+static void
+vacancy_free(struct hub *self, struct vacancy *vacancy)
+{
+    DL_DELETE(self->vacancies, vacancy);
+    free(vacancy);
+}
+
+static void
+session_free(struct hub *self, struct session *session)
+{
+    DL_DELETE(self->sessions, session);
+    link_end(&session->link);
+    body_clear(&session->peer);
+    free(session->backup);
+    free(session->key);
+    free(session);
+}
+
+static void
+session_end(struct hub *self, struct session *session, const char *reason)
+{
+    LOG(WARN, "worker_lost", "backup=%s reason=%s", session->backup, log_quote(reason));
+    handles_lose(self, session, reason);
+    session_free(self, session);
+}
+
+/* A libzmq property of the connection; or NULL. */
+static const char *
+property_of(const struct parcel *parcel, const char *name)
+{
+    struct body *header = (struct body *) (uintptr_t) &parcel->header;
+
+    return zmq_msg_gets(&header->frame, name);
+}
+
+/* The public key of the connection.  libzmq has verified that the peer has the secret key. */
+static const char *
+key_of(const struct parcel *parcel)
+{
+    return property_of(parcel, "User-Id");
+}
+
+/* Key and address tell the operator later which key belongs to which machine. */
+static void
+log_joined(const struct session *session, const struct parcel *parcel, struct view program)
+{
+    const char *address = property_of(parcel, "Peer-Address");
+    char *name = view_dup(program);
+
+    LOG(INFO, "worker_joined", "backup=%s program=%s address=%s key=%s", session->backup,
+        log_quote(name), log_quote(address ? address : ""),
+        log_quote(session->key ? session->key : ""));
+    free(name);
+}
+
+static void
+answer_hail(struct hub *self, const struct parcel *parcel, const struct session *session,
+    const char *reason)
+{
+    link_hail(zsock_resolve(self->workers), &parcel->peer,
+        &(struct message){
+            .tag = ADMIT,
+            .admit = { .protocol = PROTOCOL,
+                .session = session ? session->link.session : 0,
+                .heard = session ? session->link.heard : 0,
+                .reason = view_of(reason) },
+        });
+}
+
+static uint64_t
+draw(void)
+{
+    uint64_t number = 0;
+
+    while (number == 0)
+        if (RAND_bytes((unsigned char *) &number, sizeof number) != 1)
+            memory_exhausted();
+    return number;
+}
+
+static void
+session_new(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
+{
+    struct session *session = memory_new(sizeof *session);
+
+    session->backup = view_dup(m->backup);
+    session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
+    session->instance = m->instance;
+    session->heard_ms = session->arrived_ms = clock_ms();
+    body_share(&session->peer, &parcel->peer);
+    link_begin(&session->link, draw(), m->packs, m->rate);
+    DL_APPEND(self->sessions, session);
+    log_joined(session, parcel, m->program);
+    answer_hail(self, parcel, session, "");
+    handles_serve(self, session);
+    message_send(zsock_resolve(outlet_socket(&self->journal)), view_of(""),
+        &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
+}
+
+static void
+session_resume(struct hub *self, const struct parcel *parcel, struct session *session,
+    uint64_t heard)
+{
+    body_clear(&session->peer);
+    body_share(&session->peer, &parcel->peer);
+    session->heard_ms = clock_ms();
+    LOG(INFO, "worker_resumed", "backup=%s", session->backup);
+    answer_hail(self, parcel, session, "");
+    link_resume(&session->link, zsock_resolve(self->workers), &session->peer, heard);
+}
+
+/* Connected, and heard recently.  A frozen worker passes for up to SILENT_MS. */
+static bool
+is_there(struct hub *self, struct session *session)
+{
+    return clock_ms() < session->heard_ms + SILENT_MS &&
+        link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
+}
+
+/* Log once for each session: the second worker tries again twice a second. */
+static void
+log_rival(struct session *session, const struct parcel *parcel)
+{
+    const char *address = property_of(parcel, "Peer-Address");
+
+    if (session->has_rival)
+        return;
+    session->has_rival = true;
+    LOG(WARN, "second_worker", "backup=%s address=%s", session->backup,
+        log_quote(address ? address : ""));
+}
+
+/* Why the server cannot use a worker of this kind; or NULL. */
+static const char *
+refusal(const struct message_hail *m)
+{
+    if (m->protocol != PROTOCOL)
+        return "the server speaks another version of the protocol";
+    if (m->shares && !m->holds) /* an older worker with the backend "s3" */
+        return "a worker cannot have a bucket: configure the bucket at the server";
+    return NULL;
+}
+
+/*
+ * True for a stale HAIL: the worker sent the HAIL on a dead connection, before its current session
+ * began.  A worker that really wants a new session closes its connection first.
+ */
+static bool
+came_late(struct hub *self, const struct parcel *parcel, struct session *session,
+    const struct message_hail *m)
+{
+    if (m->session) /* a worker never returns to an earlier session */
+        return session->link.heard > 0;
+    return !view_equal(body_view(&session->peer), body_view(&parcel->peer)) &&
+        is_there(self, session);
+}
+
+/* A connection has at most one session; else a single peer could open any number of sessions. */
+static bool
+has_session(const struct hub *self, const struct parcel *parcel)
+{
+    const struct session *session;
+
+    DL_FOREACH(self->sessions, session)
+    {
+        if (view_equal(body_view(&session->peer), body_view(&parcel->peer)))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * A new session ends the older session of the backup.  But a worker that still answers keeps the
+ * backup; else two workers would evict each other for ever.
+ */
+static void
+admit(struct hub *self, const struct parcel *parcel, struct session *older,
+    const struct message_hail *m)
+{
+    const bool is_same = older && older->instance == m->instance;
+
+    if (is_same && older->link.session == m->session) {
+        door_welcome(self->door, parcel->connection);
+        session_resume(self, parcel, older, m->heard);
+    } else if (older && !is_same && is_there(self, older)) {
+        log_rival(older, parcel);
+        answer_hail(self, parcel, NULL, "another worker has this backup");
+    } else if (!has_session(self, parcel) && !(is_same && came_late(self, parcel, older, m))) {
+        door_welcome(self->door, parcel->connection);
+        if (older)
+            session_end(self, older, is_same ? "it began anew" : "another one has come");
+        session_new(self, parcel, m);
+    }
+}
+
+static void
+on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
+{
+    char *backup = view_dup(m->backup);
+    const char *reason = refusal(m);
+    char why[REASON_BYTES];
+
+    if (!keys_allow(self, key_of(parcel), backup, why))
+        LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
+    else if (reason)
+        answer_hail(self, parcel, NULL, reason);
+    else
+        admit(self, parcel, session_for(self, backup), m);
+    free(backup);
+}
+
+/* The session with the id, if the parcel came on the session's current connection. */
+static struct session *
+session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
+{
+    struct session *session;
+
+    DL_FOREACH(self->sessions, session)
+    {
+        if (session->link.session == id &&
+            view_equal(body_view(&session->peer), body_view(&parcel->peer)))
+            break;
+    }
+    return session;
+}
+
+static void
+on_farewell(struct hub *self, const struct parcel *parcel, const struct message_farewell *m)
+{
+    struct session *session = session_of(self, parcel, m->session);
+
+    if (!session)
+        return;
+    add_vacancy(self, session->backup);
+    session_end(self, session, "it ended");
+}
+
+void
+session_hear(struct hub *self, struct parcel *parcel)
+{
+    struct session *session = parcel->session ? session_of(self, parcel, parcel->session) : NULL;
+    struct envelope *envelope;
+    enum arrival arrival;
+
+    if (!parcel->session) {
+        envelope = parcel_open(parcel);
+        if (envelope && envelope_message(envelope)->tag == HAIL)
+            on_hail(self, parcel, &envelope_message(envelope)->hail);
+        else if (envelope && envelope_message(envelope)->tag == FAREWELL)
+            on_farewell(self, parcel, &envelope_message(envelope)->farewell);
+        envelope_close(&envelope);
+        return;
+    }
+    arrival = session ? link_hear(&session->link, parcel) : OUT_OF_ORDER;
+    if (arrival == OUT_OF_ORDER && self->strays++ < STRAYS_MAX)
+        link_hail(zsock_resolve(self->workers), &parcel->peer,
+            &(struct message){ .tag = ASTRAY, .astray = { parcel->session } });
+    if (session)
+        session->heard_ms = clock_ms();
+    if (arrival == GARBLED) {
+        session_end(self, session, "what the worker says makes no sense");
+        return;
+    }
+    if (arrival == ARRIVED)
+        handle_answer(self, session, parcel);
+    if (session && link_owes(&session->link))
+        link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
+}
+
+int
+sessions_pump(struct hub *self, int timeout_ms)
+{
+    struct session *session;
+
+    DL_FOREACH(self->sessions, session)
+    {
+        const int wait_ms = link_pump(&session->link, zsock_resolve(self->workers), &session->peer);
+
+        if (wait_ms >= 0 && wait_ms < timeout_ms)
+            timeout_ms = wait_ms;
+    }
+    return timeout_ms;
+}
+
+/* Evict a worker with a large backlog only without progress: an eviction repeats the whole backlog. */
+static bool
+is_deaf(struct session *session, uint64_t now_ms)
+{
+    if (session->link.arrived != session->arrived || session->link.kept_bytes <= KEPT_MAX) {
+        session->arrived = session->link.arrived;
+        session->arrived_ms = now_ms;
+    }
+    return now_ms >= session->arrived_ms + DEAF_MS;
+}
+
+void
+sessions_tick(struct hub *self)
+{
+    const uint64_t now = clock_ms();
+    struct session *session, *next;
+    char why[REASON_BYTES];
+
+    DL_FOREACH_SAFE(self->sessions, session, next)
+    {
+        if (now < session->beat_ms + BEAT_MS)
+            continue;
+        session->beat_ms = now;
+        if (now >= session->heard_ms + LOST_MS)
+            session_end(self, session, "the worker does not answer");
+        else if (is_deaf(session, now))
+            session_end(self, session, "the worker does not say what it has heard");
+        else if (!keys_allow(self, session->key, session->backup, why))
+            session_end(self, session, "its key was revoked");
+        else /* a disconnected worker may be reconnecting */
+            link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
+    }
+    self->strays = 0;
+    while (self->vacancies && now >= self->vacancies->until_ms)
+        vacancy_free(self, self->vacancies);
+}
+
+void
+sessions_free(struct hub *self)
+{
+    while (self->sessions)
+        session_free(self, self->sessions);
+    while (self->vacancies)
+        vacancy_free(self, self->vacancies);
+}

@@ -1,0 +1,161 @@
+/*
+ * Executes the server's changes, and writes their content as the content arrives.
+ */
+#include "actors/worker/worker_internal.h"
+
+#include <string.h>
+
+static void
+on_changed(struct change *change, enum outcome outcome, const struct report *report)
+{
+    job_tell_ended((struct job *) change, outcome, report);
+}
+
+static void
+on_consumed(struct change *change, size_t bytes)
+{
+    struct job *job = (struct job *) change;
+
+    if (job->tells_taken)
+        worker_say(job->mount->worker, job->mount->channel,
+            &(struct message){ .tag = FAR_TAKEN, .far_taken = { job->ticket, bytes } }, NULL);
+    held_consume(&job->held, bytes);
+}
+
+static void
+give(struct job *job, struct body *take)
+{
+    const struct view bytes = held_add(&job->held, take);
+
+    put_note(job, bytes);
+    kind_of(job->mount)->write(job->mount->backend, &job->change, bytes.at, bytes.length);
+}
+
+static void
+begin_change(struct mount *mount, const struct message_far_change *m, struct body *body)
+{
+    struct job *job = job_new(mount, FAR_CHANGE, m->ticket, m->path, m->to);
+    bool has_ended = false;
+
+    job->change = (struct change){ .kind = (enum change_kind) m->kind,
+        .path = job->path,
+        .to = m->to.length > 0 ? job->to : NULL,
+        .seq = ++mount->worker->changes,
+        .size = m->size,
+        .expected = m->expected,
+        .mode = (uint32_t) m->mode,
+        .mtime_ns = m->mtime_ns,
+        .clear = m->clear,
+        .is_aside = m->aside,
+        .as_of = m->as_of,
+        .hash = m->hash.length == sizeof job->hash ? job->hash : NULL,
+        .ended = on_changed,
+        .consumed = on_consumed };
+    if (job->change.hash)
+        memcpy(job->hash, m->hash.at, sizeof job->hash);
+    if (!mount->is_up || m->kind >= STUB) {
+        on_changed(&job->change, RETRY, &mount->down);
+        return;
+    }
+    job->has_ended = &has_ended;
+    kind_of(mount)->begin(mount->backend, &job->change);
+    if (!has_ended && m->kind == PUT && link_resumes(m->size))
+        put_tell_has(job);
+    if (!has_ended && body_view(body).length > 0)
+        give(job, body);
+    if (!has_ended)
+        job->has_ended = NULL;
+}
+
+static void
+on_change(struct mount *mount, const struct message_far_change *m, struct body *body)
+{
+    const bool may_resume = mount->is_up && m->kind == PUT && mount->left_ms > 0;
+    struct job *job = may_resume ? put_resume(mount, m) : NULL;
+
+    if (job)
+        put_tell_has(job);
+    else
+        begin_change(mount, m, body);
+}
+
+/* NULL if the PUT has already failed: its bytes or its cancel may still arrive. */
+static struct job *
+put_of(const struct mount *mount, uint64_t ticket)
+{
+    struct job *job;
+
+    HASH_FIND(hh, mount->jobs, &ticket, sizeof ticket, job);
+    return job && job->tag == FAR_CHANGE && job->change.kind == PUT ? job : NULL;
+}
+
+static void
+on_bytes(struct mount *mount, const struct message_far_bytes *m, struct body *body)
+{
+    struct job *job = put_of(mount, m->ticket);
+    bool has_ended = false;
+
+    if (!job)
+        return;
+    job->tells_taken = true;
+    job->has_ended = &has_ended;
+    if (body_view(body).length > 0)
+        give(job, body);
+    if (!has_ended && m->last)
+        kind_of(mount)->finish(mount->backend, &job->change);
+    if (!has_ended)
+        job->has_ended = NULL;
+}
+
+void
+change_cancel(struct job *job)
+{
+    kind_of(job->mount)->cancel(job->mount->backend, &job->change);
+    job_free(job);
+}
+
+static void
+cancel(struct mount *mount, uint64_t ticket)
+{
+    struct job *job = put_of(mount, ticket);
+
+    if (job)
+        change_cancel(job);
+}
+
+/* ---- flushes ---------------------------------------------------------------------------------- */
+
+static void
+on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
+{
+    struct job *job = (struct job *) flush;
+
+    job->mount->is_unsure = job->mount->is_unsure || outcome != DONE;
+    job_tell_ended(job, outcome, report);
+}
+
+static void
+on_flush(struct mount *mount, uint64_t ticket)
+{
+    const struct view none = { "", 0 };
+    struct job *job = job_new(mount, FAR_FLUSH, ticket, none, none);
+
+    job->flush.ended = on_flushed;
+    if (mount->is_up)
+        kind_of(mount)->flush(mount->backend, &job->flush);
+    else
+        on_flushed(&job->flush, RETRY, &mount->down);
+}
+
+void
+change_hear(struct mount *mount, const struct message *message, struct body *body)
+{
+    if (message->tag == FAR_CHANGE)
+        on_change(mount, &message->far_change, body);
+    else if (message->tag == FAR_BYTES)
+        on_bytes(mount, &message->far_bytes, body);
+    else if (message->tag == FAR_FLUSH)
+        on_flush(mount, message->far_flush.ticket);
+    else
+        cancel(mount, message->far_cancel.ticket);
+}

@@ -1,0 +1,312 @@
+/*
+ * The connection to the server.  A separate thread sends heartbeats, also while the disk is slow.
+ *
+ *     server ══ link ══ line ──orders──▶ place (worker.c)
+ *                            ◀─answers──
+ *
+ * Every message from the server renews the lease.  After LEASE_MS of silence the session ends: the
+ * server may have evicted the worker, and a successor may have the backup.
+ */
+#include "actors/worker/lease.h"
+#include "actors/worker/worker_internal.h"
+
+#include "base/clock.h"
+#include "base/fault.h"
+#include "base/log.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <openssl/crypto.h>
+
+enum {
+    PROTOCOL = 3,
+    BEAT_MS = 1000,
+    QUIET_MS = 2000, /* then reconnect, because TCP retries ever more slowly */
+    AGAIN_MS = 500,
+    COMPLAIN_MS = 60000,
+    LINGER_MS = 500,
+    FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
+    HANDSHAKE_MS = 4000, /* six round trips */
+};
+
+struct line {
+    const struct worker_args *args;
+    struct lease *lease;
+    uint64_t instance;
+    zsock_t *server; /* or NULL */
+    zsock_t *place;
+    struct link link;
+    uint64_t heard_ms;   /* last message from the server; clock_awake_ms() */
+    uint64_t dialled_ms; /* last connect; clock_awake_ms() */
+    uint64_t beat_ms, dial_ms;
+    uint64_t complain_ms; /* earliest time to log the next refusal */
+    bool is_admitted;     /* on the current connection; false: HAIL has no answer yet */
+};
+
+/* ---- the session --------------------------------------------------------------------------- */
+
+static void
+hang_up(struct line *self)
+{
+    zsock_destroy(&self->server);
+    self->is_admitted = false;
+    if (self->dial_ms < clock_ms() + AGAIN_MS)
+        self->dial_ms = clock_ms() + AGAIN_MS;
+}
+
+/* Stop executing the requests of the session. */
+static void
+forget_session(struct line *self)
+{
+    atomic_store(&self->lease->session, 0);
+    link_end(&self->link);
+}
+
+/*
+ * False if the lease has expired; keep_alive() then ends the session.  After a freeze, a received
+ * message may be older than the eviction.
+ */
+static bool
+renew_lease(struct line *self)
+{
+    const uint64_t now_ms = clock_awake_ms();
+
+    if (self->link.session && now_ms >= self->heard_ms + LEASE_MS)
+        return false;
+    self->heard_ms = now_ms;
+    atomic_store(&self->lease->until_ms, now_ms + LEASE_MS);
+    return true;
+}
+
+static void
+hail(struct line *self)
+{
+    self->is_admitted = false;
+    link_hail(zsock_resolve(self->server), NULL,
+        &(struct message){
+            .tag = HAIL,
+            .hail = { .protocol = PROTOCOL,
+                .program = view_of("knarr-worker " KNARR_VERSION),
+                .backup = view_of(self->args->backup),
+                .instance = self->instance,
+                .session = self->link.session,
+                .heard = self->link.heard,
+                .holds = true,
+                .packs = self->args->packs,
+                .rate = self->args->rate },
+        });
+}
+
+static void
+set_keys(struct line *self)
+{
+    zcert_t *own = self->args->key ? zcert_load(self->args->key) : NULL;
+    zcert_t *theirs = self->args->server_key ? zcert_load(self->args->server_key) : NULL;
+
+    if (own && theirs) {
+        zcert_apply(own, self->server);
+        zsock_set_curve_serverkey(self->server, zcert_public_txt(theirs));
+    }
+    zcert_destroy(&own);
+    zcert_destroy(&theirs);
+}
+
+static void
+dial(struct line *self)
+{
+    self->server = zsock_new(ZMQ_DEALER);
+    assert(self->server);
+    zsock_set_linger(self->server, 0);
+    zsock_set_sndhwm(self->server, 0);
+    zsock_set_maxmsgsize(self->server, FRAME_MAX);
+    zsock_set_handshake_ivl(self->server, HANDSHAKE_MS);
+    zsock_set_ipv6(self->server, 1);
+    set_keys(self);
+    self->dialled_ms = clock_awake_ms();
+    if (zsock_connect(self->server, "%s", self->args->server) == 0)
+        hail(self);
+    else
+        hang_up(self);
+}
+
+/* ---- messages from the server --------------------------------------------------------------- */
+
+static void
+on_admit(struct line *self, const struct message_admit *m)
+{
+    const bool is_same = m->session == self->link.session;
+
+    if (m->session == 0 && clock_ms() >= self->complain_ms) {
+        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->args->server, VIEW(m->reason));
+        self->complain_ms = clock_ms() + COMPLAIN_MS;
+    }
+    if (!is_same || m->session == 0)
+        forget_session(self);
+    if (m->session == 0) {
+        hang_up(self);
+        return;
+    }
+    self->is_admitted = true;
+    self->complain_ms = 0;
+    if (is_same) {
+        link_resume(&self->link, zsock_resolve(self->server), NULL, m->heard);
+        return;
+    }
+    link_begin(&self->link, m->session, self->args->packs, self->args->rate);
+    atomic_store(&self->lease->session, m->session);
+    LOG(INFO, "admitted", "server=%s backup=%s", self->args->server, self->args->backup);
+}
+
+/* ASTRAY does not renew the lease: the server may have evicted the worker long ago. */
+static void
+hear_control(struct line *self, struct parcel *parcel)
+{
+    struct envelope *envelope = parcel_open(parcel);
+    const struct message *message = envelope ? envelope_message(envelope) : NULL;
+
+    if (message && message->tag == ADMIT && renew_lease(self) && !self->is_admitted)
+        on_admit(self, &message->admit);
+    else if (message && message->tag == ASTRAY && self->is_admitted &&
+        message->astray.session == self->link.session)
+        hail(self);
+    envelope_close(&envelope);
+}
+
+static void
+pass_order(struct line *self, struct parcel *parcel)
+{
+    const struct passage passage = { self->link.session, parcel->channel };
+    struct envelope *envelope = parcel_open(parcel);
+
+    if (envelope)
+        message_send(zsock_resolve(self->place),
+            (struct view){ (const char *) &passage, sizeof passage }, envelope_message(envelope),
+            envelope_body(envelope));
+    envelope_close(&envelope);
+}
+
+static void
+hear(struct line *self, struct parcel *parcel)
+{
+    enum arrival arrival;
+
+    fault_point("heard");
+    if (parcel->session == 0) {
+        hear_control(self, parcel);
+        return;
+    }
+    if (!renew_lease(self))
+        return;
+    if (!self->is_admitted || parcel->session != self->link.session)
+        return;
+    arrival = link_hear(&self->link, parcel);
+    if (arrival == ARRIVED)
+        pass_order(self, parcel);
+    else if (arrival == OUT_OF_ORDER)
+        hail(self);
+    else if (arrival == GARBLED)
+        forget_session(self);
+}
+
+/* ---- the loop --------------------------------------------------------------------------------- */
+
+static void
+hear_server(struct line *self)
+{
+    const uint64_t end_ms = clock_ms() + BEAT_MS / 4;
+    struct parcel parcel;
+    int got = 1;
+
+    while (self->server && clock_ms() < end_ms &&
+        (got = parcel_receive(zsock_resolve(self->server), false, &parcel))) {
+        if (got < 0)
+            continue;
+        hear(self, &parcel);
+        parcel_clear(&parcel);
+    }
+}
+
+static void
+pass_answers(struct line *self)
+{
+    struct envelope *envelope;
+    struct passage passage;
+    int got;
+
+    while ((got = message_receive(zsock_resolve(self->place), true, &envelope)) != 0) {
+        assert(got > 0);
+        memcpy(&passage, envelope_peer(envelope).at, sizeof passage);
+        if (passage.session == self->link.session)
+            link_say(&self->link, self->is_admitted ? zsock_resolve(self->server) : NULL, NULL,
+                passage.channel, envelope_message(envelope), envelope_body(envelope));
+        envelope_close(&envelope);
+    }
+}
+
+static void
+keep_alive(struct line *self)
+{
+    const uint64_t now = clock_ms(), awake_ms = clock_awake_ms();
+    const uint64_t silent_ms = awake_ms - self->heard_ms;
+    const uint64_t patience_ms = self->is_admitted ? QUIET_MS : HANDSHAKE_MS;
+
+    if (self->server && silent_ms >= patience_ms && awake_ms >= self->dialled_ms + patience_ms)
+        hang_up(self);
+    if (self->link.session && silent_ms >= LEASE_MS) {
+        LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
+        forget_session(self);
+        hang_up(self); /* an ADMIT for the old session may still be on the connection */
+    }
+    if (!self->server && now >= self->dial_ms)
+        dial(self);
+    if (self->is_admitted && (now >= self->beat_ms + BEAT_MS || link_owes(&self->link))) {
+        self->beat_ms = now;
+        link_beat(&self->link, zsock_resolve(self->server), NULL);
+    }
+}
+
+/* Send data that waited for bandwidth.  Returns the time until the next call. */
+static int
+send_more(struct line *self)
+{
+    const int wait_ms =
+        self->is_admitted ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
+
+    return wait_ms >= 0 && wait_ms < BEAT_MS / 4 ? wait_ms : BEAT_MS / 4;
+}
+
+static void
+say_farewell(struct line *self)
+{
+    if (!self->is_admitted)
+        return;
+    link_hail(zsock_resolve(self->server), NULL,
+        &(struct message){ .tag = FAREWELL, .farewell = { .session = self->link.session } });
+    zsock_set_linger(self->server, LINGER_MS);
+}
+
+void
+line_main(zsock_t *pipe, void *arg)
+{
+    const struct line_args *args = arg;
+    struct line self = { .args = args->worker,
+        .lease = args->lease,
+        .instance = args->instance,
+        .place = args->place };
+    zmq_pollitem_t items[] = { { zsock_resolve(pipe), -1, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self.place), -1, ZMQ_POLLIN, 0 }, { NULL, -1, ZMQ_POLLIN, 0 } };
+
+    zsock_signal(pipe, 0);
+    while (!(items[0].revents & ZMQ_POLLIN)) {
+        keep_alive(&self); /* first: after a freeze, received requests are stale */
+        hear_server(&self);
+        pass_answers(&self);
+        items[2].socket = self.server ? zsock_resolve(self.server) : NULL;
+        zmq_poll(items, self.server ? 3 : 2, send_more(&self));
+    }
+    pass_answers(&self);
+    say_farewell(&self);
+    link_end(&self.link);
+    zsock_destroy(&self.server);
+    OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
+}

@@ -1,0 +1,272 @@
+/*
+ * local - files in a directory of this machine.
+ *
+ * A file is written under a temporary name beside the target and then renamed over the target. So
+ * the file appears complete or not at all. Changes are not synced individually: flush() is one
+ * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
+ * another file system mounted below the root is refused with an explanation.
+ *
+ * After a failed syncfs, the kernel may have dropped the unwritten data, and will not report the
+ * error again. So after a failed flush, every change since the last good flush must be applied
+ * again, through a new handle. The old handle keeps failing with the same report and does not trust
+ * a second syncfs: the handle cannot know whether the caller has repeated every change.
+ *
+ * A new handle starts dirty. A killed process may have left unflushed changes, and the next process
+ * finds these changes done and counts them as applied.
+ */
+#include "backends/local/local_internal.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+enum { PLACE_BYTES = 512 }; /* for a longer path, the report suggests no command */
+
+#define OTHERS_NS (3600 * UINT64_C(1000000000)) /* longest change by another process */
+
+enum outcome
+local_failed(struct backend *self, int error, const char *act, const char *path,
+    struct report *report)
+{
+    char at[PLACE_BYTES];
+
+    snprintf(at, sizeof at, "%s%s", self->place, path);
+    return report_errno_at(report, error, at, "%s: cannot %s %s in %.150s", self->name, act,
+        path_excerpt(path).text, self->place);
+}
+
+static int
+open_place(const char *place)
+{
+    return disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+}
+
+/* A disk that was removed and mounted again is a different directory with the same path. */
+static bool
+is_at_its_path(const struct backend *self)
+{
+    const int fd = open_place(self->place);
+    struct stat ours, found;
+    bool is_same;
+
+    if (fd < 0)
+        return false;
+    is_same = disk->stat(self->root, &ours) == 0 && disk->stat(fd, &found) == 0 &&
+        ours.st_dev == found.st_dev && ours.st_ino == found.st_ino;
+    disk->close(fd);
+    return is_same;
+}
+
+enum outcome
+local_not_made(struct backend *self, int error, const char *act, const char *path,
+    struct report *report)
+{
+    const enum outcome outcome = local_explain(self, path, report);
+
+    return outcome != DONE ? outcome : local_failed(self, error, act, path, report);
+}
+
+static enum outcome
+lose(struct backend *self, const struct report *report)
+{
+    self->is_lost = true;
+    self->loss = *report;
+    return RETRY;
+}
+
+enum outcome
+local_explain(struct backend *self, const char *path, struct report *report)
+{
+    if (!is_at_its_path(self)) {
+        report_set(report, RETRY, CAUSE_IO,
+            "%s: cannot write in %.150s: the directory was removed, or its disk is gone",
+            self->name, self->place);
+        return lose(self, report);
+    }
+    if (!names_are_possible(self, path))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH,
+            "%s: cannot keep %s: the file system of %.150s has no such names", self->name,
+            path_excerpt(path).text, self->place);
+    return DONE;
+}
+
+/* Create every missing directory of the path, from the top. */
+static int
+make_place(const char *place)
+{
+    char *path = memory_copy(place, strlen(place));
+    int result = 0;
+
+    for (char *at = path + 1; result == 0; at++) {
+        const char kept = *at;
+
+        if (kept != '/' && kept != '\0')
+            continue;
+        *at = '\0';
+        if (disk->mkdirat(AT_FDCWD, path, PARENT_MODE) != 0 && errno != EEXIST)
+            result = -1;
+        *at = kept;
+        if (kept == '\0')
+            break;
+    }
+    free(path);
+    return result;
+}
+
+static enum outcome
+open_root(struct backend *self, const struct backend_args *args, struct report *report)
+{
+    struct stat found;
+
+    self->root = open_place(self->place);
+    if (self->root < 0 && errno == ENOENT && !args->is_reader && make_place(self->place) == 0)
+        self->root = open_place(self->place);
+    self->top->fd = self->root;
+    if (self->root < 0 || disk->stat(self->root, &found) != 0) {
+        const int error = errno;
+        char at[PLACE_BYTES];
+
+        snprintf(at, sizeof at, "%s/", self->place);
+        return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
+            self->name, self->place);
+    }
+    self->device = found.st_dev;
+    keeps_find(&self->keeps, self->root, args);
+    return DONE;
+}
+
+static struct backend *
+backend_new(const struct backend_args *args)
+{
+    struct backend *self = memory_new(sizeof *self);
+
+    self->name = memory_copy(args->name, strlen(args->name));
+    self->place = memory_copy(args->place, strlen(args->place));
+    self->is_careless = args->is_careless;
+    self->keeps_flushed = args->keeps_flushed && !args->is_careless;
+    self->top = memory_new(sizeof *self->top + 1);
+    self->top->references = 1;
+    self->top->fd = -1;
+    self->top->mode_asked = MODE_UNKNOWN;
+    self->is_dirty = true;
+    self->aside_ns = clock_wall_ns();
+    if (!args->is_trial) /* a trial sweeps no asides: a server may be using them */
+        self->swept_ns = self->aside_ns - (args->is_shared ? OTHERS_NS : 0);
+    return self;
+}
+
+static void
+local_close(struct backend **backend)
+{
+    struct backend *self = *backend;
+
+    if (!self)
+        return;
+    parents_forget(self);
+    parent_release(&self->top);
+    list_forget(&self->snapshot);
+    free(self->names);
+    free(self->name);
+    free(self->place);
+    free(self);
+    *backend = NULL;
+}
+
+static enum outcome
+local_open(struct backend **backend, const struct backend_args *args, struct report *report)
+{
+    struct backend *self;
+    enum outcome outcome;
+
+    if (!args->place || !args->place[0])
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%s: no directory is given", args->name);
+    self = backend_new(args);
+    outcome = open_root(self, args, report);
+    if (outcome != DONE) {
+        local_close(&self);
+        return outcome;
+    }
+    if (!args->is_reader)
+        asides_sweep(self);
+    *backend = self;
+    return DONE;
+}
+
+static void
+local_flush(struct backend *self, struct flush *flush)
+{
+    const struct report fine = { .cause = CAUSE_NONE };
+    struct report report;
+
+    if (self->is_lost) {
+        flush->ended(flush, RETRY, &self->loss);
+        return;
+    }
+    if (self->is_careless || !self->is_dirty) {
+        flush->ended(flush, DONE, &fine);
+        return;
+    }
+    if (self->has_lent)
+        parents_forget(self); /* restore the modes before the sync */
+    if (disk->syncfs(self->root) != 0) {
+        report_set(&report, RETRY, CAUSE_IO,
+            "%s: what changed since the last flush may not be on the disk of %.150s: %s",
+            self->name, self->place, strerror(errno));
+        lose(self, &report);
+        flush->ended(flush, RETRY, &self->loss);
+        return;
+    }
+    self->is_dirty = false;
+    flush->ended(flush, DONE, &fine);
+}
+
+static bool
+local_is_sound(struct backend *self, struct report *report)
+{
+    if (self->is_lost)
+        *report = self->loss;
+    return !self->is_lost;
+}
+
+static enum outcome
+local_space(struct backend *self, struct space *space, struct report *report)
+{
+    struct statvfs found;
+
+    if (disk->space(self->root, &found) != 0)
+        return local_failed(self, errno, "measure the space of", "/", report);
+    space->free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
+    space->total_bytes = (uint64_t) found.f_blocks * found.f_frsize;
+    space->free_files = found.f_files ? found.f_favail : UINT64_MAX; /* some have no file count */
+    return DONE;
+}
+
+static int
+local_directory(struct backend *self)
+{
+    return self->root;
+}
+
+const struct backend_kind backend_local = {
+    .name = "local",
+    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE,
+    .open = local_open,
+    .close = local_close,
+    .begin = local_begin,
+    .write = local_write,
+    .finish = local_finish,
+    .cancel = local_cancel,
+    .flush = local_flush,
+    .is_sound = local_is_sound,
+    .lookup = local_lookup,
+    .read = local_read,
+    .list = local_list,
+    .space = local_space,
+    .directory = local_directory,
+    .patch = local_patch,
+    .forget = parents_forget,
+};

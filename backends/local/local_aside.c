@@ -1,0 +1,133 @@
+/*
+ * A tree that must be removed is first set aside: renamed, in one step, to a temporary name in the
+ * root of the place. The whole tree then disappears for every reader, and a replacement can take
+ * the name. Deletion follows afterwards. Deletion may take long and may fail halfway, but no reader
+ * sees half a tree.
+ *
+ *     take ──▶ the change ──▶ discard     delete the tree; undeletable files remain
+ *                   └───────▶ bring_back  the change failed: restore the old name
+ *
+ * A crash or a failure leaves the tree in the root, under the temporary name. A sweep finds the
+ * tree without a walk. Sweeps run when a handle is opened and after another tree is discarded. A
+ * sweep takes at most SWEEP_MS; the next sweep continues.
+ *
+ * The name is the wall-clock time in 16 hexadecimal digits. A sweep removes names older than the
+ * handle, or an hour older if other processes may share the place. The temporary file of a PUT has
+ * a number far from the wall-clock time: small for an attempt, near the top of the range for a
+ * stage.
+ *
+ * The rename to the root may be refused (EXDEV: the root has another quota; EACCES: no write
+ * permission for the directory). The tree is then set aside in its own parent directory, and is
+ * removed together with the parent.
+ */
+#include "backends/local/local_internal.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { SWEEP_MS = 500, ASIDE_DIGITS = 16 };
+
+static void
+next_name(struct backend *self, struct aside *aside)
+{
+    const uint64_t now = clock_wall_ns();
+
+    self->aside_ns = now > self->aside_ns ? now : self->aside_ns + 1;
+    snprintf(aside->name, sizeof aside->name, BACKEND_TEMPORARY "%016" PRIx64, self->aside_ns);
+}
+
+static bool
+is_taken(int error)
+{
+    return error == ENOTEMPTY || error == EEXIST || error == ENOTDIR || error == EISDIR;
+}
+
+enum outcome
+aside_take(struct backend *self, struct aside *aside, int dir, const char *name, const char *path,
+    struct report *report)
+{
+    aside_discard(self, aside); /* another process has filled the name again */
+    parents_forget(self);
+    aside->dir = self->root;
+    for (int tries = 1;; tries++) {
+        next_name(self, aside);
+        if (disk_rename(dir, name, aside->dir, aside->name) == 0)
+            return DONE;
+        if (errno == EACCES && tries == 1)
+            directory_at(dir, name, directory_lend);
+        else if ((errno == EXDEV || errno == EACCES || errno == EPERM) && aside->dir != dir)
+            aside->dir = dir;
+        else if (!is_taken(errno) || tries == TRIES_MAX)
+            break;
+    }
+    aside->name[0] = '\0';
+    return errno == ENOENT ? DONE : local_removal_failed(self, path, report);
+}
+
+void
+aside_bring_back(const struct backend *self, struct aside *aside, int dir, const char *name)
+{
+    if (!aside->name[0])
+        return;
+    if (disk_rename(aside->dir, aside->name, dir, name) != 0)
+        LOG(ERROR, "not_brought_back", "place=%s name=%s stands=%s reason=%s",
+            log_quote(self->place), log_quote(name), log_quote(aside->name),
+            log_quote(strerror(errno)));
+    aside->name[0] = '\0';
+}
+
+static void
+note_leftover(struct backend *self, const char *name, const char *reason)
+{
+    if (!self->has_leftovers)
+        LOG(WARN, "leftover", "place=%s name=%s reason=%s", log_quote(self->place), log_quote(name),
+            log_quote(reason));
+    self->has_leftovers = true;
+}
+
+void
+aside_discard(struct backend *self, struct aside *aside)
+{
+    struct report report;
+
+    if (!aside->name[0])
+        return;
+    if (local_remove_at(self, aside->dir, aside->name, aside->name, &report) != DONE)
+        note_leftover(self, aside->name, report.text);
+    else if (self->has_leftovers)
+        asides_sweep(self);
+    aside->name[0] = '\0';
+}
+
+static bool
+is_old_aside(const struct backend *self, const char *name)
+{
+    const char *digits = name + sizeof BACKEND_TEMPORARY - 1;
+
+    return name_is_temporary(name) && strspn(digits, "0123456789abcdef") == ASIDE_DIGITS &&
+        digits[ASIDE_DIGITS] == '\0' && strtoull(digits, NULL, 16) < self->swept_ns;
+}
+
+/* Skips the asides of this handle: after a failed deletion, the next handle tries again. */
+void
+asides_sweep(struct backend *self)
+{
+    const uint64_t until_ns = clock_ns() + SWEEP_MS * UINT64_C(1000000);
+    struct report report;
+    void *stream = NULL;
+    const char *name;
+    unsigned char type;
+
+    self->has_leftovers = false;
+    while (disk->list(self->root, &stream, &name, &type) > 0)
+        if (is_old_aside(self, name) && disk->unlinkat(self->root, name, 0) != 0 &&
+            local_remove_tree(self, self->root, name, name, until_ns, &report) != DONE)
+            note_leftover(self, name, report.text);
+    disk->list_end(&stream);
+}

@@ -1,0 +1,215 @@
+#ifndef BACKENDS_LOCAL_LOCAL_INTERNAL_H
+#define BACKENDS_LOCAL_LOCAL_INTERNAL_H
+
+/*
+ * local_internal - declarations shared by the files of the local backend.
+ *
+ *     local.c            open, close, flush, space, and the table
+ *     local_parent.c     opens the parent directory of a path, part by part
+ *     local_temporary.c  writes a file atomically: create, fill, place
+ *     local_put.c        PUT
+ *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
+ *     local_move.c       RENAME, LINK
+ *     local_tree.c       removes a file or a tree
+ *     local_aside.c      moves a tree aside in one step before deletion
+ *     local_read.c       lookup, read
+ *     local_list.c       list, from a snapshot of the names
+ *     local_keeps.c      probes which times, modes and names the place can store
+ *     local_names.c      file systems where several names lead to one file
+ *     local_rights.c     directories without write permission for the owner
+ *
+ * Functions that take a directory's fd and a name never follow a link.
+ */
+
+#include "backends/backend.h"
+#include "base/disk.h"
+
+enum {
+    PARENTS_MAX = 16,         /* directories kept open */
+    PARENT_TRUST_MS = 20,     /* how long another process's rename may go unnoticed */
+    TRIES_MAX = 16,           /* when another process changes the place concurrently */
+    PARENT_MODE = 0755,       /* of directories created on demand */
+    MODE_MASK = 0777,         /* set-id bits are never kept */
+    PREALLOCATE_MIN = 8 << 20 /* bytes */
+};
+
+/* An open directory in which changes happen. */
+struct parent {
+    int fd;
+    unsigned references;
+    uint64_t generation;     /* of the backend when it was opened */
+    uint64_t verified_ns;    /* when the path last led to this directory */
+    bool is_closed, is_lent; /* no write permission; permission lent. See local_rights.c */
+    mode_t mode_asked;       /* a file was created here with this mode */
+    mode_t mode_got;         /* and got this mode, after umask and default ACLs */
+    size_t length;
+    char path[]; /* "" is the root, else as "/a/b" */
+};
+
+/* No file was created here yet, so the effect of umask and ACLs is unknown. */
+#define MODE_UNKNOWN ((mode_t) -1)
+
+struct snapshot; /* the sorted names of the directory listed last */
+struct names;    /* cache of names known to exist */
+
+#define KEEPS_NAME INTERNAL_PREFIX "-keeps"
+
+/* The times, modes and names that the place can store. */
+struct keeps {
+    uint64_t step_ns;              /* resolution of modification times; 1: exact */
+    uint64_t oldest_ns, newest_ns; /* times outside this range are clamped */
+    bool has_no_modes;
+    bool folds_names; /* names that differ in case or accents may lead to one file */
+    bool drops_dots;  /* and spaces, at the end of names */
+};
+
+/* Sets atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
+int local_set_time(int fd, const struct timespec *mtime);
+void keeps_find(struct keeps *, int root, const struct backend_args *);
+/* Record in the entry how exact the time and the mode are. */
+void keeps_widen(const struct keeps *, struct entry *);
+
+struct backend {
+    char *name;
+    char *place;
+    int root;
+    dev_t device;
+    bool is_careless;
+    bool keeps_flushed;
+    struct keeps keeps;
+    struct names *names; /* or NULL */
+
+    struct parent *top;                  /* the root */
+    struct parent *parents[PARENTS_MAX]; /* most recently used first */
+    uint64_t generation;                 /* increases when a directory is moved or removed */
+
+    bool is_dirty; /* the place may have changed since the last successful flush */
+    bool is_lost;  /* a flush failed: the handle is no longer trusted */
+    struct report loss;
+
+    uint64_t swept_ns, aside_ns; /* wall clock: older asides are swept; of the last aside name */
+    bool has_leftovers;          /* a tree was set aside and not deleted */
+    bool has_lent;               /* some parent has is_lent set */
+
+    struct snapshot *snapshot;
+};
+
+/* Fail with a report that names the action, the path and the root. */
+enum outcome local_failed(struct backend *, int error, const char *act, const char *path,
+    struct report *);
+/* Like local_failed, after a failure to create `path`. Also detects an impossible name. */
+enum outcome local_not_made(struct backend *, int error, const char *act, const char *path,
+    struct report *);
+
+/*
+ * Find the cause of repeated failures at a path. RETRY: the place is no longer at its path, and the
+ * handle is lost. REFUSED: the place cannot store the name. DONE: no cause found.
+ */
+enum outcome local_explain(struct backend *, const char *path, struct report *);
+
+/* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
+bool names_differ(struct backend *, const char *path, char *other);
+/* Check that a file may get this path. `from` is the file's current path, or NULL. */
+enum outcome names_allow(struct backend *, const char *path, const char *from, struct report *);
+bool names_are_possible(const struct backend *, const char *path);
+/* Remove a path from the cache of names. NULL: clear the cache. */
+void names_forget(struct backend *, const char *path);
+
+mode_t mode_of(const struct stat *); /* without a lent write permission */
+void directory_lend(int fd);
+void directory_restore(int fd);
+void directory_at(int dir, const char *name, void (*act)(int fd)); /* act: lend or restore */
+
+/*
+ * Open the parent directory of `path` for writing. With `make`, missing directories are created,
+ * and files or links in the way are removed. Without `make`, a missing directory is NOT_FOUND. A
+ * directory on another file system is UNSUPPORTED. Release the result with parent_release.
+ */
+enum outcome parent_open(struct backend *, const char *path, bool make, struct parent **,
+    struct report *);
+void parent_release(struct parent **);
+bool parent_is_current(const struct backend *, const struct parent *);
+void parents_forget(struct backend *); /* before a directory is moved or removed */
+
+/* A file under a temporary name, in the directory of the target. */
+struct temporary {
+    struct parent *parent;
+    int fd; /* open for writing, or -1 */
+    char name[32];
+};
+
+enum outcome temporary_create(struct backend *, struct temporary *, const char *path, uint64_t seq,
+    uint32_t mode, struct report *);
+/* Create the temporary as a hard link to the file `name` in `from`. */
+enum outcome temporary_link(struct backend *, struct temporary *, const char *path, uint64_t seq,
+    struct parent *from, const char *name, struct report *);
+/*
+ * Rename the temporary over anything at `path`. The temporary is gone afterwards, also on failure.
+ */
+enum outcome temporary_place(struct backend *, struct temporary *, const char *path,
+    struct report *);
+void temporary_drop(struct temporary *);
+/* Remove a crash's leftover of this attempt, when no new temporary is needed. */
+void temporary_forget(int dir, uint64_t seq);
+/* Copy the content and the modification time of `from` to a file at `path`. */
+enum outcome temporary_copy(struct backend *, int from, const char *path, uint64_t seq,
+    uint32_t mode, struct report *);
+
+/*
+ * Call before the file `fd` replaces `name`. An existing name must never refer to bytes that a
+ * power cut can still destroy. Returns 0, or -1 with errno.
+ */
+int temporary_settle(const struct backend *, int fd, int dir, const char *name);
+
+/* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
+struct aside {
+    int dir;
+    char name[32];
+};
+
+/* Set aside the file or tree at `name`, if any. The name is free afterwards. */
+enum outcome aside_take(struct backend *, struct aside *, int dir, const char *name,
+    const char *path, struct report *);
+void aside_bring_back(const struct backend *, struct aside *, int dir, const char *name);
+void aside_discard(struct backend *, struct aside *);
+void asides_sweep(struct backend *);
+
+/*
+ * Remove the file or tree at `name`. After a failure the tree is still complete, unless another
+ * file system is mounted inside.
+ */
+enum outcome local_remove_at(struct backend *, int dir, const char *name, const char *path,
+    struct report *);
+/* Remove a directory name by name. Stop when clock_ns() reaches `until_ns`; 0: no limit. */
+enum outcome local_remove_tree(struct backend *, int dir, const char *name, const char *path,
+    uint64_t until_ns, struct report *);
+enum outcome local_empty(struct backend *, int dir, const char *path, struct report *);
+enum outcome local_removal_failed(struct backend *, const char *path, struct report *);
+/* Remove the directory `name` if it contains only temporaries. Returns 0, or -1 with errno. */
+int local_remove_empty(struct backend *, int dir, const char *name);
+
+void put_begin(struct backend *, struct change *);
+void local_write(struct backend *, struct change *, const void *bytes, size_t length);
+void local_finish(struct backend *, struct change *);
+void local_cancel(struct backend *, struct change *);
+enum outcome local_patch(struct backend *, const char *path, uint64_t version, const void *bytes,
+    size_t length, struct report *);
+
+void local_begin(struct backend *, struct change *);
+enum outcome local_rename(struct backend *, struct change *, struct report *);
+enum outcome local_link(struct backend *, struct change *, struct report *);
+
+struct entry entry_of(const struct backend *, const struct stat *);
+void local_lookup(struct backend *, struct lookup *);
+void local_read(struct backend *, struct reading *);
+void local_list(struct backend *, struct listing *);
+void list_forget(struct snapshot **);
+
+/* The last part of a legal path. */
+static inline const char *
+name_of(const char *path)
+{
+    return strrchr(path, '/') + 1;
+}
+
+#endif

@@ -1,0 +1,207 @@
+/*
+ * File systems where several names lead to one file. exFAT, FAT, SMB and macOS do not distinguish
+ * `Notes` from `notes`. Some file systems do not distinguish é from e with a combining accent.
+ *
+ * On such a file system, a path may lead to a different file. So before a path is used, each part
+ * is compared with the listing of the parent directory. A file whose name collides is refused with
+ * an explanation. The existing file is not replaced, removed or read under the wrong name.
+ *
+ * Listing a directory for each name would be slow. So the hashes of all listed names are cached for
+ * KNOWN_MS. A removed or moved name leaves the cache at once.
+ */
+#include "backends/local/local_internal.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <strings.h>
+#include <xxhash.h>
+
+enum { KNOWN_MAX = 1 << 16, KNOWN_MS = 1000 };
+
+struct names {
+    uint64_t since_ns;
+    uint64_t known[KNOWN_MAX]; /* hashes of whole paths, indexed by hash */
+};
+
+static uint64_t
+hash_of(struct view directory, struct view name)
+{
+    return XXH3_64bits_withSeed(name.at, name.length, XXH3_64bits(directory.at, directory.length));
+}
+
+static void
+remember(struct names *names, uint64_t hash)
+{
+    names->known[hash % KNOWN_MAX] = hash;
+}
+
+void
+names_forget(struct backend *self, const char *path)
+{
+    const char *name = path ? name_of(path) : NULL;
+    uint64_t hash;
+
+    if (!self->names)
+        return;
+    if (!path) {
+        memset(self->names->known, 0, sizeof self->names->known);
+        return;
+    }
+    hash = hash_of((struct view){ path, (size_t) (name - 1 - path) }, view_of(name));
+    self->names->known[hash % KNOWN_MAX] = 0;
+}
+
+static struct names *
+names_of(struct backend *self)
+{
+    if (!self->names)
+        self->names = memory_new(sizeof *self->names);
+    if (clock_ns() - self->names->since_ns > KNOWN_MS * UINT64_C(1000000)) {
+        names_forget(self, NULL);
+        self->names->since_ns = clock_ns();
+    }
+    return self->names;
+}
+
+/* True if the directory has exactly this name. Else `other` is the colliding name, or "". */
+static bool
+is_listed(struct names *names, int dir, struct view directory, const char *wanted,
+    char other[NAME_BYTES_MAX + 1])
+{
+    void *stream = NULL;
+    const char *name;
+    unsigned char type;
+    bool is_found = false;
+
+    other[0] = '\0';
+    while (!is_found && disk->list(dir, &stream, &name, &type) > 0) {
+        remember(names, hash_of(directory, view_of(name)));
+        is_found = strcmp(name, wanted) == 0;
+        if (strcasecmp(name, wanted) == 0)
+            snprintf(other, NAME_BYTES_MAX + 1, "%s", name);
+    }
+    disk->list_end(&stream);
+    return is_found;
+}
+
+/* Does the name lead to a file with another name in this open directory? */
+static bool
+is_taken(struct backend *self, int dir, struct view directory, const char *name,
+    char other[NAME_BYTES_MAX + 1])
+{
+    struct names *names = names_of(self);
+    const uint64_t hash = hash_of(directory, view_of(name));
+    struct stat found;
+
+    return names->known[hash % KNOWN_MAX] != hash && disk->statat(dir, name, &found) == 0 &&
+        !is_listed(names, dir, directory, name, other);
+}
+
+bool
+names_differ(struct backend *self, const char *path, char *other)
+{
+    int dir = self->root;
+    const char *at = path;
+    bool is_other = false;
+
+    while (self->keeps.folds_names && dir >= 0 && at[1] && !is_other) {
+        const size_t length = strcspn(at + 1, "/");
+        const struct view directory = { path, (size_t) (at - path) };
+        char name[NAME_BYTES_MAX + 1], found[NAME_BYTES_MAX + 1];
+        int below = -1;
+
+        snprintf(name, sizeof name, "%.*s", (int) length, at + 1);
+        is_other = is_taken(self, dir, directory, name, found);
+        if (is_other && other)
+            snprintf(other, PATH_BYTES_MAX + 1, "%.*s/%s", VIEW(directory), found);
+        at += 1 + length;
+        if (*at && !is_other)
+            below = disk->openat(dir, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+        if (dir != self->root)
+            disk->close(dir);
+        dir = below;
+    }
+    if (dir >= 0 && dir != self->root)
+        disk->close(dir);
+    return is_other;
+}
+
+static enum outcome
+refuse(const struct backend *self, const char *path, const char *other, struct report *report)
+{
+    if (!*name_of(other))
+        return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+            "%s: cannot keep %s: %.150s has a file whose name differs only in case or accents, and "
+            "takes both for one",
+            self->name, path_excerpt(path).text, self->place);
+    return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+        "%s: cannot keep %s beside %s: %.60s takes both names for one", self->name,
+        path_excerpt(path).text, path_excerpt(other).text, self->place);
+}
+
+/* Does a part of the path end with a dot or a space, which the place would drop? */
+static bool
+has_loose_end(const char *path)
+{
+    for (const char *at = path; *at; at++)
+        if ((*at == '.' || *at == ' ') && (at[1] == '/' || at[1] == '\0'))
+            return true;
+    return false;
+}
+
+enum outcome
+names_allow(struct backend *self, const char *path, const char *from, struct report *report)
+{
+    char other[PATH_BYTES_MAX + 1];
+
+    if (self->keeps.drops_dots && has_loose_end(path))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH,
+            "%s: cannot keep %s: %.150s has no names that end with a dot or a space", self->name,
+            path_excerpt(path).text, self->place);
+    /* A file may be renamed to another spelling of its own name. */
+    if (!names_differ(self, path, other) || (from && strcmp(other, from) == 0))
+        return DONE;
+    return refuse(self, path, other, report);
+}
+
+static bool
+is_name_error(int error)
+{
+    return error == ENOENT || error == EINVAL || error == EILSEQ || error == ENAMETOOLONG;
+}
+
+/* Test the name by creating a file in the probe directory, where the file is harmless. */
+static bool
+takes_name(int keeps, const char *name)
+{
+    const int fd =
+        disk->openat(keeps, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+    if (fd < 0)
+        return !is_name_error(errno);
+    disk->close(fd);
+    disk->unlinkat(keeps, name, 0);
+    return true;
+}
+
+bool
+names_are_possible(const struct backend *self, const char *path)
+{
+    const int keeps = disk->openat(self->root, KEEPS_NAME, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
+    char name[NAME_BYTES_MAX + 1];
+    bool are_possible = true;
+
+    if (keeps < 0)
+        return true;
+    for (const char *at = path; *at && are_possible; at += 1 + strcspn(at + 1, "/")) {
+        snprintf(name, sizeof name, "%.*s", (int) strcspn(at + 1, "/"), at + 1);
+        are_possible = takes_name(keeps, name);
+    }
+    disk->close(keeps);
+    return are_possible;
+}

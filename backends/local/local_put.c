@@ -1,0 +1,212 @@
+/*
+ * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file is
+ * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat.
+ *
+ * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
+ * and the end, marks the place dirty again.
+ */
+#include "backends/local/local_internal.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+enum {
+    NS_PER_S = 1000000000,
+    /*
+     * A file that is read in pieces needs a unique time. The kernel's clock for files is so coarse
+     * that two versions of equal size could get the same time and the same inode.
+     */
+    OWN_TIME_MIN = 64 << 10,
+    STEP_BYTES = 8 << 20,   /* of a large file, sent to the disk at once */
+    AHEAD_BYTES = 32 << 20, /* that may be on the way to the disk */
+};
+
+struct upload {
+    struct temporary temporary;
+    uint64_t written;
+};
+
+static void
+end(struct backend *self, struct change *change, enum outcome outcome, const struct report *report)
+{
+    self->is_dirty = true;
+    free(change->of_backend);
+    change->of_backend = NULL;
+    change->ended(change, outcome, report);
+}
+
+static void
+abandon(struct backend *self, struct change *change, enum outcome outcome,
+    const struct report *report)
+{
+    struct upload *upload = change->of_backend;
+
+    temporary_drop(&upload->temporary);
+    end(self, change, outcome, report);
+}
+
+static int
+set_time(const struct upload *upload, uint64_t mtime_ns)
+{
+    if (mtime_ns == 0 && upload->written < OWN_TIME_MIN)
+        return 0;
+    if (mtime_ns == 0)
+        mtime_ns = clock_wall_ns();
+    return local_set_time(upload->temporary.fd,
+        &(struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) });
+}
+
+static void
+complete(struct backend *self, struct change *change)
+{
+    struct upload *upload = change->of_backend;
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = names_allow(self, change->path, NULL, &report); /* check again */
+
+    if (outcome != DONE) {
+        abandon(self, change, outcome, &report);
+        return;
+    }
+    if (set_time(upload, change->mtime_ns) != 0 ||
+        temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
+            name_of(change->path)) != 0) {
+        outcome = local_failed(self, errno, "finish", change->path, &report);
+        abandon(self, change, outcome, &report);
+        return;
+    }
+    outcome = temporary_place(self, &upload->temporary, change->path, &report);
+    end(self, change, outcome, &report);
+}
+
+/* Reserve space for a large file: the space is contiguous, and a full disk is noticed early. */
+static int
+preallocate(int fd, uint64_t size)
+{
+    if (size == SIZE_UNKNOWN || size < PREALLOCATE_MIN)
+        return 0;
+    if (size > INT64_MAX) {
+        errno = EFBIG;
+        return -1;
+    }
+    if (disk->allocate(fd, 0, (off_t) size) == 0)
+        return 0;
+    return errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EINTR ? 0 : -1;
+}
+
+void
+put_begin(struct backend *self, struct change *change)
+{
+    struct upload *upload = memory_new(sizeof *upload);
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome;
+
+    change->of_backend = upload;
+    outcome = temporary_create(self, &upload->temporary, change->path, change->seq, change->mode,
+        &report);
+    if (outcome != DONE) {
+        end(self, change, outcome, &report);
+        return;
+    }
+    if (preallocate(upload->temporary.fd, change->size) != 0) {
+        outcome = local_failed(self, errno, "make room for", change->path, &report);
+        abandon(self, change, outcome, &report);
+        return;
+    }
+    if (change->size == 0)
+        complete(self, change);
+}
+
+/*
+ * A flush waits for all unwritten data and blocks the place meanwhile. So a large file goes to the
+ * disk as the bytes arrive, and the flush has little left to do.
+ */
+static int
+write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
+{
+    const off_t begin = (off_t) (upload->written / STEP_BYTES * STEP_BYTES);
+    const int fd = upload->temporary.fd;
+    off_t full;
+
+    if (disk_write_all(fd, bytes, length, (off_t) upload->written) != 0)
+        return -1;
+    upload->written += length;
+    full = (off_t) (upload->written / STEP_BYTES * STEP_BYTES) - begin;
+    if (full == 0 || self->is_careless)
+        return 0;
+    if (disk->writeout(fd, begin, full, false) != 0)
+        return -1;
+    return begin < AHEAD_BYTES ? 0 : disk->writeout(fd, begin - AHEAD_BYTES, full, true);
+}
+
+void
+local_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+{
+    struct upload *upload = change->of_backend;
+    struct report report = { .cause = CAUSE_NONE };
+    bool is_last;
+
+    if (length > change->size - upload->written) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "%s: more bytes came for %s than were announced", self->name,
+            path_excerpt(change->path).text);
+        abandon(self, change, REFUSED, &report);
+        return;
+    }
+    if (write_on(self, upload, bytes, length) != 0) {
+        const enum outcome outcome = local_failed(self, errno, "write", change->path, &report);
+
+        abandon(self, change, outcome, &report);
+        return;
+    }
+    self->is_dirty = true;
+    is_last = upload->written == change->size;
+    if (change->consumed)
+        change->consumed(change, length); /* may call finish */
+    if (is_last)
+        complete(self, change);
+}
+
+void
+local_finish(struct backend *self, struct change *change)
+{
+    complete(self, change);
+}
+
+void
+local_cancel(struct backend *self, struct change *change)
+{
+    struct upload *upload = change->of_backend;
+
+    (void) self;
+    temporary_drop(&upload->temporary);
+    free(upload);
+    change->of_backend = NULL;
+}
+
+/* All bytes are in the first sector, which a disk writes atomically. */
+enum outcome
+local_patch(struct backend *self, const char *path, uint64_t version, const void *bytes,
+    size_t length, struct report *report)
+{
+    const int fd = disk->openat(self->root, path + 1, O_WRONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    struct stat found;
+    enum outcome outcome = DONE;
+
+    if (fd < 0)
+        return local_failed(self, errno, "open", path, report);
+    if (disk->stat(fd, &found) != 0)
+        outcome = local_failed(self, errno, "look at", path, report);
+    else if (entry_of(self, &found).version != version)
+        outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s is another by now", self->name,
+            path_excerpt(path).text);
+    if (outcome == DONE &&
+        (disk_write_all(fd, bytes, length, 0) != 0 || local_set_time(fd, &found.st_mtim) != 0))
+        outcome = local_failed(self, errno, "write", path, report);
+    self->is_dirty = true;
+    disk->close(fd);
+    return outcome;
+}

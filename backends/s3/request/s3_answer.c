@@ -1,0 +1,174 @@
+/*
+ * Interprets error responses.
+ */
+#include "backends/s3/s3_internal.h"
+
+#include "backends/s3/request/xml.h"
+#include "base/clock.h"
+
+#include <stdio.h>
+
+enum { SKEW_MAX_S = 240 }; /* services allow 15 minutes */
+
+/* The first matching row applies: by the service's error code, or else by the status. */
+static const struct meaning {
+    const char *code;
+    int status;
+    enum outcome outcome;
+    enum cause cause;
+    unsigned how;
+} meanings[] = {
+    { "NoSuchKey", 0, REFUSED, CAUSE_NOT_FOUND, 0 },
+    { "NoSuchUpload", 0, RETRY, CAUSE_CONFLICT, 0 },
+    { "NoSuchBucket", 0, RETRY, CAUSE_CONFIG, 0 },
+    { "InvalidBucketName", 0, RETRY, CAUSE_CONFIG, 0 },
+    { "SlowDown", 0, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
+    { "ExpiredToken", 0, RETRY, CAUSE_PERMISSION_DENIED, EXPIRED },
+    { "TokenRefreshRequired", 0, RETRY, CAUSE_PERMISSION_DENIED, EXPIRED },
+    { "RequestTimeTooSkewed", 0, RETRY, CAUSE_CONFIG, SKEWED },
+    { "AuthorizationHeaderMalformed", 0, RETRY, CAUSE_CONFIG, SAYS_REGION },
+    { "PermanentRedirect", 0, RETRY, CAUSE_CONFIG, SAYS_REGION },
+    { "TemporaryRedirect", 0, RETRY, CAUSE_CONFIG, AGAIN },
+    { "QuotaExceeded", 0, RETRY, CAUSE_NO_SPACE, 0 },
+    { "EntityTooLarge", 0, REFUSED, CAUSE_TOO_LARGE, 0 },
+    { "KeyTooLongError", 0, REFUSED, CAUSE_INVALID_PATH, 0 },
+    { "BadDigest", 0, RETRY, CAUSE_DAMAGED, AGAIN },
+    { "XAmzContentSHA256Mismatch", 0, RETRY, CAUSE_DAMAGED, AGAIN },
+    { "RequestTimeout", 0, RETRY, CAUSE_TIMEOUT, AGAIN },
+    { "OperationAborted", 0, RETRY, CAUSE_CONFLICT, AGAIN },
+    { "ConditionalRequestConflict", 0, RETRY, CAUSE_CONFLICT, AGAIN },
+    { NULL, 404, REFUSED, CAUSE_NOT_FOUND, 0 },
+    { NULL, 409, RETRY, CAUSE_CONFLICT, AGAIN },
+    { NULL, 412, REFUSED, CAUSE_CONFLICT, 0 },
+    { NULL, 416, REFUSED, CAUSE_INVALID_ARGUMENT, 0 },
+    { NULL, 429, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
+    { NULL, 503, RETRY, CAUSE_BUSY, AGAIN | TOO_MUCH },
+    { NULL, 501, REFUSED, CAUSE_UNSUPPORTED, 0 },
+    { NULL, 301, RETRY, CAUSE_CONFIG, SAYS_REGION },
+    { NULL, 400, REFUSED, CAUSE_INVALID_ARGUMENT, SAYS_REGION },
+    { NULL, 401, RETRY, CAUSE_PERMISSION_DENIED, 0 },
+    { NULL, 403, RETRY, CAUSE_PERMISSION_DENIED, SKEWED | SAYS_REGION },
+    { NULL, 0, RETRY, CAUSE_IO, AGAIN },
+};
+
+/*
+ * A 404 without an error code does not come from the service, except for a HEAD. A HEAD consists
+ * only of credentials and an address, so a 400 for a HEAD means that one of these is wrong.
+ */
+static int
+status_of(const struct ask *ask, const char *code)
+{
+    const int status = ask->http.status;
+
+    if (*code)
+        return status;
+    if (ask->method == HTTP_HEAD)
+        return status == 400 ? 403 : status;
+    return status == 404 ? 502 : status;
+}
+
+static const struct meaning *
+meaning_of(const struct ask *ask, const char *code)
+{
+    const int status = status_of(ask, code);
+    const struct meaning *row = meanings;
+
+    while (row->code ? strcmp(row->code, code) != 0 : row->status != 0 && row->status != status)
+        row++;
+    return row;
+}
+
+struct answer {
+    struct refusal *refusal;
+    const char *proof;
+    bool is_proven;
+};
+
+static void
+on_element(void *context, const char *path, char *text)
+{
+    struct answer *answer = context;
+    struct refusal *refusal = answer->refusal;
+
+    if (answer->proof && strcmp(path, answer->proof) == 0)
+        answer->is_proven = true;
+    else if (strcmp(path, "Error/Code") == 0)
+        snprintf(refusal->code, sizeof refusal->code, "%s", text);
+    else if (strcmp(path, "Error/Message") == 0)
+        snprintf(refusal->message, sizeof refusal->message, "%s", text);
+    else if (strcmp(path, "Error/Region") == 0)
+        snprintf(refusal->region, sizeof refusal->region, "%s", text);
+}
+
+/*
+ * A proxy that responds instead of the service sends neither an ETag nor a request id. The ETag
+ * alone is not enough: some services have no ETag for a copied object.
+ */
+static bool
+is_no_object(const struct ask *ask)
+{
+    return (ask->method == HTTP_GET || ask->method == HTTP_HEAD) && ask->key && !ask->query &&
+        !http_header(&ask->http, "ETag") && !http_header(&ask->http, "x-amz-request-id");
+}
+
+bool
+refusal_read(const struct ask *ask, struct refusal *refusal)
+{
+    struct answer answer = { .refusal = refusal, .proof = ask->proof };
+    const bool is_success = ask->http.status / 100 == 2;
+    const char *region = http_header(&ask->http, "x-amz-bucket-region");
+    bool is_whole;
+
+    memset(refusal, 0, sizeof *refusal);
+    if (is_success && is_no_object(ask)) {
+        snprintf(refusal->message, sizeof refusal->message, "it does not say which object that is");
+        refusal->how = meaning_of(ask, "")->how;
+        return true;
+    }
+    if (is_success && (ask->into || ask->method == HTTP_GET))
+        return false;
+    is_whole = xml_read(ask_answer(ask), on_element, &answer);
+    if (region && !*refusal->region)
+        snprintf(refusal->region, sizeof refusal->region, "%s", region);
+    if (is_success && !*refusal->code) {
+        if (ask->proof ? is_whole && answer.is_proven
+                       : ask->method != HTTP_PUT || http_header(&ask->http, "ETag"))
+            return false;
+        snprintf(refusal->message, sizeof refusal->message, "it does not say that this was done");
+    }
+    refusal->how = meaning_of(ask, refusal->code)->how;
+    return true;
+}
+
+bool
+refusal_sets_clock(struct backend *self, const struct ask *ask)
+{
+    const char *date = http_header(&ask->http, "Date");
+    const int64_t there = date ? http_date(date) : -1;
+    const int64_t here = (int64_t) (clock_wall_ns() / 1000000000) + self->skew_s;
+    const int64_t skew = there - here;
+
+    if (ask->skew_s != self->skew_s)
+        return true; /* another response has corrected the clock since the signing */
+    if (there < 0 || (skew < SKEW_MAX_S && skew > -SKEW_MAX_S))
+        return false;
+    self->skew_s += skew;
+    return true;
+}
+
+enum outcome
+refusal_tell(const struct backend *self, const struct ask *ask, const struct refusal *refusal,
+    struct report *report)
+{
+    const struct meaning *meaning = meaning_of(ask, refusal->code);
+
+    if ((meaning->how & SAYS_REGION) && *refusal->region &&
+        strcmp(refusal->region, self->bucket->region) != 0)
+        return report_set(report, RETRY, CAUSE_CONFIG,
+            "%s: the bucket %s is in the region \"%s\", and the configuration says \"%s\"",
+            self->name, self->bucket->name, refusal->region, self->bucket->region);
+    return report_set(report, meaning->outcome, meaning->cause,
+        "%s: %.80s answers %d%s%s to %s %.80s%s%.120s", self->name, self->bucket->server,
+        ask->http.status, *refusal->code ? " " : "", refusal->code, http_methods[ask->method],
+        ask->key ? ask->key : self->bucket->name, *refusal->message ? ": " : "", refusal->message);
+}

@@ -1,0 +1,38 @@
+#ifndef BACKENDS_S3_S3_H
+#define BACKENDS_S3_S3_H
+
+/*
+ * s3 - checks an object store before use: tests the features with a probe object, and counts
+ * leftover uploads.
+ */
+
+#include "backends/backend.h"
+
+struct s3_traits {
+    bool has_conditions; /* refuses a PUT whose condition fails */
+    bool checks_content; /* refuses damaged content */
+    int64_t skew_s;      /* seconds that the service's clock is ahead */
+};
+
+/* Not DONE: the service lacks a required feature, and the report names the feature. */
+enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
+
+/* Unfinished multipart uploads below the prefix. */
+struct s3_uploads {
+    size_t noted;   /* begun by knarr, which will resume or abort them */
+    size_t unnoted; /* begun by other programs, or by knarr just before a crash */
+};
+
+enum outcome s3_count_uploads(const struct backend_args *, struct s3_uploads *, struct report *);
+
+/*
+ * Computes the version that a lookup reports for an object that knarr uploaded with these bytes. So
+ * a comparison needs no download. A different version is no proof of different content: the object
+ * may have different part sizes.
+ */
+struct s3_etag;
+struct s3_etag *s3_etag_new(const struct bucket *, uint64_t size);
+void s3_etag_add(struct s3_etag *, const char *bytes, size_t length);
+uint64_t s3_etag_end(struct s3_etag **);
+
+#endif

@@ -1,0 +1,224 @@
+/*
+ * Writes, reads and compares the metadata of objects.
+ *
+ * A multipart upload sends all metadata at the start. So the hash in the metadata is the hash that
+ * the caller announced. s3_put.c compares this hash with the received bytes before the object
+ * appears.
+ */
+#include "backends/s3/s3_internal.h"
+
+#include "base/clock.h"
+#include "base/hex.h"
+
+#include <inttypes.h>
+#include <strings.h>
+#include <xxhash.h>
+
+#define METADATA "x-amz-meta-"
+
+enum { FILE_MODE = 0644, MODE_BITS = 07777, RESTART_S = 600 };
+
+/* ---- writing metadata ----------------------------------------------------------------------- */
+
+static const char *
+type_of(const char *key)
+{
+    static const char *const types[][2] = {
+        { ".css", "text/css" },
+        { ".csv", "text/csv" },
+        { ".gif", "image/gif" },
+        { ".gz", "application/gzip" },
+        { ".html", "text/html" },
+        { ".jpeg", "image/jpeg" },
+        { ".jpg", "image/jpeg" },
+        { ".js", "text/javascript" },
+        { ".json", "application/json" },
+        { ".md", "text/markdown" },
+        { ".mp3", "audio/mpeg" },
+        { ".mp4", "video/mp4" },
+        { ".pdf", "application/pdf" },
+        { ".png", "image/png" },
+        { ".svg", "image/svg+xml" },
+        { ".txt", "text/plain" },
+        { ".webp", "image/webp" },
+        { ".xml", "application/xml" },
+        { ".zip", "application/zip" },
+    };
+    const char *dot = strrchr(key, '.');
+
+    for (size_t i = 0; dot && i < sizeof types / sizeof *types; i++)
+        if (strcasecmp(dot, types[i][0]) == 0)
+            return types[i][1];
+    return "application/octet-stream";
+}
+
+void
+object_hash(const struct change *change, char text[S3_HASH_TEXT_BYTES])
+{
+    *text = '\0';
+    if (change->hash)
+        hex_write(text, change->hash, CONTENT_HASH_BYTES);
+}
+
+void
+ask_header_own(const struct backend *self, struct ask *ask)
+{
+    char *const *header = self->bucket->headers;
+
+    for (; header && *header; header += 2)
+        ask_header(ask, header[0], "%s", header[1]);
+}
+
+/* Time and mode in the format of rclone and s3fs, and hashes for comparisons by other programs. */
+void
+object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
+{
+    const struct change *change = task->change;
+    const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
+    char hash[S3_HASH_TEXT_BYTES];
+
+    ask_header(ask, METADATA "mtime", "%" PRIu64 ".%09" PRIu64, time_ns / 1000000000,
+        time_ns % 1000000000);
+    ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);
+    if (change->as_of)
+        ask_header(ask, METADATA "knarr-seq", "%" PRIu64, change->as_of);
+    if (part_bytes == 0) {
+        s3_hash(ask->body, ask->hash);
+        ask_header(ask, METADATA "sha256", "%s", ask->hash);
+        if (!task->place->is_sealed)
+            blocks_describe(ask);
+    } else { /* the ETag is computed from the ETags of the parts */
+        ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
+        object_hash(change, hash);
+        if (*hash)
+            ask_header(ask, METADATA "knarr-xxh3", "%s", hash);
+        if (!task->place->is_sealed)
+            ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
+    }
+    ask_header_own(task->place, ask);
+    if (task->place->bucket->tells_type)
+        ask_header(ask, "content-type", "%s", type_of(task->key));
+}
+
+bool
+object_is_made(const struct task *task, struct view body, const struct ask *head)
+{
+    struct ask ours = { .place = task->place, .body = body };
+    bool is_same = true;
+
+    object_describe(task, 0, &ours);
+    for (size_t i = 0; i < ours.header_count && is_same; i++) {
+        const struct s3_header *header = &ours.headers[i];
+        const char *there = http_header(&head->http, header->name);
+
+        is_same = strncmp(header->name, METADATA, sizeof METADATA - 1) != 0 ||
+            (there && strcmp(there, header->value) == 0);
+    }
+    ask_end(&ours);
+    return is_same;
+}
+
+/*
+ * If the caller gave a time, the time identifies the file. Two files may have the same time, but
+ * not the same hash. A stage has neither time nor size, and the ETag identifies the stage.
+ */
+bool
+object_in_parts_is_made(const struct task *task, const struct ask *head, bool has_tag)
+{
+    const struct change *change = task->change;
+    const char *there = http_header(&head->http, METADATA "knarr-xxh3");
+    char hash[S3_HASH_TEXT_BYTES];
+    struct entry entry;
+
+    object_entry(head, &entry);
+    object_hash(change, hash);
+    return (change->mtime_ns > 0 ? entry.mtime_ns == change->mtime_ns : has_tag) &&
+        (has_tag || entry.size == change->size) && entry.mode == change->mode &&
+        (!there || !*hash || strcmp(there, hash) == 0);
+}
+
+bool
+object_is_of_last_life(const struct ask *head)
+{
+    const char *now = http_header(&head->http, "Date");
+    const char *put = http_header(&head->http, "Last-Modified");
+    const int64_t open_s = (int64_t) (clock_wall_ns() - head->place->opened_ns) / 1000000000;
+    const int64_t before_s = now && put ? http_date(now) - http_date(put) - open_s : -RESTART_S;
+
+    return before_s >= -1 && before_s <= RESTART_S; /* dates are whole seconds */
+}
+
+/* ---- reading metadata ----------------------------------------------------------------------- */
+
+/* Services send the ETag with or without quotes. */
+uint64_t
+version_of(const char *etag)
+{
+    const char *begin = etag ? etag + strspn(etag, "\"") : "";
+    const uint64_t version = XXH3_64bits(begin, strcspn(begin, "\""));
+
+    return !*begin ? 0 : version ? version : 1;
+}
+
+/* "1234567890.987654321", as written by rclone, s3fs and knarr; else the upload time. */
+static uint64_t
+time_of(const struct ask *ask)
+{
+    const char *ours = http_header(&ask->http, "x-amz-meta-mtime");
+    const char *theirs = http_header(&ask->http, "Last-Modified");
+    uint64_t digit = 100000000, ns;
+    char *end;
+
+    if (!ours)
+        return theirs && http_date(theirs) > 0 ? (uint64_t) http_date(theirs) * 1000000000 : 0;
+    ns = strtoull(ours, &end, 10) * 1000000000;
+    for (end += *end == '.'; *end >= '0' && *end <= '9' && digit > 0; end++, digit /= 10)
+        ns += (uint64_t) (*end - '0') * digit;
+    return ns;
+}
+
+uint32_t
+object_mode(const struct ask *ask, uint32_t usual)
+{
+    const char *mode = http_header(&ask->http, "x-amz-meta-mode");
+    const uint32_t bits = mode ? (uint32_t) strtoul(mode, NULL, 10) & MODE_BITS : 0;
+
+    return bits ? bits : usual;
+}
+
+void
+object_entry(const struct ask *ask, struct entry *entry)
+{
+    const char *range = http_header(&ask->http, "Content-Range");
+    const char *length = http_header(&ask->http, "Content-Length");
+    const char *total = range ? strchr(range, '/') : NULL;
+
+    *entry = (struct entry){
+        .size = total ? strtoull(total + 1, NULL, 10)
+            : length  ? strtoull(length, NULL, 10)
+                      : 0,
+        .mtime_ns = time_of(ask),
+        .mode = object_mode(ask, FILE_MODE),
+        .version = version_of(http_header(&ask->http, "ETag")),
+    };
+}
+
+bool
+object_is_encrypted(const struct ask *ask)
+{
+    const char *sealing = http_header(&ask->http, "x-amz-server-side-encryption");
+
+    return (sealing && strcmp(sealing, "AES256") != 0) ||
+        http_header(&ask->http, "x-amz-server-side-encryption-customer-algorithm");
+}
+
+/* The ETag of a multipart object is not an MD5 either. */
+bool
+object_tag_is_md5(const struct ask *ask)
+{
+    const char *tag = http_header(&ask->http, "ETag");
+    const char *digits = tag ? tag + strspn(tag, "\"") : "";
+
+    return strspn(digits, "0123456789abcdef") == 32 && (!digits[32] || digits[32] == '"') &&
+        !object_is_encrypted(ask);
+}

@@ -1,0 +1,160 @@
+#ifndef BACKENDS_S3_S3_OBJECT_H
+#define BACKENDS_S3_S3_OBJECT_H
+
+/*
+ * s3_object - object metadata, and checks that stored or received bytes match the uploaded bytes.
+ */
+
+#include "backends/backend.h"
+
+#include <openssl/types.h>
+
+struct ask;
+struct backend;
+struct copy;
+struct task;
+
+/* The metadata headers of an object. */
+enum label {
+    LABEL_TYPE,
+    LABEL_MODE,
+    LABEL_TIME,
+    LABEL_SEQ,
+    LABEL_SHA256,
+    LABEL_XXH3,
+    LABEL_PART_BYTES,
+    LABEL_BLOCKS,
+    LABELS
+};
+
+/* ---- s3_describe.c ---- */
+
+enum { S3_HASH_TEXT_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
+
+void object_hash(const struct change *, char text[S3_HASH_TEXT_BYTES]); /* "" if unknown */
+/* Add the configured headers. Call after adding knarr's headers: see ask_header(). */
+void ask_header_own(const struct backend *, struct ask *);
+/* Add the metadata headers of a PUT. `part_bytes` 0: the request's body is the whole object. */
+void object_describe(const struct task *, uint64_t part_bytes, struct ask *);
+/*
+ * Does the object match this PUT? Then an earlier attempt succeeded, but the response was lost or
+ * the process was killed.
+ */
+bool object_is_made(const struct task *, struct view body, const struct ask *head);
+bool object_in_parts_is_made(const struct task *, const struct ask *head, bool has_tag);
+/*
+ * Was the object uploaded shortly before this handle was opened? Then the PUT repeats the work of a
+ * killed process. An older object may be damaged by now, and a PUT must repair the damage.
+ */
+bool object_is_of_last_life(const struct ask *head);
+void object_entry(const struct ask *, struct entry *); /* from the response headers */
+/* Did the service encrypt the object with a key? Then the ETag is not based on MD5. */
+bool object_is_encrypted(const struct ask *);
+bool object_tag_is_md5(const struct ask *);
+uint64_t version_of(const char *etag); /* 0 without an ETag */
+uint32_t object_mode(const struct ask *, uint32_t usual);
+
+/* ---- s3_copy.c ---- */
+
+/* The upload id and the ETag in a response; "" if absent. */
+struct upload_answer {
+    char upload[512], etag[128];
+};
+void upload_read(const struct ask *, struct upload_answer *);
+/* The completion may have succeeded: an earlier response was lost, or the response is invalid. */
+bool upload_may_be_there(const struct ask *, enum outcome);
+
+/* ---- s3_tag.c ---- */
+
+enum { S3_TAG_BYTES = 72 };
+
+char *tag_copy(const char *etag); /* without quotes; NULL for NULL */
+/* Record the current ETag of the key. NULL: no object exists. */
+void tag_note(struct backend *, const char *key, const char *etag);
+/* Record that an unknown object may exist. tag_may_be: is an object known or suspected? */
+void tag_doubt(struct backend *, const char *key);
+bool tag_may_be(const struct backend *, const char *key);
+/* Add a condition: the request may only replace the expected object. */
+void tag_demand(const struct backend *, const char *key, struct ask *);
+void tag_demand_same(const struct backend *, const char *key, struct ask *); /* if ETag is known */
+/*
+ * Did the request fail because of the condition? Either a different object exists, and the caller
+ * must record the ETag. Or the service does not support conditions, and the handle stops sending
+ * conditions.
+ */
+bool tag_was_other(struct backend *, const struct ask *, enum outcome, const struct report *);
+void tags_free(struct backend *);
+
+/* ---- s3_recent.c ---- */
+
+/* Record that an object exists, even if listings omit the key; or that the object is gone. */
+void recent_note(struct backend *, const char *key, const char *etag, uint64_t size);
+void recent_forget(struct backend *, const char *key);
+void recents_free(struct backend *);
+
+/* ---- s3_blocks.c ---- */
+
+#define S3_BLOCKS_LABEL "x-amz-meta-knarr-blocks"
+#define S3_BLOCKS_BESIDE "beside"
+enum {
+    S3_BLOCK_BYTES = 256 << 10,
+    S3_BLOCK_DIGITS = 8,
+    S3_LABEL_MAX = 32 * S3_BLOCK_BYTES, /* largest object with hashes in the metadata */
+    S3_BLOCKS_MAX = 1 << 18,            /* 64 GiB; a larger object has no block hashes */
+};
+enum proof { PROOF_NONE, PROOF_FOR, PROOF_AGAINST, PROOF_LATER };
+
+/* Computes the block hashes of a stream of bytes. Start with a NULL pointer. */
+struct blocks;
+void blocks_add(struct blocks **, struct view bytes);
+struct view blocks_end(struct blocks *); /* "" for too many blocks */
+void blocks_free(struct blocks **);
+
+void blocks_describe(struct ask *); /* adds the body's block hashes, or "beside" */
+/*
+ * Verify bytes read from an object of `size` bytes. Only the whole object or whole blocks can be
+ * verified. PROOF_LATER: the block hashes are being fetched.
+ */
+enum proof object_prove(const struct ask *, uint64_t size, uint64_t offset, struct view bytes);
+/* Verify with the given hashes; NULL: no hashes. */
+enum proof blocks_prove(const char *hashes, uint64_t size, uint64_t offset, struct view bytes);
+bool object_is_intact(const struct ask *, struct view all);
+
+/* ---- s3_beside.c ---- */
+
+/* Store the block hashes for the object version with this ETag. `take` NULL or empty: no hashes. */
+void beside_write(struct backend *, const char *key, const char *tag, struct blocks **take);
+/*
+ * The block hashes of the object in the response, or NULL. With `is_coming`, the hashes are being
+ * fetched, and looks_go_on() will deliver the result.
+ */
+const char *beside_read(const struct ask *, uint64_t size, bool *is_coming);
+void beside_copy(const struct copy *, const char *tag); /* `tag`: ETag of the copy */
+void besides_free(struct backend *);
+#define BESIDE "-blocks" /* suffix of the key, see note_key() */
+
+/* ---- s3_trail.c ---- */
+
+/*
+ * If all pieces of an object are read in order, the pieces are compared with the ETag. After a
+ * mismatch, the last piece ends with CONFLICT, RETRY.
+ */
+void trail_begin(struct backend *, const char *key, const struct ask *, const struct entry *);
+enum outcome trail_follow(struct backend *, const char *key, const struct reading *,
+    struct report *);
+void trails_free(struct backend *);
+
+enum { MD5_BYTES = 16 };
+EVP_MD_CTX *md5_new(void);
+void md5_add(EVP_MD_CTX *, const void *bytes, size_t length);
+void md5_take(EVP_MD_CTX *, uint8_t hash[MD5_BYTES]); /* also resets the context */
+
+/* ---- s3_etag.c ---- */
+
+uint64_t s3_part_bytes(const struct bucket *, uint64_t size); /* a smaller file has no parts */
+uint64_t object_part_bytes(const struct ask *);               /* of a multipart object; else 0 */
+
+/* Compute an object's ETag from the ETags of the parts. False if these are not MD5 hashes. */
+bool s3_whole_tag(char (*tags)[S3_TAG_BYTES], unsigned count, char tag[S3_TAG_BYTES]);
+
+#endif

@@ -1,0 +1,330 @@
+#include "backends/sealed/sealed_internal.h"
+
+#include "backends/waited.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <stdio.h>
+
+bool
+sealed_is_mark(const char *path)
+{
+    return strncmp(path, "/" INTERNAL_PREFIX "-place", sizeof INTERNAL_PREFIX + 6) == 0 ||
+        strcmp(path, "/backend_meta.json") == 0;
+}
+
+const char *
+sealed_owner(const struct backend *self, const char *path, const char *owner)
+{
+    if (self->how.owner)
+        return self->how.owner;
+    return owner ? owner : path;
+}
+
+/* ---- sizes ---------------------------------------------------------------------------- */
+
+static bool
+has_old_key(struct backend *self, const char *path, const char *header)
+{
+    struct seal_key key;
+    struct report report;
+    const char *owner = sealed_owner(self, path, NULL);
+    const bool is_old =
+        seal_open_key(self->how.keys, owner, header, &key, &report) == DONE && key.root > 0;
+
+    seal_forget(&key);
+    return is_old;
+}
+
+/* A file without encryption keeps its stored size. */
+static enum outcome
+look_inside(struct backend *self, const char *path, struct entry *entry, struct report *report)
+{
+    const struct reading reading = { .path = path, .if_version = entry->version };
+    struct report untold;
+    struct entry read;
+    char header[SEAL_HEADER];
+    size_t got;
+    bool is_sealed;
+    enum outcome outcome =
+        sealed_read_raw(self, &reading, 0, header, sizeof header, &got, &read, report);
+
+    if (outcome != DONE)
+        return outcome;
+    is_sealed =
+        seal_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
+    entry->is_odd = is_sealed == self->how.is_plain ||
+        (is_sealed && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
+    return DONE;
+}
+
+enum outcome
+sealed_resize(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
+    struct report *report)
+{
+    const bool is_sealing_here = !self->how.is_plain;
+    const bool may_be_old = wants_odd && keys_count(self->how.keys) > 1;
+
+    if (entry->is_directory || sealed_is_mark(path))
+        return DONE;
+    if (self->how.allows_other || (is_sealing_here && may_be_old) ||
+        (is_sealing_here && entry->size > SEGMENTS_MIN + SEAL_OVERHEAD))
+        return look_inside(self, path, entry, report);
+    if (is_sealing_here && entry->size >= SEAL_OVERHEAD)
+        entry->size -= SEAL_OVERHEAD;
+    return DONE;
+}
+
+/* The file may be replaced between the lookup and the read of its header. */
+static enum outcome
+look(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
+    struct report *report)
+{
+    enum outcome outcome;
+    int tries = 0;
+
+    do {
+        outcome = backend_look(self->reads_kind, self->reads, path, entry, report);
+        if (outcome == DONE)
+            outcome = sealed_resize(self, path, wants_odd, entry, report);
+    } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < SEALED_TRIES);
+    return outcome;
+}
+
+static void
+sealed_lookup(struct backend *self, struct lookup *lookup)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    const enum outcome outcome =
+        look(self, lookup->path, lookup->wants_odd, &lookup->entry, &report);
+
+    lookup->ended(lookup, outcome, &report);
+}
+
+struct inner_listing {
+    struct listing listing; /* first: the kind hands back a pointer to it */
+    struct listing *outer;
+    struct backend *place;
+    enum outcome outcome; /* of the first name whose size cannot be determined */
+    struct report report;
+};
+
+static void
+on_found(struct listing *listing, const char *name, const struct entry *entry)
+{
+    struct inner_listing *inner = (struct inner_listing *) listing;
+    const char *path = listing->path;
+    char below[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
+    struct entry told = *entry;
+    struct report report;
+
+    snprintf(below, sizeof below, "%s/%s", path[1] ? path : "", name);
+    if (sealed_resize(inner->place, below, listing->wants_odd, &told, &report) == DONE ||
+        look(inner->place, below, listing->wants_odd, &told, &report) == DONE) {
+        inner->outer->found(inner->outer, name, &told);
+    } else if (report.cause != CAUSE_NOT_FOUND && inner->outcome == DONE) {
+        inner->outcome = RETRY;
+        inner->report = report;
+    }
+}
+
+static void
+on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
+{
+    const struct inner_listing *inner = (struct inner_listing *) listing;
+
+    inner->outer->has_more = listing->has_more;
+    if (outcome == DONE && inner->outcome != DONE)
+        inner->outer->ended(inner->outer, inner->outcome, &inner->report);
+    else
+        inner->outer->ended(inner->outer, outcome, report);
+}
+
+static void
+sealed_list(struct backend *self, struct listing *listing)
+{
+    struct inner_listing inner = { .listing = *listing, .outer = listing, .place = self };
+
+    inner.listing.found = on_found;
+    inner.listing.ended = on_listed;
+    self->reads_kind->list(self->reads, &inner.listing);
+}
+
+/* ---- calls that go to the wrapped kind --------------------------------------------------- */
+
+static void
+sealed_close(struct backend **backend)
+{
+    struct backend *self = *backend;
+
+    if (!self)
+        return;
+    if (self->reads != self->inner)
+        self->reads_kind->close(&self->reads);
+    self->how.kind->close(&self->inner);
+    if (self->scratch.at)
+        OPENSSL_cleanse(self->scratch.at, self->scratch.room);
+    bytes_free(&self->scratch);
+    sealed_forget(self);
+    keys_free(&self->how.keys);
+    free(self->name);
+    free(self);
+    *backend = NULL;
+}
+
+static enum outcome
+open_reads(struct backend *self, const struct backend_args *args, struct report *report)
+{
+    struct backend_args reader = *args;
+
+    self->reads_kind = waited_kind(self->how.kind);
+    self->reads = self->inner;
+    if (self->reads_kind == self->how.kind)
+        return DONE;
+    reader.is_reader = true;
+    self->reads = NULL;
+    return self->reads_kind->open(&self->reads, &reader, report);
+}
+
+static enum outcome
+sealed_open(struct backend **backend, const struct backend_args *args, struct report *report)
+{
+    struct backend *self = memory_new(sizeof *self);
+    enum outcome outcome;
+
+    assert(args->sealed.keys);
+    self->name = memory_copy(args->name, strlen(args->name));
+    self->how = args->sealed;
+    keys_hold(self->how.keys);
+    outcome = self->how.kind->open(&self->inner, args, report);
+    if (outcome == DONE)
+        outcome = open_reads(self, args, report);
+    if (outcome == DONE)
+        *backend = self;
+    else
+        sealed_close(&self);
+    return outcome;
+}
+
+static bool
+sealed_is_sound(struct backend *self, struct report *report)
+{
+    return self->how.kind->is_sound(self->inner, report);
+}
+
+static void
+sealed_flush(struct backend *self, struct flush *flush)
+{
+    self->how.kind->flush(self->inner, flush);
+}
+
+static enum outcome
+sealed_space(struct backend *self, struct space *space, struct report *report)
+{
+    return self->how.kind->space(self->inner, space, report);
+}
+
+static int
+sealed_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
+{
+    return self->how.kind->watch(self->inner, fds, limit, timeout_ms);
+}
+
+static void
+sealed_turn(struct backend *self)
+{
+    self->how.kind->turn(self->inner);
+}
+
+static int
+sealed_directory(struct backend *self)
+{
+    return self->how.kind->directory(self->inner);
+}
+
+/* Only the wrapped key changes, in the header. */
+static enum outcome
+rewrap(struct backend *self, const char *path, const char *owner, const char *header,
+    uint64_t version, struct report *report)
+{
+    struct bytes renewed = { NULL, 0, 0 };
+    struct seal_key key;
+    enum outcome outcome = seal_open_key(self->how.keys, owner, header, &key, report);
+
+    if (outcome == DONE && key.root > 0 && !self->how.kind->patch) {
+        outcome = report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
+            self->name);
+    } else if (outcome == DONE && key.root > 0) {
+        seal_rewrap(self->how.keys, owner, &key, &renewed);
+        outcome =
+            self->how.kind->patch(self->inner, path, version, renewed.at, renewed.length, report);
+    }
+    bytes_free(&renewed);
+    seal_forget(&key);
+    return outcome;
+}
+
+static enum outcome
+sealed_renew(struct backend *self, const char *path, const char *owner, struct report *report)
+{
+    const struct reading reading = { .path = path };
+    char header[SEAL_HEADER];
+    struct entry entry;
+    size_t got;
+    bool is_sealed;
+    enum outcome outcome =
+        sealed_read_raw(self, &reading, 0, header, sizeof header, &got, &entry, report);
+
+    if (outcome != DONE)
+        return outcome;
+    is_sealed = got == sizeof header && seal_is((struct view){ header, got });
+    if (is_sealed == self->how.is_plain)
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
+            self->name);
+    return is_sealed
+        ? rewrap(self, path, sealed_owner(self, path, owner), header, entry.version, report)
+        : DONE;
+}
+
+enum { KINDS_MAX = 8 };
+
+const struct backend_kind *
+sealed_kind(const struct backend_kind *inner)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static struct backend_kind wrappers[KINDS_MAX];
+    static const struct backend_kind *wrapped[KINDS_MAX];
+    unsigned i = 0;
+
+    pthread_mutex_lock(&mutex);
+    while (wrapped[i] && wrapped[i] != inner)
+        i++;
+    assert(i < KINDS_MAX - 1);
+    if (!wrapped[i]) {
+        wrappers[i] = (struct backend_kind){
+            .name = inner->name,
+            .traits = inner->traits,
+            .open = sealed_open,
+            .close = sealed_close,
+            .begin = sealed_begin,
+            .write = sealed_write,
+            .finish = sealed_finish,
+            .cancel = sealed_cancel,
+            .flush = sealed_flush,
+            .is_sound = inner->is_sound ? sealed_is_sound : NULL,
+            .lookup = sealed_lookup,
+            .read = sealed_read,
+            .list = sealed_list,
+            .space = sealed_space,
+            .directory = inner->directory ? sealed_directory : NULL,
+            .renew = sealed_renew,
+            .watch = inner->watch ? sealed_watch : NULL,
+            .turn = inner->turn ? sealed_turn : NULL,
+        };
+        wrapped[i] = inner;
+    }
+    pthread_mutex_unlock(&mutex);
+    return &wrappers[i];
+}

@@ -1,0 +1,59 @@
+#ifndef BACKENDS_SEALED_SEALED_INTERNAL_H
+#define BACKENDS_SEALED_SEALED_INTERNAL_H
+
+/*
+ * sealed_internal - shared by the files of the sealed (encrypting) backend.
+ *
+ *     sealed.c        the table; sizes
+ *     sealed_put.c    PUT: encrypts or decrypts the arriving bytes
+ *     sealed_read.c   read
+ */
+
+#include "backends/sealed/sealed.h"
+#include "base/seal.h"
+
+enum {
+    VERIFIED_MAX = 1024,
+    SEALED_TRIES = 16, /* the limit if a file is replaced continually */
+};
+
+struct task;
+
+struct backend {
+    char *name;
+    struct sealed_args how;
+    struct backend *inner; /* for changes */
+    /* For all other requests, which end at once. Equal to `inner` if that kind ends at once. */
+    const struct backend_kind *reads_kind;
+    struct backend *reads;
+    struct task *tasks;   /* PUTs that are being encrypted or decrypted */
+    struct bytes scratch; /* a read decrypts in place in this buffer */
+    struct bytes opened;  /* a decrypted file that is read in pieces, or empty */
+    uint64_t opened_name;
+    /* Large files that are encrypted as a whole and were authenticated to the end. */
+    uint64_t verified[VERIFIED_MAX];
+    unsigned verified_next;
+};
+
+/* The path that determines a file's account. `owner` comes from the request, or is NULL. */
+const char *sealed_owner(const struct backend *, const char *path, const char *owner);
+
+/* Is the path a marker? No place encrypts markers. */
+bool sealed_is_mark(const char *path);
+
+/* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. */
+enum outcome sealed_resize(struct backend *, const char *path, bool wants_odd, struct entry *,
+    struct report *);
+
+/* Read at most `length` stored bytes, without decryption. */
+enum outcome sealed_read_raw(struct backend *, const struct reading *, uint64_t offset, void *into,
+    size_t length, size_t *got, struct entry *, struct report *);
+
+void sealed_begin(struct backend *, struct change *);
+void sealed_write(struct backend *, struct change *, const void *bytes, size_t length);
+void sealed_finish(struct backend *, struct change *);
+void sealed_cancel(struct backend *, struct change *);
+void sealed_read(struct backend *, struct reading *);
+void sealed_forget(struct backend *); /* drop the decrypted file in `opened` */
+
+#endif

@@ -1,0 +1,314 @@
+#include "backends/tiered/tiered_internal.h"
+
+#include "backends/request.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <string.h>
+#include <utlist.h>
+
+void
+tiered_know(struct backend *self, const char *path, const struct entry *entry)
+{
+    stub_put(self, path, entry);
+}
+
+/* ---- lookups and reads ------------------------------------------------------------------ */
+
+/*
+ * Another thread may offload a file between two lookups. The stub is created first, so if the path
+ * is neither a stub nor on disk, look for the stub again. If a stub existed in between, the content
+ * has come back: repeat the whole lookup.
+ */
+
+static void tiered_lookup(struct backend *, struct lookup *);
+static void tiered_read(struct backend *, struct reading *);
+
+struct look {
+    struct lookup lookup; /* first */
+    struct backend *place;
+    struct lookup *outer;
+    uint64_t returns; /* stub_returns() before the lookup */
+    struct look *prev, *next;
+};
+
+static bool
+came_back(const char *path, uint64_t returns, enum outcome outcome, const struct report *report)
+{
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND && stub_returns(path) != returns;
+}
+
+static void
+on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+{
+    struct look *look = (struct look *) lookup;
+    struct backend *self = look->place;
+    struct lookup *outer = look->outer;
+
+    DL_DELETE(self->looks, look);
+    if (came_back(outer->path, look->returns, outcome, report)) {
+        free(look);
+        tiered_lookup(self, outer);
+        return;
+    }
+    if (outcome == DONE)
+        outer->entry = lookup->entry;
+    else if (stub_find(self, outer->path, &outer->entry) ||
+        (report->cause == CAUSE_NOT_FOUND &&
+            stubs_make_directory(self, outer->path, &outer->entry)))
+        outcome = DONE;
+    free(look);
+    outer->ended(outer, outcome, report);
+}
+
+static void
+tiered_lookup(struct backend *self, struct lookup *lookup)
+{
+    const struct report fine = { .cause = CAUSE_NONE };
+    const uint64_t returns = stub_returns(lookup->path);
+    struct look *look;
+
+    if (stub_find(self, lookup->path, &lookup->entry)) {
+        lookup->ended(lookup, DONE, &fine);
+        return;
+    }
+    look = memory_new(sizeof *look);
+    *look = (struct look){
+        .lookup = { .path = lookup->path, .wants_odd = lookup->wants_odd, .ended = on_looked },
+        .place = self,
+        .outer = lookup,
+        .returns = returns,
+    };
+    DL_APPEND(self->looks, look);
+    self->kind->lookup(self->here, &look->lookup);
+}
+
+/* A read that needs no bytes can be answered from the stub. */
+static bool
+wants_nothing(const struct reading *reading)
+{
+    return reading->length == 0 || reading->offset >= reading->entry.size;
+}
+
+static void
+read_stub(struct backend *self, struct reading *reading)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = DONE;
+
+    reading->got = 0;
+    reading->sealed_size = 0;
+    if (reading->if_version && reading->if_version != reading->entry.version)
+        outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
+            "%s: %s was replaced while it was read", self->name, path_excerpt(reading->path).text);
+    else if (!wants_nothing(reading) && !self->courier)
+        outcome = report_set(&report, REFUSED, CAUSE_ELSEWHERE,
+            "%s: the content of %s is elsewhere", self->name, path_excerpt(reading->path).text);
+    if (outcome == DONE && !wants_nothing(reading))
+        self->courier->read(self->courier, reading, RETRY, NULL);
+    else
+        reading->ended(reading, outcome, &report);
+}
+
+/*
+ * The file exists, but its content is unreadable; backups may still have the content. A service
+ * that only fails to answer gives no information about the file.
+ */
+static bool
+is_unreadable(const struct reading *reading, enum cause cause)
+{
+    return reading->entry.version != 0 && (cause == CAUSE_DAMAGED || cause == CAUSE_IO);
+}
+
+struct attempt {
+    struct reading reading; /* first */
+    struct backend *place;
+    struct reading *outer;
+    uint64_t returns; /* as in struct look */
+    struct attempt *prev, *next;
+};
+
+static void
+tell_read(struct backend *self, const struct reading *reading, struct reading *outer,
+    enum outcome outcome, const struct report *report)
+{
+    if (outcome != DONE && stub_find(self, outer->path, &outer->entry)) {
+        read_stub(self, outer);
+        return;
+    }
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND &&
+        stubs_make_directory(self, outer->path, &outer->entry)) {
+        outer->ended(outer, REFUSED,
+            &(struct report){ CAUSE_IS_A_DIRECTORY, "only redirected files are in it" });
+        return;
+    }
+    outer->got = reading->got;
+    outer->sealed_size = reading->sealed_size;
+    outer->entry = reading->entry;
+    if (outcome != DONE && self->courier && is_unreadable(reading, report->cause))
+        self->courier->read(self->courier, outer, outcome, report);
+    else
+        outer->ended(outer, outcome, report);
+}
+
+static void
+on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+{
+    struct attempt *attempt = (struct attempt *) reading;
+    const struct attempt ended = *attempt;
+
+    DL_DELETE(ended.place->attempts, attempt);
+    free(attempt);
+    if (came_back(ended.outer->path, ended.returns, outcome, report))
+        tiered_read(ended.place, ended.outer);
+    else
+        tell_read(ended.place, &ended.reading, ended.outer, outcome, report);
+}
+
+static void
+tiered_read(struct backend *self, struct reading *reading)
+{
+    const uint64_t returns = stub_returns(reading->path);
+    struct attempt *attempt;
+
+    if (stub_find(self, reading->path, &reading->entry)) {
+        read_stub(self, reading);
+        return;
+    }
+    attempt = memory_new(sizeof *attempt);
+    *attempt = (struct attempt){ .reading = *reading,
+        .place = self,
+        .outer = reading,
+        .returns = returns };
+    attempt->reading.ended = on_read;
+    attempt->reading.entry = (struct entry){ 0 };
+    DL_APPEND(self->attempts, attempt);
+    self->kind->read(self->here, &attempt->reading);
+}
+
+/* Requests of a closed place never complete. */
+static void
+forget_looks(struct backend *self)
+{
+    struct look *look, *next_look;
+    struct attempt *attempt, *next;
+
+    DL_FOREACH_SAFE(self->looks, look, next_look)
+    {
+        free(look);
+    }
+    DL_FOREACH_SAFE(self->attempts, attempt, next)
+    {
+        free(attempt);
+    }
+}
+
+/* ---- calls that go to the wrapped kind ----------------------------------------------------- */
+
+static void
+tiered_flush(struct backend *self, struct flush *flush)
+{
+    self->kind->flush(self->here, flush);
+}
+
+static enum outcome
+tiered_space(struct backend *self, struct space *space, struct report *report)
+{
+    return self->kind->space(self->here, space, report);
+}
+
+static int
+tiered_directory(struct backend *self)
+{
+    return self->kind->directory ? self->kind->directory(self->here) : -1;
+}
+
+static enum outcome
+tiered_renew(struct backend *self, const char *path, const char *owner, struct report *report)
+{
+    if (self->kind->renew)
+        return self->kind->renew(self->here, path, owner, report);
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: nothing there is odd", self->name);
+}
+
+static int
+tiered_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
+{
+    return self->kind->watch ? self->kind->watch(self->here, fds, limit, timeout_ms) : 0;
+}
+
+static void
+tiered_turn(struct backend *self)
+{
+    if (self->kind->turn)
+        self->kind->turn(self->here);
+}
+
+/* ---- the handle ------------------------------------------------------------------------- */
+
+static void
+tiered_close(struct backend **backend)
+{
+    struct backend *self = *backend;
+
+    if (!self)
+        return;
+    self->kind->close(&self->here);
+    tasks_forget(self);
+    forget_looks(self);
+    mergings_forget(self);
+    stubs_close(self);
+    free(self->name);
+    free(self);
+    *backend = NULL;
+}
+
+static enum outcome
+tiered_open(struct backend **backend, const struct backend_args *args, struct report *report)
+{
+    struct backend *self = memory_new(sizeof *self);
+    enum outcome outcome;
+
+    assert(args->wraps);
+    self->name = memory_copy(args->name, strlen(args->name));
+    self->kind = args->wraps;
+    self->courier = args->courier;
+    self->is_in_pieces = !(args->wraps->traits & RENAMES_WHOLE);
+    outcome = stubs_open(self, args->place ? args->place : "", report);
+    if (outcome == DONE)
+        outcome = self->kind->open(&self->here, args, report);
+    if (outcome == DONE)
+        *backend = self;
+    else
+        tiered_close(&self);
+    return outcome;
+}
+
+static enum outcome
+open_at_once(struct backend **backend, const struct backend_args *args, struct report *report)
+{
+    assert(args->wraps->traits & ENDS_AT_ONCE);
+    return tiered_open(backend, args, report);
+}
+
+/* The traits of a kind that keeps files on disk. They do not apply to the courier. */
+#define TIERED(opener, how_it_ends)                                                               \
+    {                                                                                             \
+        .name = "tiered",                                                                         \
+        .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | (how_it_ends),                \
+        .open = (opener), .close = tiered_close, .begin = tiered_begin, .write = tiered_write,    \
+        .finish = tiered_finish, .cancel = tiered_cancel, .flush = tiered_flush,                  \
+        .lookup = tiered_lookup, .read = tiered_read, .list = tiered_list, .space = tiered_space, \
+        .directory = tiered_directory, .renew = tiered_renew, .watch = tiered_watch,              \
+        .turn = tiered_turn,                                                                      \
+    }
+
+const struct backend_kind backend_tiered = TIERED(open_at_once, ENDS_AT_ONCE);
+
+const struct backend_kind *
+tiered_kind(const struct backend_kind *wraps)
+{
+    static const struct backend_kind late = TIERED(tiered_open, 0);
+
+    return wraps->traits & ENDS_AT_ONCE ? &backend_tiered : &late;
+}

@@ -1,0 +1,289 @@
+#include "backends/tiered/tiered_internal.h"
+
+#include "base/crc32c.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { DIRECTORY_MODE = 0755 };
+
+extern const struct backend_kind backend_memory;
+
+/* One lock for all places: a server has only one tiered place. */
+static pthread_mutex_t still = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
+
+struct stub { /* the content of a file in the memory store */
+    uint64_t size, kept;
+};
+
+enum outcome
+stubs_open(struct backend *self, const char *place, struct report *report)
+{
+    char *name = memory_print("stubs of %s", place);
+    const struct backend_args args = { .name = self->name, .place = name };
+    enum outcome outcome = backend_memory.open(&self->stubs, &args, report);
+
+    free(name);
+    return outcome;
+}
+
+void
+stubs_close(struct backend *self)
+{
+    backend_memory.close(&self->stubs);
+}
+
+void
+stubs_hold(void)
+{
+    pthread_mutex_lock(&still);
+}
+
+void
+stubs_release(void)
+{
+    pthread_mutex_unlock(&still);
+}
+
+/* ---- one stub --------------------------------------------------------------------- */
+
+struct finding {
+    struct reading reading; /* first: the store hands back a pointer to it */
+    bool is_found;
+};
+
+static void
+on_found(struct reading *reading, enum outcome outcome, const struct report *report)
+{
+    (void) report;
+    ((struct finding *) reading)->is_found = outcome == DONE;
+}
+
+bool
+stub_find(const struct backend *self, const char *path, struct entry *entry)
+{
+    struct stub stub;
+    struct finding finding = {
+        .reading = { .path = path, .into = &stub, .length = sizeof stub, .ended = on_found }
+    };
+
+    backend_memory.read(self->stubs, &finding.reading);
+    if (!finding.is_found)
+        return false;
+    *entry = (struct entry){
+        .mode = finding.reading.entry.mode,
+        .size = stub.size,
+        .mtime_ns = finding.reading.entry.mtime_ns,
+        .version = stub.kept,
+        .kept = stub.kept,
+    };
+    return true;
+}
+
+static void
+on_changed(struct change *change, enum outcome outcome, const struct report *report)
+{
+    (void) change;
+    (void) outcome;
+    (void) report;
+}
+
+void
+stub_put(struct backend *self, const char *path, const struct entry *entry)
+{
+    const struct stub stub = { entry->size, entry->kept };
+    struct change change = {
+        .kind = PUT,
+        .path = path,
+        .size = sizeof stub,
+        .mode = entry->mode,
+        .mtime_ns = entry->mtime_ns,
+        .ended = on_changed,
+    };
+
+    assert(entry->kept != 0);
+    stubs_hold();
+    backend_memory.begin(self->stubs, &change);
+    backend_memory.write(self->stubs, &change, &stub, sizeof stub);
+    stubs_release();
+}
+
+/* Counters by the hash of the path, also shared by all places. */
+static _Atomic uint64_t returns[256];
+
+static _Atomic uint64_t *
+returns_of(const char *path)
+{
+    return &returns[crc32c(0, path, strlen(path)) % (sizeof returns / sizeof *returns)];
+}
+
+uint64_t
+stub_returns(const char *path)
+{
+    return *returns_of(path);
+}
+
+/* ---- many stubs ------------------------------------------------------------------- */
+
+/* Remove parent directories that no longer contain stubs. */
+static void
+drop_empty(struct backend *self, const char *path)
+{
+    struct view above = path_parent(view_of(path));
+    char directory[PATH_BYTES_MAX + 1];
+    struct entry entry;
+
+    for (; above.length > 1; above = path_parent(above)) {
+        struct change change = { .kind = REMOVE, .path = directory, .ended = on_changed };
+
+        memcpy(directory, above.at, above.length);
+        directory[above.length] = '\0';
+        if (stub_find(self, directory, &entry))
+            return;
+        backend_memory.begin(self->stubs, &change); /* refused if not empty */
+    }
+}
+
+void
+stubs_change(struct backend *self, enum change_kind kind, const char *path, const char *to,
+    uint32_t mode)
+{
+    struct change change = {
+        .kind = kind,
+        .path = path,
+        .to = to,
+        .mode = mode,
+        .ended = on_changed,
+    };
+    struct entry entry;
+
+    stubs_hold();
+    if (kind == REMOVE_TREE && stub_find(self, path, &entry))
+        ++*returns_of(path);
+    backend_memory.begin(self->stubs, &change);
+    if (kind != CHMOD)
+        drop_empty(self, path);
+    stubs_release();
+}
+
+struct page {
+    struct listing listing; /* first */
+    struct names *names;
+};
+
+void
+names_add(struct names *names, const char *name, const struct entry *entry)
+{
+    if (names->count == names->room) {
+        names->room = names->room ? 2 * names->room : 16;
+        names->at = memory_resize(names->at, names->room * sizeof *names->at);
+    }
+    names->at[names->count++] = (struct name){ *entry, memory_copy(name, strlen(name)) };
+}
+
+static void
+on_name(struct listing *listing, const char *name, const struct entry *entry)
+{
+    names_add(((struct page *) listing)->names, name, entry);
+}
+
+static void
+on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
+{
+    (void) report;
+    ((struct page *) listing)->names->has_more = outcome == DONE && listing->has_more;
+}
+
+/* The page includes the store's directories; the entry tells the type. */
+static void
+list_page(const struct backend *self, const char *path, const char *after, size_t limit,
+    struct names *names)
+{
+    struct page page = {
+        .listing = { .path = path,
+            .after = after,
+            .limit = limit,
+            .found = on_name,
+            .ended = on_listed },
+        .names = names,
+    };
+
+    backend_memory.list(self->stubs, &page.listing);
+}
+
+void
+names_free(struct names *names)
+{
+    for (size_t i = 0; i < names->count; i++)
+        free(names->at[i].name);
+    free(names->at);
+    *names = (struct names){ 0 };
+}
+
+bool
+stubs_are_below(const struct backend *self, const char *path)
+{
+    struct names names = { 0 };
+    bool are_below;
+
+    list_page(self, path, "", 1, &names);
+    are_below = names.count > 0;
+    names_free(&names);
+    return are_below;
+}
+
+bool
+stubs_are_none(const struct backend *self)
+{
+    return !stubs_are_below(self, "/");
+}
+
+bool
+stubs_make_directory(const struct backend *self, const char *path, struct entry *entry)
+{
+    if (!self->is_in_pieces || !stubs_are_below(self, path))
+        return false;
+    *entry = (struct entry){ .is_directory = true, .mode = DIRECTORY_MODE, .version = 1 };
+    return true;
+}
+
+/* Move the page's stubs and implied directories to `names`. */
+static void
+keep_some(const struct backend *self, const char *path, struct names *page, struct names *names)
+{
+    names->at = memory_resize(names->at, (names->count + page->count + 1) * sizeof *names->at);
+    for (size_t i = 0; i < page->count; i++) {
+        struct name *found = &page->at[i];
+        char *whole = memory_print("%s/%s", path[1] ? path : "", found->name);
+
+        if (found->entry.is_directory ? stubs_make_directory(self, whole, &found->entry)
+                                      : stub_find(self, whole, &found->entry)) {
+            names->at[names->count++] = *found;
+            found->name = NULL;
+        }
+        free(whole);
+    }
+}
+
+void
+stubs_list(const struct backend *self, const char *path, const char *after, size_t limit,
+    struct names *names)
+{
+    char last[NAME_BYTES_MAX + 1];
+
+    snprintf(last, sizeof last, "%s", after);
+    *names = (struct names){ .has_more = true };
+    while (names->has_more && names->count < limit) {
+        struct names page = { 0 };
+
+        list_page(self, path, last, limit, &page);
+        if (page.count > 0)
+            snprintf(last, sizeof last, "%s", page.at[page.count - 1].name);
+        names->has_more = page.has_more;
+        keep_some(self, path, &page, names);
+        names_free(&page);
+    }
+}
