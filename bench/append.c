@@ -1,7 +1,6 @@
 /*
- * append - the least that a log on this disk can cost: one pwrite and one
- * fdatasync for each batch, in a file preallocated and zeroed beforehand, so
- * that no sync has to commit anything but the bytes themselves.
+ * append - the minimum cost of a log on this disk: one pwrite and one fdatasync for each batch. The
+ * file is preallocated and zeroed, so a sync commits only the data.
  */
 
 #include "bench/baseline.h"

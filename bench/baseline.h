@@ -2,9 +2,9 @@
 #define BENCH_BASELINE_H
 
 /*
- * baseline - what knarr is measured against, each as fast as plain C makes it.
+ * baseline - the reference programs for knarr's benchmarks, as fast as plain C allows.
  *
- * Every baseline is given the same options and prints one JSON object.
+ * Every baseline takes the same options and prints one JSON object.
  */
 
 #include "bench/measure.h"
@@ -14,18 +14,18 @@
 
 struct options {
     struct plan plan;
-    const char *place;    /* directory it works in */
+    const char *place;    /* the working directory */
     const char *endpoint; /* ZeroMQ */
     size_t size;          /* bytes of a file, a record or an answer */
-    size_t piece;         /* of it, that are read at once; 0: all */
+    size_t piece;         /* bytes per read; 0: the whole size */
     unsigned copies;      /* directories written in sequence; backups emulated */
     unsigned batch;       /* records for each sync */
-    uint64_t files;       /* that are there already, or are read */
+    uint64_t files;       /* existing files, or files to read */
     bool unsynced;        /* no fsync of any kind */
     const char *tag;      /* makes names unique among runs in one directory */
 };
 
-/* Parses --name value pairs; ends the program on one it does not know. */
+/* Parse --name value pairs. An unknown name ends the program. */
 void options_parse(struct options *, int argc, char **argv);
 
 /* `size` bytes that do not compress and do not repeat. */

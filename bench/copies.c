@@ -26,7 +26,7 @@ count(const unsigned char *from, size_t length)
         __atomic_fetch_add(&body_bytes, found, __ATOMIC_RELAXED);
 }
 
-/* Byte by byte, and compiled so that it does not become a call of itself. */
+/* Copy byte by byte. The compiler must not turn the loops into a recursive call. */
 static void *
 copy(void *to, const void *from, size_t length)
 {

@@ -2,20 +2,18 @@
 #define BENCH_COPIES_H
 
 /*
- * copies - how many bytes of file bodies a program copies in user space.
+ * copies - counts the bytes of file bodies that a program copies in user space.
  *
  *     LD_PRELOAD=libcopies.so KNARR_COPIES=FILE knarrd ...
  *
- * The library stands in for memcpy, memmove, mempcpy and their checked twins,
- * for the program and for every library it uses (libzmq's encoders, SQLite, the
- * C++ library), whoever calls them.  The files written meanwhile hold nothing
- * but one byte, COPIES_MARK, and each copied run of at least COPIES_RUN of them
- * is counted as body.  So it does not matter who copies, how large the pieces
- * are, or what else is copied.  The count is in FILE when the program has ended.
+ * The library replaces memcpy, memmove, mempcpy and their checked variants, in the program and in
+ * all its libraries (libzmq's encoders, SQLite, the C++ library). The written files contain only
+ * the byte COPIES_MARK. Every copied run of at least COPIES_RUN marks counts as body. So the
+ * caller, the size of the pieces and other copied data do not matter. FILE has the count after the
+ * program ends.
  *
- * Not seen: what the kernel copies (read, write, pwritev), which is not user
- * space, and bodies shorter than COPIES_RUN, which libzmq keeps inside its
- * handle of a message and which so move whenever that does.
+ * Not counted: copies in the kernel (read, write, pwritev), and bodies shorter than COPIES_RUN.
+ * libzmq stores short bodies inside the message handle, so they move with the handle.
  */
 
 enum { COPIES_MARK = 0xb7, COPIES_RUN = 64 };

@@ -1,10 +1,10 @@
 /*
- * files - D1 and D16: each file made durable by itself, the classic way.
+ * files - D1 and D16: makes each file durable separately, in the classic way.
  *
  *     open temp, write, fdatasync, close, rename, fsync the directory
  *
- * With --copies the same file goes to several directories in sequence; with
- * --unsynced the two syncs are left out.  All threads share the directories.
+ * --copies writes the same file to several directories in sequence. --unsynced omits the two syncs.
+ * All threads share the directories.
  */
 
 #include "bench/baseline.h"

@@ -1,7 +1,7 @@
 /*
- * journal append|replay [--option value]... - base/wal.h by itself, as
- * bench/append.c does without it: records of --size bytes, one commit for each
- * --batch; then the time that reading --files records back takes.
+ * journal append|replay [--option value]... - measures base/wal.h alone, with the workload of
+ * bench/append.c: records of --size bytes, one commit for each --batch. `replay` measures the time
+ * to read --files records back.
  */
 
 #include "base/wal.h"
@@ -78,7 +78,7 @@ append_and_release(struct journal *self, unsigned batch)
 {
     struct report report;
     append_batch(self, batch);
-    /* As a server does after each checkpoint: segments come round again. */
+    /* Release segments for reuse, like a server after each checkpoint. */
     if (wal_segment(self->wal) == self->segment)
         return;
     self->segment = wal_segment(self->wal);
@@ -100,7 +100,7 @@ append(struct journal *self, const char *directory)
 {
     journal_open(self, directory, 1);
     const uint64_t first = self->segment = wal_segment(self->wal);
-    /* Segments are zeroed before the clock runs, as the baseline's file is. */
+    /* Zero the segments before the measurement, like the baseline's file. */
     while (wal_segment(self->wal) < first + WARM_SEGMENTS)
         append_and_release(self, WARM_BATCH);
     struct measured measured;

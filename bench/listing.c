@@ -1,5 +1,5 @@
 /*
- * listing - what `ls -l` asks of the file system: readdir, and stat of each name.
+ * listing - the file system calls of `ls -l`: readdir, and stat of each name.
  *
  *     list   one step is the whole directory
  *     stat   one step is one of the files "0", "1", ... up to --files, by full path

@@ -1,17 +1,17 @@
 /*
- * load NAME [--option value]... - work for a server, through libknarr, one
- * connection for each thread; prints one JSON object.
+ * load NAME [--option value]... - generates load for a server through libknarr, with one connection
+ * for each thread. Prints one JSON object.
  *
- *     write    new files, acknowledged as --acks says; then how long until every backup has them
+ *     write    new files, acknowledged by --acks; then the time until every backup has the files
  *     read     files "0", "1", ... up to --files below the place
- *     fill     --count such files, written
+ *     fill     write --count of these files
  *     part     --size bytes anywhere in one file, the place, which has --files bytes
  *     list     the place, which has --files entries
- *     stat     one of them
+ *     stat     one of these entries
  *     visible  one write at a time, until the file is at the path --watch
  *
- * With --marks the files hold what bench/copies.h looks for.  With --primary no
- * backup answers a read.
+ * With --marks, the files contain the marks of bench/copies.h. With --primary, no backup answers a
+ * read.
  */
 
 #include "bench/baseline.h"
@@ -33,7 +33,7 @@ struct load {
     bool drains, marks;
     struct knarr_need need; /* of a read */
     const char *watch;
-    unsigned long next; /* atomic; of the numbered files */
+    unsigned long next; /* atomic; the number of the next file */
     struct knarr *connections[THREADS_MAX];
 };
 
@@ -215,7 +215,7 @@ run(struct load *self, measured_step *step)
         knarr_close(&self->connections[i]);
 }
 
-/* The options that only a load has, taken out of argv; returns what is left. */
+/* Remove the options of `load` from argv. Returns the number of remaining arguments. */
 static int
 take_own(struct load *self, int argc, char **argv)
 {

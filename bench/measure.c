@@ -23,7 +23,7 @@ struct shared {
     void *context;
     pthread_barrier_t start;
     uint64_t end_ns;
-    uint64_t left; /* atomic; of the plan's count */
+    uint64_t left; /* atomic; remaining steps of the plan's count */
 };
 
 void
@@ -81,7 +81,7 @@ work(void *context)
     struct worker *worker = context;
     struct shared *shared = worker->shared;
     pthread_barrier_wait(&shared->start);
-    pthread_barrier_wait(&shared->start); /* end_ns is set between the two */
+    pthread_barrier_wait(&shared->start); /* end_ns is set between the two barriers */
     uint64_t before = now_ns();
     for (uint64_t nth = 0; goes_on(shared, before); nth++) {
         shared->step(shared->context, worker->index, nth);

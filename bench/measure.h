@@ -2,11 +2,10 @@
 #define BENCH_MEASURE_H
 
 /*
- * measure - do one thing again and again, on one thread or many, and tell how
- * often it was done and how long each time took.
+ * measure - repeat a step on one or many threads, and report the number and duration of the steps.
  *
- * A run ends after `seconds`, or after `count` steps in all, whichever the plan
- * names.  Threads begin together; opening connections and files comes before.
+ * The plan ends a run after `seconds`, or after a total of `count` steps. Threads start together,
+ * after connections and files are open.
  */
 
 #include <stdint.h>
@@ -36,7 +35,7 @@ void measured_print(const struct measured *);
 
 uint64_t now_ns(void);
 
-/* Say why and end: a benchmark that goes on after an error measures nothing. */
+/* Print the reason and exit: results after an error are meaningless. */
 void give_up(const char *what) __attribute__((noreturn));
 
 #endif

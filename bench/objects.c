@@ -1,8 +1,7 @@
 /*
- * objects put|get [--option value]... - objects in the store that $KNARR_S3 names, by the backend
- * that the server has, without a server: --count of them, --size bytes each, --copies of them under
- * way at once, below --place; got in pieces of --piece bytes, if that is said.
- * Prints one JSON object.
+ * objects put|get [--option value]... - transfers objects to or from the store $KNARR_S3, with the
+ * server's backend but without a server. Transfers --count objects of --size bytes below --place,
+ * --copies in parallel. `get` reads pieces of --piece bytes, if given. Prints one JSON object.
  */
 
 #include "bench/baseline.h" /* before what makes a macro of noreturn */
@@ -23,13 +22,13 @@ struct run {
     const char *content;
     bool gets;
     size_t piece;
-    uint64_t begun, ended, pieces; /* PUTs or READs; so many are all of them */
+    uint64_t begun, ended, pieces; /* PUTs or READs; `pieces` is the total */
 };
 
-/* One at a time of each, again and again. */
+/* A slot runs one request at a time, repeatedly. */
 struct slot {
     union {
-        struct change change; /* first */
+        struct change change; /* must be first */
         struct reading reading;
     };
     struct run *run;
@@ -64,8 +63,7 @@ bucket_of(const struct options *options)
     bucket->is_path_style = true;
     bucket->part_bytes = 8 << 20;
     bucket->copy_bytes = UINT64_C(5) << 30;
-    bucket->connections =
-        options->copies > 4 ? options->copies : 4; /* parts of one go at once, too */
+    bucket->connections = options->copies > 4 ? options->copies : 4; /* parallel parts, too */
     bucket->stall_ms = 30000;
     return bucket;
 }

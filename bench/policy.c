@@ -1,7 +1,6 @@
 /*
- * policy - what asking the policies of one backup costs for each path: with no
- * rules, and with a hundred, in turns.  Prints nanoseconds, the median of the
- * turns, as JSON.
+ * policy - the cost of evaluating the policies of one backup for a path. Rounds with no rules and
+ * with a hundred rules alternate. Prints the median of the rounds in nanoseconds, as JSON.
  */
 
 #include "conf/policy.h"

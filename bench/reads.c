@@ -1,9 +1,9 @@
 /*
- * reads - open + pread + close of whole files that are in the page cache, by
- * full path, as a program without a server would read them.
+ * reads - open + pread + close of whole files in the page cache, by full path, like a program
+ * without a server.
  *
- * `place` holds the files "0", "1", ... up to --files, made by the same names
- * here or by the load generator.
+ * `place` has the files "0", "1", ... up to --files. This program and the load generator create the
+ * files with the same names.
  */
 
 #include "bench/baseline.h"

@@ -1,7 +1,6 @@
 /*
- * roundtrip - a bare ZeroMQ request and its answer, over ipc, between two
- * processes: DEALERs ask with 100 bytes, a ROUTER answers with --size bytes
- * that it does not copy.  Nothing else is done on either side.
+ * roundtrip - a bare ZeroMQ request and its answer, over ipc, between two processes. DEALERs send
+ * 100 bytes. A ROUTER answers with --size bytes, without a copy. Neither side does other work.
  */
 
 #include "bench/baseline.h"

@@ -1,10 +1,10 @@
 /*
- * sealed - how many bytes a program encrypts.
+ * sealed - counts the bytes that a program encrypts.
  *
  *     LD_PRELOAD=libsealed.so KNARR_SEALED=FILE knarrd ...
  *
- * Stands in for the one function of libcrypto that all of it goes through; the count is in
- * FILE when the program has ended.
+ * Replaces the one libcrypto function that does all encryption. FILE has the count after the
+ * program ends.
  */
 
 #include <dlfcn.h>
@@ -21,14 +21,13 @@ __attribute__((visibility("default"))) int
 EVP_CipherUpdate(EVP_CIPHER_CTX *cipher, unsigned char *out, int *out_length,
     const unsigned char *in, int length)
 {
-    static update *real; /* whoever comes first: it is the same for all */
+    static update *real; /* any thread may set this: the value is always the same */
     update *next = __atomic_load_n(&real, __ATOMIC_RELAXED);
     if (!next) {
         *(void **) &next = dlsym(RTLD_NEXT, "EVP_CipherUpdate");
         __atomic_store_n(&real, next, __ATOMIC_RELAXED);
     }
-    if (out &&
-        EVP_CIPHER_CTX_is_encrypting(cipher)) /* without `out` it is not encrypted, but bound */
+    if (out && EVP_CIPHER_CTX_is_encrypting(cipher)) /* without `out`: only authenticated */
         __atomic_fetch_add(&sealed_bytes, (uint64_t) length, __ATOMIC_RELAXED);
     return next(cipher, out, out_length, in, length);
 }

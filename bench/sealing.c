@@ -1,6 +1,6 @@
 /*
- * sealing [--option value]... - seal a file of --size bytes in memory, as often as
- * it goes; prints one JSON object.
+ * sealing [--option value]... - repeatedly encrypts a file of --size bytes in memory, as fast as
+ * possible. Prints one JSON object.
  */
 
 #include "bench/baseline.h"
@@ -13,7 +13,7 @@
 struct work {
     struct keys *keys;
     struct view plain;
-    struct bytes sealed; /* keeps its room */
+    struct bytes sealed; /* keeps its capacity */
 };
 
 static void

@@ -1,7 +1,7 @@
 /*
- * upstream - an EMULATION of the I/O pattern of OpenViking's multi-write, to be
- * named an emulation wherever its numbers are quoted.  It shares no code with
- * it; the pattern is what its files and system calls show from outside.
+ * upstream - an EMULATION of the I/O pattern of OpenViking's multi-write. Always call it an
+ * emulation when you quote its numbers. The emulation shares no code with OpenViking. The pattern
+ * comes from observing OpenViking's files and system calls.
  *
  * For each write of a file, with N backups:
  *
@@ -12,16 +12,14 @@
  *     each backup              the file created in place, 3 reads, 1 rewrite
  *     is anything pending?     2 reads
  *
- * so 4 + 3N reads and 2 + N rewrites of a log that holds an entry for every
- * file ever written in the directory.  A read parses all of it into entries
- * found by hash; a rewrite prints all of them, over the old bytes: kinder than
- * truncating first, which makes ext4 write the file out at once.  Nothing is ever
- * synced.
+ * The total is 4 + 3N reads and 2 + N rewrites of the log. The log has an entry for every file ever
+ * written in the directory. A read parses the whole log into a hash table. A rewrite prints all
+ * entries over the old bytes. This is cheaper than truncating first, which makes ext4 write the
+ * file out at once. The emulation never syncs.
  *
- * --files entries are in the log beforehand.  The files they stand for are not
- * made: the file system's own cost is the same in small and large directories.
- * The files written are new ones, but take turns in a few entries of the log, so
- * that the directory stays as large as it is said to be while it is measured.
+ * The log starts with --files entries. Their files are not created: the file system's own cost is
+ * the same in small and large directories. The written files are new, but reuse a few entries of
+ * the log. So the directory keeps the stated size during the measurement.
  */
 
 #include "bench/baseline.h"

@@ -2,8 +2,8 @@
 #define BENCH_UPSTREAM_LOG_H
 
 /*
- * upstream_log - a directory's .sync_log.json, read whole and written whole,
- * for bench/upstream.c.  Only what it prints itself is parsed.
+ * upstream_log - reads and writes a directory's whole .sync_log.json, for bench/upstream.c. The
+ * parser accepts only this module's own output.
  */
 
 #include <stdbool.h>
@@ -16,7 +16,7 @@ struct log_entry {
     char *name;
     uint64_t seq, size;
     bool committed;
-    unsigned backends; /* the first so many have acknowledged seq */
+    unsigned backends; /* the first `backends` backups have acknowledged seq */
 };
 
 struct log *log_new(void);
@@ -24,7 +24,7 @@ struct log *log_read(const char *path);
 void log_write(const struct log *, const char *path);
 void log_free(struct log *);
 
-/* The entry of that name, made if missing; good until the next log_put. */
+/* Find or create the entry for `name`. Valid until the next log_put. */
 struct log_entry *log_put(struct log *, const char *name, size_t length);
 
 #endif

@@ -1,11 +1,11 @@
 /*
- * wan - the long way between the rig's regions.
+ * wan - the wide-area network between the regions of the test rig.
  *
  *     wan <COMMANDS
  *
- * Its container is the router between the regions' networks, 198.18.N.0/24 for region N, and
- * sends what goes from one to another to the device "wan", which is this program's.  Each line of
- * the commands says how the way is from now on, in both directions:
+ * The container is the router between the regions' networks, 198.18.N.0/24 for region N. The
+ * container routes packets between regions to this program's device "wan". Each command line sets
+ * the conditions of a link, in both directions:
  *
  *     REGION REGION CUT DELAY_MS JITTER_MS LOSS RATE_MBIT
  */
@@ -26,12 +26,12 @@
 #include <linux/if_tun.h>
 
 enum {
-    REGIONS = 4,          /* they count from 1 */
+    REGIONS = 4,          /* numbered from 1 */
     PACKET_BYTES = 65536, /* at most */
-    AT_ONCE = 64,         /* packets, before those that are due are looked at again */
+    AT_ONCE = 64,         /* packets to read before the next check for due packets */
     IP4_HEADER_BYTES = 20,
-    SOURCE_REGION = 14, /* the third byte of the address that a packet is from, */
-    TARGET_REGION = 18, /* and of the one that it goes to */
+    SOURCE_REGION = 14, /* the third byte of the source address */
+    TARGET_REGION = 18, /* the third byte of the destination address */
 };
 
 static struct link links[REGIONS][REGIONS];
@@ -62,7 +62,7 @@ take(int device)
     }
 }
 
-/* When the next one is due. */
+/* Returns the time when the next packet is due. */
 static uint64_t
 give(int device)
 {
@@ -122,7 +122,7 @@ main(void)
         { .fd = STDIN_FILENO, .events = POLLIN },
     };
 
-    setvbuf(stdin, NULL, _IONBF, 0); /* or poll would not see a line that was read along */
+    setvbuf(stdin, NULL, _IONBF, 0); /* poll would not see a buffered line */
     for (unsigned i = 0; i < REGIONS * REGIONS; i++)
         link_init(&links[i / REGIONS][i % REGIONS], i + 1);
     do {

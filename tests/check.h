@@ -2,10 +2,10 @@
 #define TESTS_CHECK_H
 
 /*
- * check - a test is a list of sentences and the functions that make them true.
+ * check - a test is a list of sentences, with a function that checks each sentence.
  *
- * The first condition that is not so ends the program with its place.  An
- * argument on the command line runs only the sentences that contain it.
+ * The first false condition prints its location and ends the program. With an argument on the
+ * command line, only sentences that contain the argument run.
  */
 
 #include <stdio.h>

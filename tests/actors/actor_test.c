@@ -1,4 +1,4 @@
-/* The loop that every actor runs on. */
+/* The main loop of every actor. */
 
 #include "actors/runtime/actor.h"
 
@@ -10,7 +10,7 @@
 
 enum { PATIENCE_MS = 60000 };
 
-/* What the actor did, seen from outside. */
+/* Counters of the actor's actions, for the tests to read. */
 static atomic_int opened, heard_inside, heard_strangers, settled, woken, closed;
 static _Atomic uint64_t woken_ms;
 enum { CONNECTIONS_MAX = 4 };
@@ -39,7 +39,7 @@ subject_close(void *arg)
 {
     struct subject *self = arg;
 
-    for (int i = 0; i < posts_at_end; i++, zclock_sleep(1)) /* libzmq looks at its pipes so often */
+    for (int i = 0; i < posts_at_end; i++, zclock_sleep(1)) /* libzmq's interval for pipe checks */
         host_post(self->host, "gone", &(struct message){ .tag = FATAL }, NULL);
     closed++;
 }
@@ -62,7 +62,7 @@ on_woken(void *arg)
         host_wake_at(self->host, clock_ms());
 }
 
-/* Asks to be woken three times, of which a test lives to see the earliest. */
+/* Request three timer events. A test runs only long enough to see the earliest. */
 static void
 on_surveyed(void *arg, struct envelope *envelope)
 {
@@ -182,7 +182,7 @@ a_name_is_taken_once(void)
     check(!actor_start(&subject_kind, "subject", NULL, &report));
     check(strstr(report.text, "its mailbox is taken"));
     end();
-    begin(NULL); /* and free again at its end */
+    begin(NULL); /* the mailbox is free again after a stop */
     end();
 }
 
@@ -195,7 +195,7 @@ an_endpoint_that_cannot_be_bound_is_a_reason(void)
     check(strstr(report.text, "cannot listen at ipc:///nowhere"));
 }
 
-/* ---- hearing --------------------------------------------------------------------------------- */
+/* ---- receiving ------------------------------------------------------------------------------- */
 
 static void
 a_stranger_is_heard_only_with_what_clients_say(void)
@@ -232,7 +232,7 @@ shifted_ns(void)
     return (uint64_t) now.tv_sec * 1000000000 + (uint64_t) now.tv_nsec + ahead_ns;
 }
 
-/* Connected, and its monitor tells when that has ended. */
+/* Connect a socket. Its monitor reports the end of the connection. */
 static zsock_t *
 connect_watched(const char *monitor, zsock_t **told)
 {
@@ -322,7 +322,7 @@ it_settles_once_for_many(void)
     end();
 }
 
-/* ---- waking ---------------------------------------------------------------------------------- */
+/* ---- timers ---------------------------------------------------------------------------------- */
 
 static void
 it_is_woken_once_at_the_earliest_time_asked_for(void)
@@ -391,7 +391,7 @@ a_stranger_that_never_stops_talking_does_not_keep_it(void)
     check(context && pthread_create(&thread, NULL, chatter, context) == 0);
     for (uint64_t end_ms = clock_ms() + PATIENCE_MS; heard_strangers < 100 && clock_ms() < end_ms;)
         zclock_sleep(1);
-    end(); /* the chatter goes on until then */
+    end(); /* the thread sends until the stop */
     pthread_join(thread, NULL);
     zmq_ctx_term(context);
 }
@@ -410,7 +410,7 @@ count_lines(int log, const char *word)
     return lines;
 }
 
-/* How often the log says that one who has ended is still spoken to. */
+/* Count the log lines about messages to an actor that has ended. */
 static int
 last_words_told(void)
 {
@@ -436,7 +436,7 @@ last_words_told(void)
     return count_lines(log, "post_failed");
 }
 
-/* Its log would otherwise have a line for each. */
+/* Otherwise, the log would have a line for each message. */
 static void
 the_last_words_to_one_that_has_ended_are_told_once(void)
 {

@@ -1,4 +1,4 @@
-/* Looking at a catalog without opening it: what it knows is told, and no byte changes. */
+/* Check a catalog without opening it: the check reports the content and changes no byte. */
 
 #include "base/memory.h"
 #include "tests/actors/support/catalog_place.h"
@@ -64,7 +64,7 @@ read_file(const char *path, ssize_t *length)
     return bytes;
 }
 
-/* `look` leaves the file at `path` as it is, also where there is none. */
+/* `look` does not change the file at `path`, and does not create a missing file. */
 static void
 check_unchanged(const char *path)
 {

@@ -1,4 +1,4 @@
-/* What becomes of a catalog when something goes wrong. */
+/* The state of a catalog after failures and damage. */
 
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"
@@ -99,7 +99,7 @@ a_page_that_is_damaged_is_never_taken_for_no_rows(void)
     }
     check(catalog_checkpoint(catalog, 5000, &catalog_report) == DONE);
     catalog_close(&catalog);
-    for (off_t page = 8; page < 60; page++) /* the first ones hold the schema */
+    for (off_t page = 8; page < 60; page++) /* earlier pages hold the schema */
         overwrite(junk, sizeof junk, page * 4096);
     if (catalog_open(&catalog, catalog_directory, &catalog_report) == DONE) {
         for (int i = 0; i < 5000; i++) {
@@ -170,7 +170,7 @@ a_missing_directory_is_told(void)
         strstr(catalog_report.text, "catalog.db"));
 }
 
-/* The file system refuses: what is then in the transaction must not be committed. */
+/* The file system refuses a write. The open transaction must not be committed. */
 static void
 a_failure_that_ends_the_transaction_is_final(void)
 {
@@ -207,7 +207,7 @@ a_failure_that_ends_the_transaction_is_final(void)
     end_catalog();
 }
 
-/* As the first format was written, with a row in every table. */
+/* A catalog in the first format, with a row in every table. */
 static const char first_format[] =
     "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"

@@ -15,7 +15,7 @@ gather(void *context, const struct catalog_lag *lag)
     snprintf(gathered + used, sizeof gathered - used, "%s ", lag->path);
 }
 
-/* All pages of a directory, each of at most `limit` rows. */
+/* Read all pages of a directory, with at most `limit` rows per page. */
 static const char *
 rows_in(const char *directory, size_t limit)
 {
@@ -82,7 +82,7 @@ sheets_travel_with_the_checkpoint(void)
     check(catalog_sheet_put(catalog, "/a", &catalog_report) == DONE);
     check(catalog_sheet_put(catalog, "/a", &catalog_report) == DONE);
     check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
-    catalog_sheet_delete(catalog, "/b"); /* and a crash */
+    catalog_sheet_delete(catalog, "/b"); /* a crash follows */
     reopen_catalog();
     gathered[0] = '\0';
     catalog_sheets(catalog, note_sheet, &gathered);

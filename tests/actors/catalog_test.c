@@ -95,7 +95,7 @@ put_version(const char *path, uint64_t seq)
     check(catalog_version_put(catalog, &version, &catalog_report) == DONE);
 }
 
-/* Also where names are no text, and something is left over at the new name. */
+/* Also with names that are not text, and with leftover rows at the new name. */
 static void
 versions_move_with_a_directory(void)
 {
@@ -172,7 +172,7 @@ static void
 rows_of_one_seq_are_paged_by_path(void)
 {
     begin_catalog();
-    put_lag(1, "/new", 5, 1); /* a rename is lacked in two places */
+    put_lag(1, "/new", 5, 1); /* a rename makes two paths pending */
     put_lag(1, "/old", 5, 1);
     put_lag(1, "/x", 4, 1);
     put_lag(1, "/y", 9, 1);
@@ -300,7 +300,7 @@ all_backups_are_told(void)
     end_catalog();
 }
 
-/* What a row costs in the quickest of all batches, in ns: a busy machine slows some of them down. */
+/* The cost of a row in the fastest batch, in ns. A busy machine slows some batches down. */
 static uint64_t
 put_rows(unsigned count, uint64_t first_seq)
 {
@@ -336,7 +336,7 @@ a_hundred_thousand_rows_are_put_quickly(void)
     check(sums_to(1, ROWS, ROWS * 1024));
     printf("# lag_put %" PRIu64 " ns, again %" PRIu64 " ns, close and open %" PRIu64 " us\n",
         put_ns, again_ns, opened_ns / 1000);
-    check(put_ns < 50000); /* an fsync in each would be far beyond */
+    check(put_ns < 50000); /* an fsync per row would take far longer */
     end_catalog();
 }
 

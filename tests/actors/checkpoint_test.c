@@ -1,9 +1,12 @@
-/* When a checkpoint comes, without anybody who writes. */
+/* Checkpoints that begin while no client writes. */
 
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
-/* The primary's place stays open, and no flush of it is believed any more: so all large files would be refused. */
+/*
+ * The primary's place stays open, and its later flushes are not trusted. Without a checkpoint, all
+ * large files would be refused.
+ */
 static void
 one_follows_a_flush_that_failed(void)
 {

@@ -1,4 +1,4 @@
-/* Whom the router asks for a file, one after the other, and what it makes of their answers. */
+/* The order in which the router asks copies for a file, and the handling of their answers. */
 
 #include "base/clock.h"
 #include "tests/actors/support/copies_scene.h"
@@ -6,7 +6,7 @@
 
 enum { LATE_MS = 500, REST_MS = 250 };
 
-/* ---- one after the other ------------------------------------------------------------------------------- */
+/* ---- the order of copies --------------------------------------------------------------------- */
 
 static void
 the_lowest_priority_comes_first_and_the_primary_last(void)
@@ -66,7 +66,7 @@ who_failed_is_left_alone_for_a_while(void)
     scene_end();
 }
 
-/* And what it says then, to a question that was put to another, nobody hears. */
+/* The router discards the late answer, because the request has gone to the next copy. */
 static void
 who_is_late_is_left_alone_until_it_has_answered(void)
 {
@@ -102,7 +102,7 @@ another_version_is_passed_over(void)
     version = envelope_message(scene_answer)->content.version;
     read_with((struct message_read){ .version = version }, (struct message_routed){ 0 });
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "longer");
-    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "two"); /* as long, and as old */
+    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "two"); /* same size and same time */
     check(client_gets("two", "last"));
     read_with((struct message_read){ .version = version }, (struct message_routed){ .refused = 7 });
     check(client_is_told(RETRY, CAUSE_CONFLICT));
@@ -127,14 +127,14 @@ silence_of_an_operators_own_copy_is_not_that_there_is_none(void)
     has_none(LAST);
     fails(OWN);
     check(client_is_told(RETRY, CAUSE_NETWORK));
-    read_from_all(); /* it rests */
+    read_from_all(); /* the failed copy backs off */
     has_none(FIRST);
     has_none(LAST);
     check(client_is_told(RETRY, CAUSE_NETWORK));
     scene_end();
 }
 
-/* ---- what a read may ask for ----------------------------------------------------------------------------- */
+/* ---- options of a read ----------------------------------------------------------------------- */
 
 static void
 each_read_says_how_old_an_answer_may_be(void)
@@ -160,7 +160,7 @@ each_read_says_how_old_an_answer_may_be(void)
     }
     client_wants((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 4 } });
-    check(client_gets("primary", "primary")); /* and nobody was asked */
+    check(client_gets("primary", "primary")); /* no request was sent */
     client_wants((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 5 } });
     check(client_is_told(REFUSED, CAUSE_INVALID_ARGUMENT));
@@ -175,7 +175,7 @@ a_change_that_is_not_made_yet_is_refused(void)
     check(client_is_told(REFUSED, CAUSE_INVALID_ARGUMENT));
     read_with((struct message_read){ .min_seq = 9, .consistency = 4 },
         (struct message_routed){ 0 });
-    check(client_gets("primary", "primary")); /* the journal was asked, no copy */
+    check(client_gets("primary", "primary")); /* the router asked only the journal */
     scene_end();
 }
 
@@ -205,7 +205,7 @@ an_answer_tells_how_old_it_may_be(void)
     scene_end();
 }
 
-/* ---- what is counted ---------------------------------------------------------------------------------------- */
+/* ---- counters -------------------------------------------------------------------------------- */
 
 static void
 every_turn_is_counted_as_one_thing(void)
@@ -227,7 +227,7 @@ every_turn_is_counted_as_one_thing(void)
     client_hears();
     read_from_all();
     has_none(FIRST);
-    has_none(OWN); /* the other rests */
+    has_none(OWN); /* LAST backs off */
     client_hears();
     reads = counted(FIRST, &tally);
     check(reads.hits == 1 && reads.stale == 1 && reads.misses == 2);

@@ -5,7 +5,7 @@
 
 static struct report report;
 
-/* Every match as "LINE:TEXT|"; the content comes `step` bytes at a time. */
+/* Every match as "LINE:TEXT|". The content arrives `step` bytes at a time. */
 static char told[1 << 20];
 
 static enum scan_step

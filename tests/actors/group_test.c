@@ -1,4 +1,4 @@
-/* The disk has no space for another segment of the journal: writes are refused, and go on later. */
+/* The disk has no space for a new journal segment. Writes are refused, and succeed again later. */
 
 #include "base/fault.h"
 #include "tests/actors/support/journal_place.h"
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TRIES_MS = 2500 /* to write the journal, each second */, PUT_BYTES = 60000, PUTS_MAX = 100 };
+enum { TRIES_MS = 2500 /* the journal retries each second */, PUT_BYTES = 60000, PUTS_MAX = 100 };
 
 static char content[PUT_BYTES];
 
@@ -49,7 +49,7 @@ hear_answer(uint64_t request)
     return m->committed.cause;
 }
 
-/* Does the primary get what was committed last?  If so, it has done it. */
+/* Does the primary receive the last committed change? If yes, report the change as applied. */
 static bool
 is_promised(void)
 {
@@ -75,7 +75,7 @@ is_promised(void)
     }
 }
 
-/* Until the first write is refused. */
+/* Write until the journal refuses a write. */
 static void
 fill_journal(void)
 {
@@ -105,11 +105,11 @@ writes_go_on_when_there_is_space_again(void)
     commit(2, MKDIR, "/d");
     say_applied(hear_apply(), DONE, CAUSE_NONE);
     check(hear_answer(2) == CAUSE_NONE);
-    check(!inbox_wait(to_supervisor, -1, 1)); /* nobody is told that it has ended */
+    check(!inbox_wait(to_supervisor, -1, 1)); /* the supervisor gets no report of an end */
     journal_end();
 }
 
-/* The primary refuses a change when there is no room to note that. */
+/* The primary refuses a change while the journal has no space to record the refusal. */
 static void
 begin_with_an_untold_refusal(void)
 {
@@ -122,7 +122,7 @@ begin_with_an_untold_refusal(void)
     say_applied(attempt, REFUSED, CAUSE_NOT_A_DIRECTORY);
 }
 
-/* Else a start would bring back what was refused. */
+/* Otherwise, a start would repeat the refused change. */
 static void
 what_the_primary_refused_is_told_when_that_is_durable(void)
 {
@@ -133,7 +133,7 @@ what_the_primary_refused_is_told_when_that_is_durable(void)
     journal_end();
 }
 
-/* Its path would stay claimed for ever: the next journal knows nothing of it. */
+/* Otherwise, the path would stay locked forever: the next journal does not know the change. */
 static void
 a_reload_waits_until_what_was_refused_is_told(void)
 {

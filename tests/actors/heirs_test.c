@@ -1,4 +1,4 @@
-/* Who waits for backups when other policies come: what the journal after the first one answers. */
+/* Clients wait for backups while the policies change. The next journal answers these clients. */
 
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
@@ -29,7 +29,7 @@ nobody_has(uint64_t request)
         m->committed.cause == CAUSE_QUORUM && m->committed.acked == 0;
 }
 
-/* The first one's mark is the second one's by then, and the version there is not its own. */
+/* The second write has replaced the first write's queue entry, and the stored version. */
 static void
 a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be(void)
 {

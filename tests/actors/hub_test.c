@@ -39,7 +39,7 @@ end(void)
 {
     handles_free(&hub);
     sessions_free(&hub);
-    /* Else its name is free some time later. */
+    /* Without the unbind, the endpoint becomes free only some time later. */
     check(zmq_unbind(zsock_resolve(hub.handles), HANDLES) == 0);
     zsock_destroy(&hub.handles);
     outlet_close(&hub.journal);
@@ -71,7 +71,7 @@ hail(const char *from, uint64_t instance)
             .holds = true });
 }
 
-/* The connection it was said on was given up long ago, and so was the wish for a new session. */
+/* The worker has long abandoned the connection of this HAIL, and its request for a new session. */
 static void
 a_hail_that_comes_late_ends_no_session(void)
 {
@@ -134,7 +134,7 @@ look_at(struct session *session, uint64_t arrived)
     sessions_tick(&hub);
 }
 
-/* `backup_window_bytes` may be larger than what a worker may be silent about. */
+/* `backup_window_bytes` may be larger than the amount that a worker may leave unacknowledged. */
 static void
 a_slow_worker_is_given_up_only_if_nothing_arrives(void)
 {

@@ -1,4 +1,4 @@
-/* The log of a backup's place: what a crash leaves in it, and what opening makes of that. */
+/* The log in a backup's place: its content after a crash, and the recovery at the next open. */
 
 #include "actors/store/intake.h"
 
@@ -44,7 +44,7 @@ close_place(void)
     kind->close(&backend);
 }
 
-/* Another process opens it. */
+/* Open the place like a new process. */
 static enum outcome
 reopen(void)
 {
@@ -114,7 +114,7 @@ stands(const char *path)
     return access(full(path), F_OK) == 0;
 }
 
-/* In the log's first segment: where these bytes are. */
+/* The offset of `bytes` in the log's first segment. */
 static off_t
 logged_at(int fd, const char *bytes)
 {
@@ -134,7 +134,7 @@ spoil(const char *bytes)
     check(fd >= 0 && pwrite(fd, "#", 1, logged_at(fd, bytes)) == 1 && close(fd) == 0);
 }
 
-/* ---- the sentences --------------------------------------------------------------------- */
+/* ---- tests ----------------------------------------------------------------------------------- */
 
 static void
 the_last_of_each_path_is_redone(void)
@@ -153,7 +153,7 @@ the_last_of_each_path_is_redone(void)
     tear_down();
 }
 
-/* Who looks meanwhile sees the newer one, or nothing yet. */
+/* A concurrent reader sees the newer version, or no file yet. */
 static void
 no_older_version_is_redone(void)
 {
@@ -202,7 +202,7 @@ a_removed_directory_may_have_been_filled(void)
     tear_down();
 }
 
-/* Killed: not even the end of the log is marked. */
+/* The process is killed and does not even mark the end of the log. */
 static void
 die_having_logged(const char *path, const char *content, const char *next, const char *last)
 {

@@ -1,4 +1,4 @@
-/* What the journal says to the primary, to a backup and to the router, and in which order. */
+/* The journal's messages to the primary, a backup and the router, and their order. */
 
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
@@ -28,7 +28,9 @@ commit_rename(uint64_t request)
             .inode = 7 } });
 }
 
-/* A start does not redo what came before it: so a flush must have covered all of that. */
+/*
+ * A start does not repeat changes from before the rename. A flush must cover these changes first.
+ */
 static void
 a_flush_follows_all_changes_before_the_rename_of_a_directory(void)
 {
@@ -61,7 +63,7 @@ what_comes_behind_the_rename_of_a_directory_waits_for_its_flush(void)
     journal_end();
 }
 
-/* Two clients that go on with it have one under way at any time. */
+/* Two clients that keep renaming always have a rename in progress. */
 static void
 a_rename_that_waits_holds_up_no_checkpoint(void)
 {
@@ -75,7 +77,7 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
     journal_flushed(ticket);
     check(journal_hear(to_primary)->tag == APPLY);
     check(journal_hear(to_primary)->tag == FLUSH);
-    check(envelope_message(journal_heard)->flush.ticket == ticket); /* the second one waits */
+    check(envelope_message(journal_heard)->flush.ticket == ticket); /* the second rename waits */
     journal_say((struct message){ .tag = SETTLE, .settle = { .pause = 1 } });
     check(journal_hear(to_primary)->tag == FLUSH);
     check(envelope_message(journal_heard)->flush.ticket != ticket);
@@ -136,7 +138,7 @@ who_gives_up_is_waited_for_no_longer(void)
     journal_end();
 }
 
-/* What was promised while one was under way needs another. */
+/* A change that is committed during a checkpoint needs a further checkpoint. */
 static void
 a_last_checkpoint_covers_all(void)
 {
@@ -161,7 +163,7 @@ a_last_checkpoint_covers_all(void)
     journal_end();
 }
 
-/* That there is no change yet does not mean that none is under way. */
+/* A checkpoint can be in progress even before the first change. */
 static void
 one_checkpoint_ends_before_the_next_begins(void)
 {
@@ -183,7 +185,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     journal_end();
 }
 
-/* What the primary could not make durable is in the journal only: it must stay there. */
+/* The journal has the only copy of changes that the primary could not flush, and must keep them. */
 static void
 a_checkpoint_whose_flush_failed_is_none(void)
 {
@@ -237,14 +239,17 @@ backup_is_to_copy(const char *path)
         view_is(envelope_message(journal_heard)->apply.path, path);
 }
 
-/* What a power cut leaves of the copy may have the right size and time, and nobody would find it. */
+/*
+ * After a power cut, a torn copy may have the right size and time. No comparison would detect the
+ * damage.
+ */
 static void
 what_was_found_wrong_is_owed_for_sure_before_it_is_copied(void)
 {
     journal_begin();
     journal_say((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
     check(backup_is_to_copy("/a"));
-    journal_run("cp -a \"$PWD\" \"$PWD-cut\""); /* all that a crash would leave right now */
+    journal_run("cp -a \"$PWD\" \"$PWD-cut\""); /* the state after a crash right now */
     journal_stop();
     journal_run("rm -r \"$PWD\" && mv \"$PWD-cut\" \"$PWD\"");
     journal_start();
@@ -252,7 +257,7 @@ what_was_found_wrong_is_owed_for_sure_before_it_is_copied(void)
     journal_end();
 }
 
-/* ---- a change that the journal makes itself ----------------------------------------------- */
+/* ---- changes that the journal applies itself ------------------------------------------------- */
 
 static void
 lend(void)
@@ -290,13 +295,13 @@ a_file_that_comes_alone_is_written_where_it_is_promised(void)
     commit_put(1, "/a");
     check(router_hears_the_end_of(1, CAUSE_NONE));
     check(is_there("/a"));
-    pthread_mutex_lock(&journal_loan.mutex); /* the store has something to do */
+    pthread_mutex_lock(&journal_loan.mutex); /* the store is busy */
     commit_put(2, "/b");
     applied(0);
     check(router_hears_the_end_of(2, CAUSE_NONE));
     check(!is_there("/b"));
     pthread_mutex_unlock(&journal_loan.mutex);
-    commit_mkdirs(1); /* and so it has as long as it has not answered */
+    commit_mkdirs(1); /* the store is also busy until it answers */
     attempt = attempt_at(0);
     commit_put(3, "/c");
     applied(0);
@@ -343,7 +348,7 @@ report_place(const char *name, const char *at, const char *reason)
         .reached = { view_of(name), view_of(at), view_of(reason) } });
 }
 
-/* After a reload there may be a store left that hung, of a backup that is gone, or is somewhere else now. */
+/* A hung store may remain after a reload, although its backup was removed or has a new place. */
 static void
 a_backup_is_down_by_its_own_place_only(void)
 {
@@ -382,7 +387,7 @@ done_on_the_primary(enum change_kind kind, const char *path, const char *to)
     check(router_hears_the_end_of(1, CAUSE_NONE));
 }
 
-/* It is the first change, and backups have it. */
+/* The file is the first change, and the backups have the file. */
 static void
 begin_with_redirected_file(void)
 {
@@ -392,12 +397,15 @@ begin_with_redirected_file(void)
     journal_redirects = "";
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     for (unsigned i = 0; i < 3; i++)
-        applied(1); /* it is swept, gets the file, and keeps its content */
+        applied(1); /* the backup sweeps, gets the file, and keeps the content */
     check(journal_hear(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.kept == 1);
 }
 
-/* The books have its renames only behind the checkpoint under way; by then it has the name of another change. */
+/*
+ * The renames are recorded only after the running checkpoint. At that time, the file is named after
+ * a different change.
+ */
 static void
 a_file_that_was_away_and_came_back_stays(void)
 {
@@ -411,7 +419,7 @@ a_file_that_was_away_and_came_back_stays(void)
     journal_end();
 }
 
-/* What backups keep of it will be removed: by now it is no redirected file. */
+/* The file is no longer redirected, so the backups will remove its kept content. */
 static void
 a_file_stays_that_is_no_longer_redirected(void)
 {
@@ -427,7 +435,7 @@ a_file_stays_that_is_no_longer_redirected(void)
     journal_end();
 }
 
-/* Else two changes would have one name, and a backup would take the older one for the newer. */
+/* Otherwise, two changes would share a seq, and a backup would mistake the older for the newer. */
 static void
 a_number_is_never_used_twice(void)
 {
@@ -444,13 +452,13 @@ a_number_is_never_used_twice(void)
         say_applied(0, journal_hear(to_primary)->apply.attempt);
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    say_applied(0, journal_hear(to_primary)->apply.attempt); /* stages go */
+    say_applied(0, journal_hear(to_primary)->apply.attempt); /* stages are removed */
     check(journal_hear(to_supervisor)->tag == SERVING);
     check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
     journal_end();
 }
 
-/* Else OpenViking would find no such file after a crash; and then nor would we. */
+/* Otherwise, OpenViking would not find the file after a crash, and neither would knarr. */
 static void
 a_checkpoint_has_the_maps_of_all_its_changes(void)
 {
@@ -470,7 +478,7 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     journal_end();
 }
 
-/* It may hold files that are not where they belong. */
+/* An unreadable directory may contain misplaced files. */
 static void
 what_cannot_be_read_is_not_all_right(void)
 {

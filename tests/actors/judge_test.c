@@ -16,7 +16,9 @@
 
 /* ---- a backup ------------------------------------------------------------------------------ */
 
-/* "5,6@64": the lives 5 and 6, and 64 as the highest change.  Life N begins behind change 10 * N. */
+/*
+ * "5,6@64" means lives 5 and 6, with 64 as the highest change. Life N begins after change 10 * N.
+ */
 static void
 add_lives(struct marker *marker, const char *lives)
 {
@@ -32,8 +34,8 @@ add_lives(struct marker *marker, const char *lives)
 }
 
 static const struct {
-    const char *known;                         /* the place that 'b' had before */
-    const char *id, *workspace, *name, *lives; /* of the marker that is there */
+    const char *known;                         /* the previous place of 'b' */
+    const char *id, *workspace, *name, *lives; /* of the marker in the place */
     bool has_others;
     enum verdict verdict;
     const char *says;
@@ -95,7 +97,10 @@ a_backups_place_is_judged(void)
     }
 }
 
-/* The second start after a snapshot came back still tells it from another server's work. */
+/*
+ * The second start after a snapshot rollback still distinguishes the rollback from the work of a
+ * different server.
+ */
 static void
 a_start_without_changes_does_not_count(void)
 {
@@ -115,7 +120,7 @@ a_start_without_changes_does_not_count(void)
     check(strstr(report.text, "another server wrote"));
 }
 
-/* ---- the primary ------------------------------------------------------------------------------ */
+/* ---- the primary ----------------------------------------------------------------------------- */
 
 static void
 the_primarys_place_is_judged(void)

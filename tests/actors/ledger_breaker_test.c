@@ -1,4 +1,6 @@
-/* Whether a backup is down, or cannot take one file: on a quiet server both look the same. */
+/*
+ * Is a backup down, or does only a single file fail? On a quiet server, the two cases look alike.
+ */
 
 #include "base/clock.h"
 #include "tests/actors/support/ledger_place.h"
@@ -16,7 +18,7 @@ end_order(enum outcome outcome)
         view_of(outcome == DONE ? "" : "input/output error"));
 }
 
-/* Nothing else is owed, so nothing else succeeds. */
+/* No further path is pending, so no attempt succeeds. */
 static void
 fail_until_it_counts_as_down(unsigned probes)
 {
@@ -61,7 +63,7 @@ files_that_fail_take_turns_with_others(void)
     end_ledger();
 }
 
-/* It costs least. */
+/* The smallest file is the cheapest probe. */
 static void
 the_smallest_file_is_the_probe(void)
 {
@@ -85,7 +87,7 @@ the_smallest_file_is_the_probe(void)
     end_ledger();
 }
 
-/* It may be down: each new file asks it once more, and no more than that. */
+/* The backup may be down. A new file causes at most one more attempt. */
 static void
 new_files_do_not_hurry_a_backup_that_is_down(void)
 {
@@ -106,7 +108,7 @@ new_files_do_not_hurry_a_backup_that_is_down(void)
     end_ledger();
 }
 
-/* Else whoever asks when to wake would not sleep before the walk has ended. */
+/* Otherwise, the caller of ledger_due_ms would not sleep until the walk ends. */
 static void
 nothing_is_due_while_a_tree_waits_for_another_one(void)
 {
@@ -126,7 +128,7 @@ nothing_is_due_while_a_tree_waits_for_another_one(void)
     end_ledger();
 }
 
-/* The new mode is under way by then, and brings no content. */
+/* The mode change is already in progress, and carries no content. */
 static void
 a_file_that_differs_is_no_failure_if_it_changes_meanwhile(void)
 {

@@ -1,4 +1,4 @@
-/* A new backup gets all files; what comes later is a change like any other. */
+/* A new backup gets all files. Later changes are ordinary changes. */
 
 #include "tests/actors/support/ledger_place.h"
 #include "tests/actors/support/still_clock.h"
@@ -12,8 +12,7 @@ answer_all(void)
     const char *path, *after;
 
     while (ledger_next(ledger, 0, &ledger_order)) {
-        while (
-            ledger_walk(ledger, 0, &path, &after)) { /* to count the files, then to compare them */
+        while (ledger_walk(ledger, 0, &path, &after)) { /* first count, then compare */
             ledger_walk_found(ledger, 0, "/a", 1);
             ledger_walk_paged(ledger, 0, false, view_of(""));
         }
@@ -30,7 +29,7 @@ a_backup_is_filled_once(void)
     ledger_resync(ledger, 0, "/", 1);
     ledger_state(ledger, 0, &state);
     check(strcmp(state.state, "filling") == 0);
-    answer_all(); /* and nobody asks for the state when that is done */
+    answer_all(); /* no state query follows the end of the fill */
     promise_file(2, "/b", 1);
     ledger_state(ledger, 0, &state);
     check(strcmp(state.state, "syncing") == 0 && state.pending == 1 && state.older == 0);
@@ -62,7 +61,7 @@ what_is_under_way_is_not_just_compared_after_a_restart(void)
     }
 }
 
-/* The operator lets the server in while the tree is still to be compared. */
+/* The operator gives the server access while the comparison of the tree is still pending. */
 static void
 a_comparison_brings_the_new_mode_of_its_directory(void)
 {
@@ -84,8 +83,8 @@ a_comparison_brings_the_new_mode_of_its_directory(void)
 }
 
 /*
- * `tree` is being compared, and its first page has the file /t/f.  Then comes the tree of a
- * recorded change, `changed`: the comparison lets it pass, and goes on behind it.
+ * `tree` is being compared, and its first page has the file /t/f. Then a recorded change queues the
+ * tree `changed`. The comparison lets this tree go first, and continues afterwards.
  */
 static void
 interrupt_comparison(const char *tree, const char *changed)
@@ -112,7 +111,7 @@ interrupt_comparison(const char *tree, const char *changed)
 
 enum { REMOVED = 1, COPIED = 2, STEPS_MAX = 100000 };
 
-/* All succeeds from here on.  Returns what was done at the path. */
+/* Let every further order succeed. Returns the actions at the path. */
 static int
 settle(const char *at)
 {
@@ -168,7 +167,7 @@ a_tree_goes_though_its_comparison_was_half_done(void)
     end_ledger();
 }
 
-/* A comparison of the whole backup is still to come, and removes nothing. */
+/* A comparison of the whole backup is still pending, and removes no files. */
 static void
 what_a_removal_had_to_pass_over_is_removed_later(void)
 {

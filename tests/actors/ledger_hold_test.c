@@ -1,4 +1,4 @@
-/* Who waits for backups when one ledger follows another. */
+/* Waits for backups when a new ledger replaces the old ledger. */
 
 #include "actors/backup/ledger.h"
 #include "actors/backup/wait.h"
@@ -51,7 +51,7 @@ end_ledger(void)
         wait_free(waits[i]);
 }
 
-/* The next one knows what the catalog has, and as much of it in memory as it is told. */
+/* The next ledger knows the catalog's content, and keeps up to `window_items` paths in memory. */
 static void
 follow(uint64_t window_items)
 {
@@ -73,7 +73,7 @@ promise(uint64_t seq, enum change_kind kind, const char *path, const char *to, s
         wait);
 }
 
-/* All that is lacking of a path; what is said of others ends later. */
+/* Complete all pending orders of a path. Orders for other paths end later. */
 static void
 apply(const char *path)
 {
@@ -98,7 +98,7 @@ the_next_ledger_holds_whom_the_last_one_held(void)
         promise(4, RENAME, "/c", "/d", waits[2]);
         follow(windows[i]);
         check(wait_acked(waits[0]) == 0 && wait_acked(waits[1]) == 0 && wait_acked(waits[2]) == 0);
-        check(wait_acked(waits[3]) == 1); /* it was not held */
+        check(wait_acked(waits[3]) == 1); /* this wait was not held */
         apply("/a");
         check(wait_acked(waits[0]) == 1 && wait_acked(waits[1]) == 0 && wait_acked(waits[2]) == 0);
         end_ledger();
@@ -126,7 +126,7 @@ who_waits_for_a_rename_waits_for_both_ends(void)
     end_catalog();
 }
 
-/* A cache that forgot everything is filled again as a whole. */
+/* A cache that has lost its content is refilled completely. */
 static void
 what_is_compared_as_a_whole_holds_who_waits_for_a_part(void)
 {
@@ -139,14 +139,17 @@ what_is_compared_as_a_whole_holds_who_waits_for_a_part(void)
     check(wait_acked(waits[0]) == 0);
     check(ledger_save(ledger, SIZE_MAX, &report) == DONE);
     end_ledger();
-    begin_ledger(0); /* only the catalog knows of the whole */
+    begin_ledger(0); /* only the catalog has the resync */
     ledger_hold_again(ledger, 0, waits[0], "/d/f");
     check(wait_acked(waits[0]) == 0);
     end_ledger();
     end_catalog();
 }
 
-/* While it is sent, as the removal comes behind it; and nothing but the removal may be left in the catalog. */
+/*
+ * Also while the file is being sent, because the removal follows. The catalog may then contain only
+ * the removal.
+ */
 static void
 the_removal_of_a_directory_holds_who_waits_for_what_was_in_it(void)
 {
@@ -171,7 +174,7 @@ the_removal_of_a_directory_holds_who_waits_for_what_was_in_it(void)
     }
 }
 
-/* One change is always under way, but no longer the one that is waited for. */
+/* A change is always in progress, but the awaited change is complete. */
 static void
 who_waits_for_what_memory_had_no_room_for_hears_of_it_under_any_load(void)
 {
@@ -183,7 +186,7 @@ who_waits_for_what_memory_had_no_room_for_hears_of_it_under_any_load(void)
     begin_ledger(2);
     for (uint64_t seq = 1; seq < 10; seq++, path[1]++) {
         promise(seq, PUT, path, NULL, seq == 3 ? waits[0] : NULL);
-        if (seq < 3) /* memory is full then */
+        if (seq < 3) /* these changes fill the memory */
             continue;
         for (; ledger_next(ledger, 0, &order); attempt = order.attempt)
             ledger_ended(ledger, 0, attempt, DONE, CAUSE_NONE, view_of(""));
@@ -194,7 +197,7 @@ who_waits_for_what_memory_had_no_room_for_hears_of_it_under_any_load(void)
     end_catalog();
 }
 
-/* ---- who asks for a change by its number --------------------------------------------------- */
+/* ---- waits for a change by its seq ----------------------------------------------------------- */
 
 static bool
 lacks_change(uint64_t seq)
@@ -230,13 +233,13 @@ a_change_that_failed_is_lacking_though_a_newer_one_took_its_place(void)
     send_in_vain();
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
     follow(100);
-    check(ledger_next(ledger, 0, &order)); /* and has looked whether there is more */
+    check(ledger_next(ledger, 0, &order)); /* the ledger has also looked for more rows */
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
     end_ledger();
     end_catalog();
 }
 
-/* The backup may have moved nothing: then the file would be gone with the old name. */
+/* The backup may have moved no files. The file would then disappear with the old name. */
 static void
 a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
 {
@@ -255,7 +258,7 @@ a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
     end_catalog();
 }
 
-/* A cache that forgot everything lacks what came long ago. */
+/* A cache that has lost its content also lacks old changes. */
 static void
 a_change_from_before_everything_is_owed_is_lacking(void)
 {
@@ -267,9 +270,12 @@ a_change_from_before_everything_is_owed_is_lacking(void)
     end_catalog();
 }
 
-/* ---- what memory has no room for ------------------------------------------------------------ */
+/* ---- paths that do not fit in memory --------------------------------------------------------- */
 
-/* A removal and what made the directory again are under way when the one above goes; then both fail. */
+/*
+ * A directory is removed and created again. These two changes are in progress when the parent
+ * directory is removed; then both fail.
+ */
 static void
 a_tree_that_was_owed_beyond_the_window_stays_owed(void)
 {
@@ -291,7 +297,7 @@ a_tree_that_was_owed_beyond_the_window_stays_owed(void)
         ledger_ended(ledger, 0, orders[i].attempt, i < 2 ? RETRY : DONE, CAUSE_IO, view_of(""));
     while (ledger_next(ledger, 0, &order)) {
         is_owed |= strcmp(order.path, "/d/s/f") == 0;
-        is_owed |= strcmp(order.path, "/d/s") == 0 && order.kind == LAG_PRUNE; /* and a walk */
+        is_owed |= strcmp(order.path, "/d/s") == 0 && order.kind == LAG_PRUNE; /* with a walk */
         ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
     check(is_owed);

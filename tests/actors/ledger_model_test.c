@@ -1,12 +1,13 @@
 /*
- * The ledger against a model: a primary and a backup, both in memory, random
- * changes, a backup that fails, applies and then fails, reorders what may be
- * reordered, and a server that restarts from its last checkpoint.  A restart may
- * leave torn copies, and may compare the backup as a whole.  However it
- * went, what it does not lack is as the primary has it, and once faults end the
- * backup becomes equal to the primary, but for the files that it excludes.
+ * Test the ledger against a model. The model has a primary and a backup in memory, and random
+ * changes. The backup fails before or after applying a change, and reorders changes where allowed.
+ * The server restarts from its last checkpoint. A restart may leave torn copies, and may compare
+ * the whole backup.
  *
- *     ledger_model_test [SEED [ROUNDS]]     one seed again
+ * In every case, a path that is not pending equals the path on the primary. After the faults end,
+ * the backup becomes equal to the primary, except for excluded files.
+ *
+ *     ledger_model_test [SEED [ROUNDS]]     repeat one seed
  */
 
 #include "actors/backup/ledger.h"
@@ -33,7 +34,7 @@ enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, OWED_MAX = 4096, ID
 
 /* ---- the world ------------------------------------------------------------------- */
 
-struct promised { /* what the journal would have in its records */
+struct promised { /* the content of a journal record */
     struct promise promise;
     char *path, *to;
     struct body body;
@@ -50,19 +51,19 @@ struct order_copy {
 
 struct world {
     struct backend *primary, *backup;
-    struct conf_backend conf_backup; /* which excludes something, or nothing */
+    struct conf_backend conf_backup; /* with or without excludes */
     struct conf conf;
     char directory[64];
     struct catalog *catalog;
     struct ledger *ledger;
     uint64_t epoch, next_seq, checkpoint_seq;
     struct promised promised[PROMISES_MAX];
-    size_t promised_count, answered; /* of them; the ledger knows no others */
+    size_t promised_count, answered; /* the ledger knows only the answered changes */
     struct order_copy sent[SENT_MAX];
     size_t sent_count;
     unsigned failing;               /* percent of applies that fail */
-    unsigned refusing;              /* percent of them that do for good */
-    struct promised owed[OWED_MAX]; /* what comparisons found since the last checkpoint */
+    unsigned refusing;              /* percent of failures that are permanent */
+    struct promised owed[OWED_MAX]; /* found by comparisons since the last checkpoint */
     size_t owed_count;
     struct wait *wait; /* of one RENAME or REMOVE_TREE, or NULL */
     const struct promised *waited;
@@ -77,7 +78,7 @@ open_ledger(struct world *w)
     w->checkpoint_seq = catalog_checkpoint_seq(w->catalog);
     w->ledger = ledger_new(&(struct ledger_args){
         .catalog = w->catalog,
-        .window_items = 2 + model_draw(w->refusing > 50 ? 6 : 64), /* dead ones fill it */
+        .window_items = 2 + model_draw(w->refusing > 50 ? 6 : 64), /* failed paths fill it */
         .window_bytes = model_draw(2) ? 1 << 20 : 20 << 10,
         .in_flight = 1 + model_draw(SENT_MAX - 1),
         .retry_interval_ms = 1000,
@@ -112,7 +113,7 @@ close_ledger(struct world *w)
     w->wait = NULL;
     catalog_close(&w->catalog);
     while (w->sent_count > 0)
-        drop_sent(w, 0); /* lost with the process; what was not begun never will be */
+        drop_sent(w, 0); /* lost with the process; unstarted orders never start */
 }
 
 static void
@@ -124,7 +125,7 @@ forget_owed(struct world *w)
 
 static void answer(struct world *);
 
-/* Behind a flush of the primary, which is behind all that was promised. */
+/* A checkpoint follows a flush of the primary, and the flush follows all committed changes. */
 static void
 checkpoint(struct world *w)
 {
@@ -140,7 +141,7 @@ checkpoint(struct world *w)
 
 static enum outcome carry_out(struct world *, const struct order_copy *, enum cause *);
 
-/* What is under way may be there by now, in part. */
+/* A change in progress may have reached the backup in part. */
 static void
 cut_power(struct world *w)
 {
@@ -182,7 +183,7 @@ restart(struct world *w)
 
 /* ---- clients --------------------------------------------------------------------- */
 
-/* As the router plans it; false: the backup has nothing to do with it. */
+/* Plan a change like the router. False: the change does not concern the backup. */
 static bool
 plan(struct world *w, struct promised *p, const struct entry *old, bool *gets_it)
 {
@@ -215,7 +216,7 @@ wait_for(struct world *w, const struct promised *promised)
     return w->wait;
 }
 
-/* The primary has done, or refused, the next one: the backup is owed it. */
+/* The primary has applied or refused the next change. Queue the change for the backup. */
 static void
 answer(struct world *w)
 {
@@ -233,7 +234,9 @@ answer(struct world *w)
     p->promise.body = NULL;
 }
 
-/* Changes that touch each other follow each other; a directory is renamed behind all. */
+/*
+ * Changes with overlapping paths stay in order. A directory rename waits for all earlier changes.
+ */
 static bool
 may_overtake(const struct world *w, const struct change *change, bool is_directory)
 {
@@ -267,7 +270,7 @@ change_something(struct world *w)
         .path = p->path,
         .to = p->to,
         .is_directory = change.kind == RENAME && entry.is_directory,
-        .mode = change.kind == RENAME ? entry.mode : change.mode, /* as the router says it */
+        .mode = change.kind == RENAME ? entry.mode : change.mode, /* as in the router */
         .size = change.size,
         .mtime_ns = change.mtime_ns,
     };
@@ -336,7 +339,7 @@ carry_out(struct world *w, const struct order_copy *copy, enum cause *cause)
     return model_apply(w->backup, change, body_view(&copy->body).at, cause);
 }
 
-/* What is done by state never takes a file that the backup has as the primary has it. */
+/* A sync by state never removes a file that is equal on the backup and the primary. */
 static enum outcome
 carry_out_and_keep(struct world *w, const struct order_copy *copy, enum cause *cause)
 {
@@ -349,7 +352,7 @@ carry_out_and_keep(struct world *w, const struct order_copy *copy, enum cause *c
     return outcome;
 }
 
-/* What may begin now: anything in front of the first barrier, or that if it is first. */
+/* Pick any order before the first barrier, or the barrier if the barrier is first. */
 static size_t
 pick_sent(const struct world *w)
 {
@@ -372,11 +375,11 @@ check_acknowledged(struct world *w)
     w->wait = NULL;
     if (w->waited->gone)
         model_gone_check(w->waited->gone, w->backup);
-    else if (w->waited->promise.seq == w->next_seq - 1) /* else it may have changed since */
+    else if (w->waited->promise.seq == w->next_seq - 1) /* later changes may alter the path */
         model_check_all_there(w->primary, w->backup, w->waited->to);
 }
 
-/* As the journal does when a comparison found another file. */
+/* Act like the journal when a comparison finds a different file. */
 static bool
 owes_copy(struct world *w, const struct order_copy *copy)
 {
@@ -417,7 +420,7 @@ end_order(struct world *w)
         outcome = model_draw(100) < w->refusing ? REFUSED : RETRY,
         cause = model_draw(2) ? CAUSE_IO : CAUSE_NO_SPACE;
     if (outcome == DONE && model_draw(100) < w->failing)
-        outcome = RETRY, cause = CAUSE_IO; /* it was applied, and nobody knows */
+        outcome = RETRY, cause = CAUSE_IO; /* applied, but reported as failed */
     if (outcome == RETRY && cause == CAUSE_CONFLICT && owes_copy(w, copy)) {
         drop_sent(w, i);
         return;
@@ -433,7 +436,7 @@ end_order(struct world *w)
 
 /* ---- the end --------------------------------------------------------------------- */
 
-/* Every mark ends as one thing, and until then it is pending. */
+/* Every queue entry is pending until it ends with exactly one result. */
 static void
 check_adds_up(struct world *w)
 {
@@ -548,7 +551,8 @@ main(int argc, char **argv)
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run_seed(seed);
     if (argc == 1)
-        run_seed(1215); /* a path that slept was not counted, and the backup in sync */
+        /* Regression: a parked path was not counted, and the backup was "in sync". */
+        run_seed(1215);
     printf("ok %" PRIu64 " seeds: a backup becomes equal to the primary\n", seeds);
     return 0;
 }

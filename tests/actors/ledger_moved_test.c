@@ -1,4 +1,4 @@
-/* A backup cannot follow a rename: what it has under the old name stays until the new one is there. */
+/* If a backup cannot apply a rename, the old name stays until the new name exists. */
 
 #include "base/clock.h"
 #include "tests/actors/support/ledger_place.h"
@@ -20,7 +20,7 @@ rename_while_away(const char *from, const char *to, bool is_directory)
             .is_directory = is_directory });
 }
 
-/* The new name is refused for a long time; says whether anything was asked for at the old one. */
+/* Refuse the new name for a long time. True if the ledger sent any order for the old name. */
 static bool
 old_is_touched_while_new_is_refused(const char *from, const char *to)
 {
@@ -87,7 +87,7 @@ also_after_a_restart(void)
     end_ledger();
 }
 
-/* Of a tree that was compared the files come one by one. */
+/* The files of a compared tree arrive individually. */
 static void
 an_old_tree_stays_until_all_of_the_new_one_is_there(void)
 {
@@ -114,7 +114,7 @@ an_old_tree_stays_until_all_of_the_new_one_is_there(void)
     end_ledger();
 }
 
-/* The new files were written once more, so their rows come behind all the old names. */
+/* The new files were written again, so their rows come after all the old names. */
 static void
 many_old_names_leave_room_for_the_new_ones(void)
 {

@@ -80,7 +80,7 @@ promise_rename(const char *from, const char *to, bool is_directory)
         NULL);
 }
 
-/* Is a RENAME among what is sent until nothing more is? */
+/* Take all orders that are ready. True if a RENAME is among the orders. */
 static bool
 sends_rename(void)
 {
@@ -120,7 +120,7 @@ what_is_in_a_tree_that_is_still_to_be_compared_is_not(void)
             }
 }
 
-/* The primary had renamed it already when the path was compared, and removed here. */
+/* The primary had already renamed the file at the comparison, so the backup removed its copy. */
 static void
 what_was_compared_while_the_answer_was_on_its_way_is_not(void)
 {
@@ -152,7 +152,7 @@ what_was_compared_before_it_was_promised_is_moved(void)
     end();
 }
 
-/* Is a tree there compared, when all is sent that can be? */
+/* Send all possible orders. True if an order compares the tree at `path`. */
 static bool
 compares_tree(const char *path)
 {
@@ -190,9 +190,8 @@ a_rename_that_was_not_sent_is_owed_as_two_trees_whatever_came_since(void)
 }
 
 /*
- * A tree is removed, and its removal is under way; another one is renamed to its
- * name, and waits behind.  Whenever the server is killed then, what was renamed
- * is owed.
+ * The removal of a tree is in progress. A second tree is renamed to the same name, and waits for
+ * the removal. If the server is killed at any later moment, the renamed tree stays pending.
  */
 static void
 a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first(void)
@@ -216,7 +215,7 @@ a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first(void)
     }
 }
 
-/* What is renamed out of a tree does not go with it. */
+/* A path that is renamed out of a tree is not removed with the tree. */
 static void
 what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed(void)
 {
@@ -235,7 +234,9 @@ what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed(void)
     }
 }
 
-/* The directory that stood there may still do so, and is nobody's if not this one's. */
+/*
+ * The old directory may still exist at the target, and no other queue entry covers the directory.
+ */
 static void
 a_tree_is_owed_where_a_renamed_file_goes(void)
 {
@@ -258,7 +259,7 @@ a_tree_is_owed_where_a_renamed_file_goes(void)
     }
 }
 
-/* Else the second one would move what was there before, if the first one fails. */
+/* Otherwise, if the first rename fails, the second rename would move the old file. */
 static void
 what_a_rename_brings_is_moved_on_when_it_is_there(void)
 {
@@ -278,7 +279,7 @@ what_a_rename_brings_is_moved_on_when_it_is_there(void)
     }
 }
 
-/* A later removal would take the place of this one, and come behind the RENAME. */
+/* A later removal would replace this removal, and come after the RENAME. */
 static void
 what_is_made_again_in_a_removed_tree_is_not_moved(void)
 {
@@ -297,7 +298,7 @@ what_is_made_again_in_a_removed_tree_is_not_moved(void)
     end();
 }
 
-/* As old logs are: one does not build on the other. */
+/* As in log rotation: neither rename needs the result of the other. */
 static void
 renames_that_make_room_for_each_other_go_together(void)
 {
@@ -325,7 +326,9 @@ a_backlog_of_renames_does_not_grow_for_ever(void)
     end();
 }
 
-/* A tree went, a file came there, and went on: what the backup has of the tree is still there. */
+/*
+ * A tree is removed, then a file gets its name and is renamed. The backup still has the old tree.
+ */
 static void
 who_waits_for_a_tree_waits_on_when_a_file_of_its_name_is_renamed(void)
 {
@@ -350,7 +353,7 @@ who_waits_for_a_tree_waits_on_when_a_file_of_its_name_is_renamed(void)
     end();
 }
 
-/* Else what came between them would take it along when that ends. */
+/* Otherwise, the end of a change between the rename and the write would drop the pending write. */
 static void
 what_came_since_where_a_failed_rename_goes_is_owed_though_memory_has_no_room(void)
 {

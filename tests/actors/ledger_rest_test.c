@@ -1,4 +1,7 @@
-/* A backup refuses some paths: others go on, and these follow soon after their cause is gone. */
+/*
+ * A backup refuses some paths. Other paths continue, and the refused paths follow soon after the
+ * cause is gone.
+ */
 
 #include "base/clock.h"
 #include "tests/actors/support/ledger_place.h"
@@ -10,9 +13,9 @@
 
 enum { WINDOW = 1000, FILES = 100, LARGE = 8 << 20, SOON_MS = 2 * BREAKER_MAX_MS };
 
-/* The backup, as it is at the moment. */
+/* The current state of the backup. */
 static uint64_t free_bytes;
-static bool is_read_only, keeps_all; /* nothing can be written; nothing can be removed */
+static bool is_read_only, keeps_all; /* writes fail; removals fail */
 
 static void
 answer(void)
@@ -34,7 +37,7 @@ answer(void)
     ledger_ended(ledger, 0, ledger_order.attempt, outcome, cause, view_of("as it is"));
 }
 
-/* All that is due by now; says how many orders that was. */
+/* Answer all due orders. Returns the number of orders. */
 static unsigned
 answer_all(void)
 {
@@ -42,7 +45,7 @@ answer_all(void)
     unsigned orders = 0;
 
     for (; ledger_next(ledger, 0, &ledger_order); orders++) {
-        if (ledger_walk(ledger, 0, &path, &after)) /* the primary has nothing there */
+        if (ledger_walk(ledger, 0, &path, &after)) /* the path is empty on the primary */
             ledger_walk_paged(ledger, 0, false, view_of(""));
         answer();
     }
@@ -88,7 +91,7 @@ small_files_do_not_wait_for_large_ones(void)
 {
     begin_with_files(LARGE);
     free_bytes = 1 << 20;
-    check(answer_all() == 1); /* the others are as large, and are not sent */
+    check(answer_all() == 1); /* the other files are equally large and are not sent */
     promise_file(FILES + 1, "/small", 4);
     check(answer_all() == 1 && pending() == FILES);
     check(!ledger_is_down(ledger, 0));
@@ -133,7 +136,7 @@ what_was_refused_follows_when_the_rights_are_mended(void)
     end_ledger();
 }
 
-/* One attempt after each wait, of whatever path. */
+/* One attempt after each wait, regardless of the path. */
 static void
 what_is_refused_costs_little(void)
 {

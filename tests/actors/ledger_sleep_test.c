@@ -1,4 +1,4 @@
-/* A backup refuses more paths for good than memory has room for: others go on. */
+/* A backup permanently refuses more paths than fit in memory. Other paths continue. */
 
 #include "actors/backup/wait.h"
 #include "base/clock.h"
@@ -19,7 +19,7 @@ end_order(enum outcome outcome)
         outcome == DONE ? CAUSE_NONE : CAUSE_PERMISSION_DENIED, view_of("no"));
 }
 
-/* Of a tree without permission to write, say.  All that can be sent by now. */
+/* Refuse all orders that are ready, as for a tree without write permission. */
 static uint64_t
 refuse_all(void)
 {
@@ -78,7 +78,7 @@ others_go_on(void)
         check(ledger_next(ledger, 0, &ledger_order) && strcmp(ledger_order.path, "/alive") == 0);
         end_order(DONE);
         check(wait_acked(wait) == 1);
-        ledger_await(ledger, 0, seq, "/", wait); /* it may be asked for later, too */
+        ledger_await(ledger, 0, seq, "/", wait); /* a later wait works, too */
         check(wait_acked(wait) == 1);
         wait_free(wait);
     }
@@ -94,7 +94,7 @@ they_are_tried_again_when_their_time_has_come(void)
     for (int round = 0; round < 3; round++) {
         check(ledger_due_ms(ledger) > clock_ms());
         still_clock_pass_ms(QUARANTINE_MS / 2);
-        tried = refuse_all(); /* probes of their cause, and what slept since another time */
+        tried = refuse_all(); /* probes for the cause, and paths parked at a different time */
         check(tried < DEAD / 2);
         still_clock_pass_ms(QUARANTINE_MS / 2 + 1);
         check(ledger_due_ms(ledger) <= clock_ms());
@@ -112,13 +112,13 @@ an_operator_has_them_tried_at_once(void)
 {
     begin_with_dead_paths();
     check(ledger_revive(ledger, 0, "") == DEAD);
-    check(refuse_all() >= DEAD && lacks_so_many(DEAD)); /* some of them twice */
+    check(refuse_all() >= DEAD && lacks_so_many(DEAD)); /* some paths twice */
     check(ledger_revive(ledger, 0, "/dead/1") == 1);
     check(refuse_all() == 1);
     end_ledger();
 }
 
-/* What is asked of the primary by its new name is not there under the old one. */
+/* The primary has the paths only under the new name, not under the old name. */
 static void
 a_tree_that_is_renamed_takes_them_along(void)
 {
@@ -151,14 +151,14 @@ a_start_finds_them_asleep(void)
     begin_with_dead_paths();
     follow_ledger(WINDOW);
     check(refuse_all() == 0 && lacks_so_many(DEAD));
-    promise(DEAD + 1, PUT, "/dead/1", NULL); /* a new write begins afresh */
+    promise(DEAD + 1, PUT, "/dead/1", NULL); /* a new write resets the path */
     check(refuse_all() == 1 && lacks_so_many(DEAD));
     still_clock_pass_ms(QUARANTINE_MS + 1);
     check(refuse_all() == DEAD);
     end_ledger();
 }
 
-/* They fill all that is loaded at first, or even all the room that there is. */
+/* The parked paths fill the first load from the catalog, or even the whole window. */
 static void
 a_start_does_not_wait_for_them(void)
 {

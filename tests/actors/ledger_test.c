@@ -1,4 +1,4 @@
-/* What the model meets too seldom: two changes that must not be under way side by side. */
+/* Cases that are too rare in the model: two changes that must not run concurrently. */
 
 #include "actors/backup/ledger.h"
 #include "actors/backup/wait.h"
@@ -66,7 +66,7 @@ two_versions_of_a_path_come_one_after_the_other(void)
     end_ledger();
 }
 
-/* Else whoever asks when to wake would not sleep before the backup answers. */
+/* Otherwise, the caller of ledger_due_ms would not sleep until the backup answers. */
 static void
 nothing_is_due_while_a_probe_is_under_way(void)
 {
@@ -107,7 +107,7 @@ a_rename_waits_for_what_it_moves(void)
     end_ledger();
 }
 
-/* An older version may stand under the old name, from before the one that was not sent. */
+/* The old name may still have a version from before the unsent write. */
 static void
 a_file_renamed_before_it_was_sent_leaves_its_old_name(void)
 {
@@ -126,9 +126,9 @@ a_file_renamed_before_it_was_sent_leaves_its_old_name(void)
     end_ledger();
 }
 
-/* ---- trees that are walked ---------------------------------------------------------- */
+/* ---- tree walks ------------------------------------------------------------------------------ */
 
-/* A mode alone brings no content, and the backup may hold an older one there. */
+/* A mode change carries no content, and the backup may have older content. */
 static void
 a_walk_brings_the_content_of_a_file_that_only_gets_a_mode(void)
 {
@@ -153,7 +153,7 @@ a_walk_brings_the_content_of_a_file_that_only_gets_a_mode(void)
     end_ledger();
 }
 
-/* Nor does it ask the primary again and again while the backup's part is still under way. */
+/* Also, the ledger does not ask the primary repeatedly while the backup's part is in progress. */
 static void
 a_tree_that_cannot_be_read_stays_owed(void)
 {
@@ -174,13 +174,13 @@ a_tree_that_cannot_be_read_stays_owed(void)
     end_ledger();
 }
 
-/* All of it is gone through each time. */
+/* Every attempt walks the whole tree. */
 static void
 a_tree_that_cannot_be_read_is_tried_ever_more_seldom(void)
 {
     const char *path, *after;
 
-    for (int reads_it = 0; reads_it < 2; reads_it++) { /* the walk, or what the backup asks */
+    for (int reads_it = 0; reads_it < 2; reads_it++) { /* the walk, or the backup's request */
         begin_ledger();
         ledger_resync(ledger, 0, "/", 1);
         for (int round = 0; round < 2; round++) {
@@ -207,7 +207,7 @@ only_what_may_not_be_listed_is_tried_again(void)
     check(ledger_next(ledger, 0, &order) && ledger_walk(ledger, 0, &path, &after));
     check(ledger_walk_closed(ledger, 0, "/d", view_of("no")));
     check(!ledger_passed(ledger, 0, order.attempt, "/d", true, view_of("no")));
-    ledger_walk_paged(ledger, 0, false, view_of("")); /* all is counted, and then compared */
+    ledger_walk_paged(ledger, 0, false, view_of("")); /* first count, then compare */
     check(ledger_walk(ledger, 0, &path, &after));
     ledger_walk_paged(ledger, 0, false, view_of(""));
     end_well(order.attempt);
@@ -217,11 +217,11 @@ only_what_may_not_be_listed_is_tried_again(void)
     end_ledger();
 }
 
-/* ---- who waits for a tree that went ------------------------------------------------ */
+/* ---- waits for a removed tree ---------------------------------------------------------------- */
 
 /*
- * A tree was removed by 2, by state, and made again by 3, which the primary had
- * done when the backup's tree was compared: so that kept what stood there.
+ * Change 2 removed a tree, by state, and change 3 created the tree again. The primary already had
+ * change 3 when the backup's tree was compared. The comparison therefore kept the old content.
  */
 static void
 begin_removal(struct wait **wait)
@@ -273,14 +273,14 @@ a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced(void)
 
     begin_removal(&wait);
     ledger_primary_is_at(ledger, 3, 2);
-    check(wait_acked(wait) == 0); /* the primary may have 3, and we have not heard of it */
+    check(wait_acked(wait) == 0); /* the primary may have change 3 without an answer yet */
     promise_put(3, "/d/f");
     promise_put(4, "/e");
     ledger_primary_is_at(ledger, 5, 4);
     check(wait_acked(wait) == 0);
     check(ledger_next(ledger, 0, &order) && order.seq == 3);
     end_well(order.attempt);
-    check(wait_acked(wait) == 1); /* whatever else is owed, and 5 has no answer yet */
+    check(wait_acked(wait) == 1); /* although other paths are pending and 5 has no answer */
     end_removal(wait);
 }
 
@@ -295,7 +295,7 @@ a_tree_is_gone_when_nothing_of_it_can_have_been_kept(void)
     end_removal(wait);
 }
 
-/* The same, of one that is compared with all that is below it. */
+/* The same test for a tree that is compared with its whole content. */
 static void
 a_tree_that_was_walked_is_there_with_what_came_meanwhile(void)
 {
@@ -321,7 +321,9 @@ a_tree_that_was_walked_is_there_with_what_came_meanwhile(void)
     end_removal(wait);
 }
 
-/* Prune and walk all trees that are owed, and find one file in "/e"; then what is owed by state. */
+/*
+ * Prune and walk all pending trees, and find a file in "/e". Then sync the pending paths by state.
+ */
 static void
 catch_up(uint64_t newest_seq)
 {
@@ -337,7 +339,9 @@ catch_up(uint64_t newest_seq)
     }
 }
 
-/* A backup may get a file as it is by now, and then nothing of it: its old mode has no file. */
+/*
+ * The file may change or disappear before the backup gets it. An old mode change then has no file.
+ */
 static void
 what_goes_on_while_it_is_copied_is_no_failure(void)
 {
@@ -367,7 +371,7 @@ what_goes_on_while_it_is_copied_is_no_failure(void)
     }
 }
 
-/* Else who lacks only what it cannot take would be down for ever. */
+/* Otherwise, a backup would be down forever if it lacks only files that it refuses. */
 static void
 a_backup_that_refuses_is_not_down(void)
 {
@@ -390,7 +394,7 @@ a_backup_that_refuses_is_not_down(void)
     end_ledger();
 }
 
-/* There is always something owed by then, but not of what is waited for. */
+/* Some path is always pending, but the awaited paths are complete. */
 static void
 a_directory_that_moved_by_state_is_there_under_any_load(bool has_failed)
 {
@@ -454,7 +458,7 @@ a_path_found_while_it_is_sent_leaves_no_row(void)
     end_ledger();
 }
 
-/* The number before it may be of another path, which a start would then take for done. */
+/* The previous seq may belong to a different path. A start would then consider that path done. */
 static void
 a_path_found_while_it_is_sent_is_no_change(void)
 {

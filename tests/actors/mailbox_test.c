@@ -1,4 +1,4 @@
-/* An actor is replaced while those who speak to it go on. */
+/* An actor is replaced while its senders continue. */
 
 #include "actors/runtime/mailbox.h"
 
@@ -12,7 +12,7 @@
 enum { PATIENCE_MS = 60000 };
 
 static atomic_int heard, closed;
-static atomic_int is_to_hang, may_go_on; /* one of them, until then */
+static atomic_int is_to_hang, may_go_on; /* one actor hangs until may_go_on */
 
 static enum outcome
 subject_open(void *state, struct host *host, const void *args, struct report *report)
@@ -63,7 +63,7 @@ is_heard(int times)
     return heard == times;
 }
 
-/* As a store whose place does not answer, when the configuration changes. */
+/* Like a store whose place hangs during a reload. */
 static void
 one_that_hangs_has_a_successor(void)
 {

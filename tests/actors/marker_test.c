@@ -1,4 +1,4 @@
-/* The text of a marker; it may come from anybody's disk. */
+/* The text of a marker, which may come from any disk. */
 
 #include "actors/place/marker.h"
 

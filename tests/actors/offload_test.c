@@ -1,4 +1,4 @@
-/* Who is asked to keep a redirected file, and when the primary lets it go. */
+/* Which backups are asked to keep a redirected file, and when the primary removes the content. */
 
 #include "actors/store/store.h"
 #include "tests/actors/support/journal_place.h"
@@ -43,7 +43,7 @@ write_redirected(void)
     check(journal_hear(to_router)->tag == COMMITTED);
 }
 
-/* Until it is asked to keep the file, which ends so. */
+/* Answer orders until the order to keep the file. That order gets `outcome` and `cause`. */
 static void
 answer(struct inbox *inbox, uint64_t store, enum outcome outcome, enum cause cause)
 {
@@ -63,7 +63,7 @@ answer(struct inbox *inbox, uint64_t store, enum outcome outcome, enum cause cau
     } while (!is_to_keep);
 }
 
-/* As a worker that has its files in memory. */
+/* Like a worker with its files in memory. */
 static void
 a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
 {

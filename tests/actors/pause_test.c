@@ -31,7 +31,7 @@ changes_wait_and_reads_do_not(void)
     server_end();
 }
 
-/* The stage is the router's and the primary's store's; no journal may take it away. */
+/* The stage belongs to the router and the primary's store. No journal may remove the stage. */
 static void
 an_upload_goes_on(void)
 {

@@ -1,4 +1,4 @@
-/* What marks a place, and what is said of one that cannot be marked. */
+/* The marker of a place, and the error if the marker cannot be written. */
 
 #include "actors/place/place.h"
 
@@ -95,7 +95,10 @@ what_cannot_be_marked_has_no_id(void)
     }
 }
 
-/* Else a power cut could take a life from the primary's marker that a backup's marker has. */
+/*
+ * Otherwise, after a power cut, a backup's marker could have a life that the primary's marker
+ * lacks.
+ */
 static void
 a_mark_is_durable_even_where_files_are_not(void)
 {

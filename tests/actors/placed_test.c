@@ -1,4 +1,4 @@
-/* What a backup is owed when its place is seen for the first time after the start. */
+/* The pending paths of a backup when its place is first seen after the start. */
 
 #include "actors/store/store.h"
 #include "tests/actors/support/journal_place.h"
@@ -35,7 +35,10 @@ is_owed_all(void)
         view_is(envelope_message(journal_heard)->apply.path, "/");
 }
 
-/* It was down when the name changed, so nobody could tell; and what it lacked was the old name's. */
+/*
+ * The place was down when the name changed, so the change went unnoticed. Its pending paths
+ * belonged to the old name.
+ */
 static void
 a_place_that_had_another_name_gets_all(void)
 {

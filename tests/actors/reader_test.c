@@ -111,7 +111,7 @@ a_store_fetches_into_its_own_mailbox(void)
     end_reader();
 }
 
-/* ---- many at once ------------------------------------------------------------------------------ */
+/* ---- many at once ---------------------------------------------------------------------------- */
 
 static void
 a_long_search_keeps_nobody_waiting(void)
@@ -130,15 +130,14 @@ a_long_search_keeps_nobody_waiting(void)
     tell_reader(&read);
     while (hear(router_inbox)->sought.request != 99)
         before++;
-    check(before == 0); /* each of the others has 2,000 files to look into */
+    check(before == 0); /* each search must read 2,000 files */
     for (int i = before; i < 20; i++)
         check(hear(router_inbox)->sought.outcome == DONE);
     end_reader();
 }
 
 /*
- * A kind of backend that ends every request in a later turn, in any order; it is
- * the local one behind that.
+ * A wrapper around the local backend. The wrapper ends every request in a later turn, in any order.
  */
 enum { LATE_MAX = 1024 };
 

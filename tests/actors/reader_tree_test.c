@@ -1,4 +1,4 @@
-/* What the reader finds in trees, page by page. */
+/* The reader's results for trees, page by page. */
 
 #include "base/memory.h"
 #include "tests/actors/support/reader_place.h"
@@ -88,7 +88,7 @@ a_place_to_go_on_that_was_never_given_is_refused(void)
         what = grep("/default/resources", "x");
         what.after = view_of(foreign[i]);
         if (strcmp(foreign[i], "1 2 3 a") !=
-            0) /* might be one, of a file that is a directory now */
+            0) /* possibly valid: the file may be a directory now */
             check(is_refused(what, CAUSE_INVALID_ARGUMENT));
         else
             check(seek(what)->outcome == DONE);
@@ -150,7 +150,7 @@ matches_of_one_large_file_come_in_pages(void)
     }
     check(count == LINES / 10);
     check(strlen(gathered) < count * strlen("a/lines:30000 ") + 1);
-    all_pages(grep("/default/resources", "yes"), 0); /* pages end by their bytes, too */
+    all_pages(grep("/default/resources", "yes"), 0); /* pages also have a byte limit */
     check(strstr(gathered, "a/lines:29991 "));
     end_reader();
     free(content);

@@ -1,4 +1,4 @@
-/* A place that a worker has, over tcp: the contract. */
+/* The backend contract for a worker's place, over tcp. */
 
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
@@ -19,7 +19,7 @@
 static struct hub *hub;
 static char endpoint[64];
 
-/* The worker that has the place of this test. */
+/* The worker for the place of this test. */
 static struct {
     pthread_t thread;
     struct worker_args args;
@@ -62,7 +62,7 @@ worker_end(void)
     worker_place = NULL;
 }
 
-/* The one before may be gone only when this one is asked for. */
+/* The previous worker may be noticed as gone only at the request for the new worker. */
 static void
 await_worker(const struct backend_args *args)
 {
@@ -92,12 +92,12 @@ have_worker(struct backend_args *args)
     if (!hub) {
         const unsigned pid = (unsigned) getpid();
 
-        /* This test may run more than once on a machine: each has an address of its own. */
+        /* Several runs of this test may share a machine. Each run has its own address. */
         snprintf(endpoint, sizeof endpoint, "tcp://127.%u.%u.%u:29351", 1 + (pid >> 16) % 64,
             pid >> 8 & 255, pid & 255);
         hub = hub_open(&(struct hub_args){ .endpoint = endpoint }, &report);
         OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL);
-        atexit(end_hub); /* before czmq's and libcrypto's own, which are there by now */
+        atexit(end_hub); /* runs before the handlers of czmq and libcrypto */
     }
     check(hub);
     if (worker_place)
@@ -120,7 +120,7 @@ static const struct subject subject = { .kind = "local",
     .complete = have_worker,
     .steps = 200 };
 
-/* ---- other programs ------------------------------------------------------------------------------ */
+/* ---- other programs -------------------------------------------------------------------------- */
 
 static bool
 is_locked(const char *place)
@@ -143,7 +143,10 @@ await_lock(const char *place, bool so)
     }
 }
 
-/* `knarr doctor` beside a server, whose next handle wants the directory for itself for a moment. */
+/*
+ * `knarr doctor` runs beside a server. The server's next handle briefly needs the directory
+ * exclusively.
+ */
 static void
 who_is_killed_leaves_no_lock(void)
 {
@@ -181,7 +184,7 @@ the_address_of_a_hub_is_copied(void)
     remote_kind.close(&backend);
 }
 
-/* ---- a place that fails ------------------------------------------------------------------------ */
+/* ---- a place that fails ---------------------------------------------------------------------- */
 
 static _Atomic bool is_away;
 
@@ -214,7 +217,7 @@ look(struct backend *backend)
     return looked;
 }
 
-/* As a disk of the server's own is: what is there then may be another place, so the store looks at that. */
+/* As with a local disk: the path may lead to a different place later, so the store checks again. */
 static void
 a_place_that_a_worker_could_not_open_is_opened_anew(void)
 {
@@ -238,7 +241,7 @@ a_place_that_a_worker_could_not_open_is_opened_anew(void)
     worker_kind = NULL;
 }
 
-/* ---- the contract --------------------------------------------------------------------------------- */
+/* ---- the contract ---------------------------------------------------------------------------- */
 
 #define SENTENCE(name, sentence)   \
     static void name(void)         \

@@ -1,4 +1,4 @@
-/* What one backup has, as its replica reads it: over a real place that fails when it is told to. */
+/* A replica reads a backup from a real place that fails on command. */
 
 #include "actors/place/place.h"
 #include "actors/reader/replica.h"
@@ -18,7 +18,7 @@ static struct actor *replica;
 static zsock_t *mouth;
 static struct envelope *heard;
 
-/* ---- a place, and who reads it -------------------------------------------------------------------- */
+/* ---- a place and its replica ----------------------------------------------------------------- */
 
 static void
 put_file(const char *name, const void *bytes, size_t length)
@@ -113,7 +113,7 @@ is_heard(const char *text)
     return hear()->outcome == DONE && view_is(body_view(envelope_body(heard)), text);
 }
 
-/* A place that could not be opened is not tried again at once. */
+/* After a failed open, the replica waits before the next attempt. */
 static bool
 reads_soon(const char *text)
 {
@@ -125,7 +125,7 @@ reads_soon(const char *text)
     return view_is(body_view(envelope_body(heard)), text);
 }
 
-/* ---- what it says ------------------------------------------------------------------------------------ */
+/* ---- answers --------------------------------------------------------------------------------- */
 
 static void
 nothing_is_read_before_the_store_has_the_place_open(void)
@@ -184,7 +184,7 @@ what_is_not_there_is_told_and_no_failure(void)
     end();
 }
 
-/* The buffer of one read is given away, or used by the next. */
+/* The buffer of a read is given away, or reused by the next read. */
 static void
 many_at_once_do_not_disturb_each_other(void)
 {
@@ -210,7 +210,7 @@ many_at_once_do_not_disturb_each_other(void)
     end();
 }
 
-/* ---- what is there ------------------------------------------------------------------------------------- */
+/* ---- listings -------------------------------------------------------------------------------- */
 
 /* The names of the page, such as "/a /d/". */
 static bool
@@ -281,7 +281,7 @@ a_place_that_is_ahead_is_read_by_name_only(void)
     end();
 }
 
-/* ---- a kind that ends late, as one behind a network does ---------------------------------------------- */
+/* ---- a backend that completes requests later, like a network backend ------------------------- */
 
 static const struct backend_kind *local;
 static struct reading *held;
@@ -340,7 +340,7 @@ a_read_may_end_late_or_with_the_place(void)
     kind = NULL;
 }
 
-/* What it has open may be a place that is there no more. */
+/* The open place may no longer exist. */
 static void
 after_a_failure_the_place_is_opened_anew(void)
 {

@@ -1,4 +1,4 @@
-/* A server that ends: what it still hears, and what it says of the rest. */
+/* A server that stops: the requests that it still serves, and its answer to the rest. */
 
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
@@ -10,9 +10,9 @@
 
 enum { PIECE = 1 << 20 /* chunk_bytes */ };
 
-static const uint64_t a_ping = UINT64_C(1) << 63 | 1; /* as libknarr numbers them */
+static const uint64_t a_ping = UINT64_C(1) << 63 | 1; /* an id in libknarr's format */
 
-/* Its first piece has been heard, and another one is to come. */
+/* The server has received the first piece and expects a second piece. */
 static void *
 begin_upload(uint64_t id)
 {
@@ -47,7 +47,7 @@ a_file_that_is_on_its_way_arrives(void)
     server_begin("");
     client = begin_upload(7);
     server_leave();
-    poll(NULL, 0, 100); /* it waits for the rest */
+    poll(NULL, 0, 100); /* the server waits for the rest */
     end_upload(client, 7);
     answer = client_answer(client);
     check(answer->id == 7 && answer->outcome == DONE);

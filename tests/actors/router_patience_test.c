@@ -1,4 +1,4 @@
-/* Who is to blame when nothing moves: an upload whose store is slow. */
+/* An upload stalls because the store is slow. The client is not at fault. */
 #include "base/clock.h"
 #include "base/disk.h"
 #include "tests/actors/support/server.h"
@@ -27,7 +27,9 @@ pwrite_when_it_can(int fd, const void *from, size_t length, off_t offset)
     return disk_real.pwrite(fd, from, length, offset);
 }
 
-/* It has sent all that it may, and waits for more credit; meanwhile it shows that it is there. */
+/*
+ * The client has used all its credit and waits for more. Meanwhile, the client shows signs of life.
+ */
 static void
 a_client_is_not_to_blame_for_a_slow_store(void)
 {

@@ -1,4 +1,4 @@
-/* What others change while a large file is on its way. */
+/* Changes by other clients during the upload of a large file. */
 
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
@@ -9,7 +9,7 @@ enum { PIECE = 1 << 20 /* chunk_bytes */, WRITE_ID = 1 };
 
 static char bytes[PIECE];
 
-/* Its mode is looked at, and its stage begun. */
+/* The server looks up the file's mode and begins the stage. */
 static void
 begin_write(void *client, uint64_t mode)
 {
@@ -74,7 +74,7 @@ no_mode_is_undone(void)
     begin_write(client, 0);
     check(end_write(client)->outcome == DONE);
     check(has_mode(other, 0600));
-    begin_write(client, 0640); /* one that says its own is as if it came later */
+    begin_write(client, 0640); /* a write with an explicit mode counts as the later change */
     set_mode(other, 0644);
     check(end_write(client)->outcome == DONE);
     check(has_mode(other, 0640));

@@ -1,4 +1,4 @@
-/* Sessions, ids, and whatever else may come over a socket. */
+/* Sessions, ids, and any other input on a socket. */
 
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
@@ -27,7 +27,7 @@ reading(uint64_t id, const char *uri, uint64_t version)
         .read = { .id = id, .uri = view_of(uri), .length = 100, .version = version } };
 }
 
-/* ---- who speaks --------------------------------------------------------------------------- */
+/* ---- clients --------------------------------------------------------------------------------- */
 
 static void
 nothing_is_answered_before_greet(void)
@@ -131,7 +131,7 @@ the_longest_silent_client_makes_room(void)
     server_end();
 }
 
-/* Programs that end after one request, beside one that has nothing to ask for a while. */
+/* Many clients end after one request, while one client stays idle. */
 static void
 those_that_have_gone_make_room_first(void)
 {
@@ -173,7 +173,9 @@ an_id_in_use_is_refused_and_the_first_goes_on(void)
     server_end();
 }
 
-/* All but the first wait for the claim that an append has until its last byte. */
+/*
+ * The first append holds the path lock until its last byte. The later requests wait for the lock.
+ */
 static void
 more_than_1024_requests_at_once_are_refused(void)
 {
@@ -229,7 +231,7 @@ an_upload_ends_with_its_session(void)
             ;
     }
     client_writes(client, "viking://resources/b.txt", "after them all");
-    /* The store hears of the last one in its own time. */
+    /* The store learns of the last upload asynchronously. */
     snprintf(command, sizeof command,
         "for i in $(seq 600); do"
         " test -z \"$(find %s/viking -name '.knarr~*')\" && exit 0; sleep 0.1; done; exit 1",
@@ -239,7 +241,10 @@ an_upload_ends_with_its_session(void)
     server_end();
 }
 
-/* The end of an append grants what waits for it; that is refused, and gone as well. */
+/*
+ * The end of an append grants the lock to the waiting request. That request is refused and ends,
+ * too.
+ */
 static void
 what_waits_for_an_upload_ends_with_it(void)
 {
@@ -263,7 +268,7 @@ what_waits_for_an_upload_ends_with_it(void)
         check(client_asks(client, ping(9))->outcome == DONE);
         check(client_asks(other, ping(9))->outcome == DONE);
         if (i > 0)
-            break; /* with the server, then */
+            break; /* end with the server instead */
         client_say(client, greet(1, view_of(""), view_of("")));
         while (client_hear(client)->tag != WELCOME)
             ;
@@ -313,7 +318,7 @@ cancelled_lookups_are_not_answered_and_their_ids_are_free(void)
     }
     client_say(client, ping(1));
     while (client_hear(client)->tag == PAGE)
-        ; /* one may have been answered before it was cancelled */
+        ; /* a page may arrive before the cancellation */
     check(client_asks(client, ping(2))->id == 2);
     server_end();
 }
@@ -336,7 +341,7 @@ a_read_of_another_version_is_a_conflict(void)
     server_end();
 }
 
-/* ---- what is no request --------------------------------------------------------------------- */
+/* ---- invalid requests ------------------------------------------------------------------------ */
 
 static void
 a_stranger_cannot_speak_for_an_actor(void)
@@ -377,7 +382,7 @@ frames_too_many_or_too_few_are_dropped(void)
     client_say_raw(client, (struct view[]){ text, whole }, 2);
     client_say_raw(client, (struct view[]){ { packed, whole.length - 1 } }, 1);
     check(client_hears_nothing(client, 100));
-    client_say_raw(client, (struct view[]){ whole, text }, 2); /* a body that nobody wants */
+    client_say_raw(client, (struct view[]){ whole, text }, 2); /* an unexpected body */
     check(client_hear(client)->answer.id == 1);
     client_say_raw(client, (struct view[]){ whole, empty }, 2);
     check(client_hear(client)->answer.id == 1);
@@ -395,7 +400,7 @@ chance(void)
     return state;
 }
 
-/* Half of it noise, half of it a good message with some bytes changed. */
+/* Half of the results are noise. The rest are valid messages with some changed bytes. */
 static size_t
 junk(char bytes[512])
 {

@@ -1,4 +1,4 @@
-/* Bodies that come in many pieces, and what is wrong with some. */
+/* Bodies that arrive in many pieces, valid and invalid. */
 
 #include "base/disk.h"
 #include "tests/actors/support/server.h"
@@ -34,7 +34,7 @@ data(uint64_t offset, bool last)
     return (struct message){ .tag = DATA, .data = { .id = 1, .offset = offset, .last = last } };
 }
 
-/* The next that is no GO. */
+/* The next message other than GO. */
 static const struct message_answer *
 next_answer(void *client)
 {
@@ -187,7 +187,7 @@ a_file_is_whole_after_its_last_piece(void)
     server_end();
 }
 
-/* The store copies it first, in slices, and what comes meanwhile waits for that. */
+/* The store first copies the file in slices. Data that arrives meanwhile waits for the copy. */
 static void
 bytes_follow_a_large_file(void)
 {
@@ -209,7 +209,7 @@ bytes_follow_a_large_file(void)
     server_end();
 }
 
-/* The stage ends with the copy, and has no place for a piece. */
+/* The stage ends with the copy and accepts no piece. */
 static void
 no_bytes_leave_a_large_file_as_it_is(void)
 {
@@ -230,7 +230,9 @@ no_bytes_leave_a_large_file_as_it_is(void)
     server_end();
 }
 
-/* Both need the claim on the file, so the second one's DATA comes before it is granted. */
+/*
+ * Both appends need the path lock, so the second append's DATA arrives before its lock is granted.
+ */
 static void
 two_appends_at_once_follow_each_other(void)
 {
@@ -252,7 +254,7 @@ two_appends_at_once_follow_each_other(void)
     server_end();
 }
 
-/* While another has the claim, nothing is taken, and no credit comes back. */
+/* While a different request holds the lock, the server consumes no data and returns no credit. */
 static void
 nobody_sends_more_than_the_credit(void)
 {
@@ -310,7 +312,7 @@ pieces_that_wait_are_counted(void)
     for (offset = 1; offset < 1024; offset++)
         client_say_with(other, data(offset, false), "b", 1);
     for (int i = 0; i < 1000; i++)
-        client_say(other, data(offset, false)); /* empty: as if not sent */
+        client_say(other, data(offset, false)); /* empty DATA is ignored */
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
     client_say_with(other, data(offset, false), "b", 1);
     check(ends_with(other, CAUSE_BUSY));
@@ -344,7 +346,7 @@ a_cancelled_upload_leaves_nothing(void)
     server_end();
 }
 
-/* What was true when the first piece came need not be when the last one does. */
+/* The state of the path may change between the first piece and the last piece. */
 static void
 what_is_refused_behind_its_stage_leaves_nothing(void)
 {
@@ -437,7 +439,7 @@ no_file_reaches_past_what_a_file_can_have(void)
     server_end();
 }
 
-/* Lookups open what they look at with O_PATH, and nobody else does. */
+/* Only lookups open files with O_PATH. */
 static int
 openat_but_for_stages(int dir, const char *path, int flags, mode_t mode)
 {
@@ -447,7 +449,7 @@ openat_but_for_stages(int dir, const char *path, int flags, mode_t mode)
     return -1;
 }
 
-/* Else the primary would have another time for the file than backups. */
+/* Otherwise, the file would have different times on the primary and on backups. */
 static void
 a_stage_that_cannot_be_looked_at_is_not_promised(void)
 {

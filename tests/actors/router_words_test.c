@@ -1,4 +1,4 @@
-/* What clients are told, and what nobody may name. */
+/* Error messages for clients, and names that clients may not use. */
 
 #include "base/fault.h"
 #include "tests/actors/support/server.h"
@@ -10,7 +10,7 @@
 #define FILE_URI "viking://resources/a.txt"
 #define FOLDER "viking://resources/folder"
 
-/* ---- every request that names something ---------------------------------------------------- */
+/* ---- every request with a URI ---------------------------------------------------------------- */
 
 #define CHANGE .acks = UINT64_MAX
 
@@ -76,9 +76,9 @@ make_folder(void *client)
     client_writes(client, FOLDER "/in.txt", "x");
 }
 
-/* ---- sentences ------------------------------------------------------------------------------- */
+/* ---- error messages -------------------------------------------------------------------------- */
 
-/* Nothing of this in what a client is told. */
+/* A message for a client must not contain internal paths. */
 static bool
 keeps_secrets(struct view reason)
 {
@@ -95,7 +95,7 @@ struct sentence {
     const char *sentence;
 };
 
-/* And nothing has changed. */
+/* Also check that the requests change no file. */
 static void
 check_sentences(const struct sentence *rows, size_t count)
 {
@@ -235,7 +235,7 @@ a_long_uri_is_told_in_part(void)
     server_end();
 }
 
-/* ---- internal names ---------------------------------------------------------------------------- */
+/* ---- internal names -------------------------------------------------------------------------- */
 
 static const char *const hidden_uris[] = {
     "viking://resources/.sync_log.json",
@@ -266,7 +266,7 @@ static const char *const hidden_uris[] = {
     "viking://user/default/.redirect.json",
 };
 
-/* What a file system would take for another name; it must not lead to the internal file. */
+/* A file system treats these as different names. The names must not lead to the internal file. */
 static const char *const other_names[] = {
     "viking://resources/%2esync_log.json",
     "viking://resources/.sync_log%2ejson",
@@ -358,7 +358,7 @@ encoded_names_are_other_names(void)
         message.write.size = 4;
         client_say_with(client, message, "mine", 4);
         answer = &client_hear(client)->answer;
-        if (strchr(other_names[u], '%')) /* it would read as an encoded name elsewhere */
+        if (strchr(other_names[u], '%')) /* other programs would read an encoded name */
             check(answer->cause == CAUSE_INVALID_PATH);
         else
             check(answer->outcome == DONE && client_reads(client, other_names[u], "mine"));

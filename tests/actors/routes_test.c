@@ -1,4 +1,4 @@
-/* Which backups may answer a read: what the journal says, with a backup that applies when it is told to. */
+/* The journal decides which backups may answer a read. The backup applies changes on command. */
 
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
@@ -38,9 +38,9 @@ end(void)
     inbox_close(&reader);
 }
 
-/* ---- changes, as far as the test lets them come ----------------------------------------------- */
+/* ---- changes, advanced step by step ---------------------------------------------------------- */
 
-/* Promised; the attempt that the primary is told of. */
+/* Commit a change. Returns the attempt that the primary receives. */
 static uint64_t
 promise(enum change_kind kind, const char *path, const char *to)
 {
@@ -62,7 +62,7 @@ applied(uint64_t store, uint64_t attempt)
         (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
 }
 
-/* The primary has it, the backup does not; its seq. */
+/* Apply a change on the primary but not on the backup. Returns its seq. */
 static uint64_t
 change(enum change_kind kind, const char *path, const char *to)
 {
@@ -78,7 +78,7 @@ catch_up(void)
     applied(1, envelope_message(journal_heard)->apply.attempt);
 }
 
-/* ---- questions ---------------------------------------------------------------------------------- */
+/* ---- queries --------------------------------------------------------------------------------- */
 
 static struct message_routed
 ask(const char *path, uint64_t stale_ms, uint64_t min_seq)
@@ -98,11 +98,12 @@ who(const char *path, uint64_t stale_ms, uint64_t min_seq)
 {
     struct message_routed routed = ask(path, stale_ms, min_seq);
 
-    check((routed.copies ^ routed.refused) == (BACKUP | OPERATORS)); /* each is in one of them */
+    /* Each copy is in exactly one set. */
+    check((routed.copies ^ routed.refused) == (BACKUP | OPERATORS));
     return routed.copies;
 }
 
-/* What the last answer says that a backup lacks; NULL: nothing. */
+/* The backup's pending change according to the last answer, or NULL. */
 static const struct message_lack *
 lack_of(unsigned number)
 {
@@ -130,7 +131,7 @@ who_lacks_a_change_may_not_answer_until_it_has_it(void)
     end();
 }
 
-/* Whoever has seen it on the primary does not see what was there before. */
+/* A client that has seen a change on the primary must not see the older state. */
 static void
 who_lacks_what_the_primary_may_show_may_not_answer(void)
 {
@@ -189,7 +190,7 @@ who_may_be_older_says_how_old(void)
     check(lack_of(0)->seq == first && lack_of(0)->stale_ms < LATER_MS);
     check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && lack_of(0)->seq == first);
     while (who("/a", 1, 0) != OPERATORS)
-        ; /* until it is that old */
+        ; /* until the change is 1 ms old */
     catch_up();
     check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && !lack_of(0));
     check(ask("/a", 0, 0).seq == second);
@@ -213,7 +214,7 @@ a_change_that_is_asked_for_is_in_every_answer(void)
     end();
 }
 
-/* Though a newer one has taken its place in the ledger. */
+/* Even if a newer change has replaced the change in the ledger. */
 static void
 a_change_that_is_on_its_way_is_lacking(void)
 {
@@ -231,14 +232,14 @@ a_change_that_is_on_its_way_is_lacking(void)
     end();
 }
 
-/* What was owed in a tree is forgotten with the tree: nobody knows how old that was. */
+/* The removal of a tree drops the pending changes in the tree, so their age is unknown. */
 static void
 a_change_that_a_later_one_covers_is_lacking(void)
 {
     uint64_t first;
 
     begin();
-    change(PUT, "/x", ""); /* keeps the others waiting */
+    change(PUT, "/x", ""); /* delays the next changes */
     first = change(PUT, "/d/a", "");
     change(REMOVE_TREE, "/d", "");
     check(who("/d/a", UINT64_MAX, first) == 0);
@@ -259,7 +260,7 @@ a_change_that_nobody_made_yet_is_told(void)
     attempt = promise(PUT, "/a", "");
     check(ask("/a", 0, made + 1).ahead && !ask("/a", 0, made).ahead);
     change(PUT, "/b", "");
-    check(!ask("/a", 0, made + 2).ahead); /* though the one before is still under way */
+    check(!ask("/a", 0, made + 2).ahead); /* the previous change is still in progress */
     applied(0, attempt);
     check(journal_hear(to_router)->tag == COMMITTED);
     check(!ask("/a", 0, made + 1).ahead);
@@ -276,7 +277,7 @@ an_operators_own_copy_answers_whatever_it_has(void)
     end();
 }
 
-/* The reader has found one file on the primary, and no more. */
+/* The reader finds exactly one file on the primary. */
 static void
 find(const char *path)
 {
@@ -292,7 +293,7 @@ find(const char *path)
         &body);
 }
 
-/* What it is filled with may have been read before the change. */
+/* The data for the fill may have been read before the change. */
 static void
 the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(void)
 {
@@ -300,10 +301,10 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
 
     begin_filling(true);
     check(who("/a", 0, 0) == OPERATORS);
-    check(journal_hear(to_backup)->tag == APPLY); /* what it has and the primary has not is found */
+    check(journal_hear(to_backup)->tag == APPLY); /* the search for extra files on the backup */
     attempt = envelope_message(journal_heard)->apply.attempt;
     check(!envelope_message(journal_heard)->apply.removes);
-    find("/a"); /* counted, and then compared */
+    find("/a"); /* first count, then compare */
     find("/a");
     applied(1, attempt);
     check(journal_hear(to_backup)->tag == APPLY &&
@@ -317,7 +318,7 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
     end();
 }
 
-/* The copy may have been read from the primary before that had the change. */
+/* The copy may have been read before the primary had the change. */
 static void
 a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
 {
@@ -338,7 +339,7 @@ a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
     end();
 }
 
-/* What the backup has there may be from before the policy. */
+/* The backup's file may be older than the policy. */
 static void
 who_shall_not_have_a_file_may_not_answer(void)
 {

@@ -1,4 +1,4 @@
-/* What tests/actors/reader_test.c cannot time: pages that end early. */
+/* Pages that end early. tests/actors/reader_test.c cannot control this timing. */
 
 #include "actors/reader/search.h"
 #include "base/memory.h"
@@ -63,7 +63,7 @@ gather(struct page *page)
     }
 }
 
-/* Everything, page by page, each cut after so many steps; how many pages it took. */
+/* Read all pages, and cut each page after `steps` steps. Returns the number of pages. */
 static int
 all(struct search_args args, int steps)
 {

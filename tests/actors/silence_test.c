@@ -1,4 +1,4 @@
-/* A backup whose store says nothing: its place hangs. */
+/* A backup whose store does not answer because the place hangs. */
 
 #include "base/clock.h"
 #include "tests/actors/support/journal_place.h"
@@ -49,7 +49,7 @@ lag(void)
     return message.lag;
 }
 
-/* After its next turn, the journal says so. */
+/* The journal reports the state after its next turn. */
 static struct message_lag
 await_state(const char *state)
 {
@@ -96,7 +96,7 @@ a_backup_that_does_not_answer_is_down(void)
     end();
 }
 
-/* Else a disk that has long been away would be down until something is written. */
+/* Otherwise, a disk that was away for a long time would stay down until the next write. */
 static void
 a_backup_that_answers_is_asked_again(void)
 {

@@ -1,4 +1,4 @@
-/* New versions beside the tree, in the primary's store; told by hand what the router would say. */
+/* The primary's store stages new versions beside the tree. The test sends the router's messages. */
 
 #include "actors/store/staging.h"
 
@@ -16,9 +16,9 @@ static struct inbox *journal, *router;
 static zsock_t *mouth;
 static struct envelope *heard;
 
-/* ---- a store, and what is said to it ----------------------------------------------------- */
+/* ---- a store and its input ------------------------------------------------------------------- */
 
-/* For all calls to the place from now on. */
+/* The command applies to all later calls to the place. */
 static void
 order(const char *line)
 {
@@ -146,7 +146,7 @@ router_hears_nothing(void)
     return !heard;
 }
 
-/* A file of zeros, that large. */
+/* A file of `size` bytes, extended with zeros. */
 static void
 make_large(const char *path, off_t size)
 {
@@ -177,7 +177,7 @@ what_is_before_new_bytes_is_copied_in_steps(void)
     stop();
 }
 
-/* It may have become whole meanwhile, or never have come so far. */
+/* The stage may be complete or incomplete at that time. */
 static void
 a_stage_that_nobody_wants_goes(void)
 {
@@ -204,7 +204,10 @@ a_stage_that_nobody_wants_goes(void)
     stop();
 }
 
-/* It was for the stage only; but no later one will be believed, and only the journal can end that. */
+/*
+ * The flush was only for the stage. But no later flush is trusted, and only the journal can end
+ * this state.
+ */
 static void
 a_failed_flush_is_told_to_the_journal(void)
 {

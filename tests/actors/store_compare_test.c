@@ -1,4 +1,6 @@
-/* A path that a comparison found: what the backup has is told from what the primary has. */
+/*
+ * A comparison found a path. The store checks whether the backup's file differs from the primary's.
+ */
 
 #include "base/memory.h"
 #include "tests/actors/support/store_place.h"

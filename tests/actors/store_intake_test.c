@@ -1,4 +1,4 @@
-/* What a backup logs because somebody waits for it, and what must wait for that log. */
+/* A backup logs the changes that clients wait for. Some operations must wait for this log. */
 
 #include "base/clock.h"
 #include "base/fault.h"
@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-/* A clock that stands still, so that no moment of idleness comes unasked. */
+/* The clock stands still, so idle time passes only on request. */
 static _Atomic uint64_t now_ns;
 
 static uint64_t
@@ -31,7 +31,7 @@ let_pass(uint64_t ms)
     atomic_fetch_add(&now_ns, ms * 1000000);
 }
 
-/* What an earlier handle may have left is flushed with the first change. */
+/* The first change also flushes any data that an earlier handle left. */
 static void
 start_flushed(void)
 {
@@ -61,7 +61,7 @@ an_awaited_change_is_logged(void)
     awaited_put(2, "/f", "x");
     check(applied(2)->outcome == DONE && holds("/f", "x"));
     check(fault_count("syncfs") == 0 && fault_count("matched") > 0);
-    let_pass(1000); /* a moment of idleness */
+    let_pass(1000); /* idle time */
     for (unsigned polls = 0; fault_count("syncfs") == 0; polls++)
         check(polls < 1000 && usleep(10000) == 0);
     stop();

@@ -1,4 +1,4 @@
-/* What a backup keeps instead of the primary, told by hand what the journal would say. */
+/* A backup keeps content instead of the primary. The test sends the journal's messages. */
 
 #include "base/memory.h"
 #include "tests/actors/support/store_place.h"
@@ -90,7 +90,7 @@ a_path_is_made_of_what_is_kept_here(void)
     path = memory_print("%s/b", place);
     check(stat(path, &found) == 0 && (found.st_mode & 0777) == 0600);
     free(path);
-    /* What is not kept here comes from the others. */
+    /* Content that this backup does not keep comes from the other backups. */
     put_by_state(4, "/c");
     fetched(4, "/c");
     say_kept(4, 9, 4, "1234");
@@ -131,7 +131,7 @@ what_is_not_named_goes(void)
 
         kept_path(path, names[i]);
         check(stands(path) ==
-            (i != 0 && i != 2 && i != 5)); /* 6, and what was made up as 9, came since */
+            (i != 0 && i != 2 && i != 5)); /* 6 and KEPT_MADE_UP + 9 are newer than the sweep */
     }
     stop();
 }

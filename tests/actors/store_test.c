@@ -1,4 +1,4 @@
-/* The actor that keeps one place up to date, told by hand what journal and reader would say. */
+/* The actor that keeps one place up to date. The test sends the messages of journal and reader. */
 
 #include "base/clock.h"
 #include "base/fault.h"
@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* ---- the sentences --------------------------------------------------------------------------- */
+/* ---- tests ----------------------------------------------------------------------------------- */
 
 static void
 barriers_are_kept(void)
@@ -95,7 +95,7 @@ fetched_content(void)
     fetched(3, "/g");
     chunk(3, 5, 0, 8, "half");
     fetched(3, "/g");
-    no_chunk(3, RETRY, CAUSE_BUSY); /* a reader that is full says no offset */
+    no_chunk(3, RETRY, CAUSE_BUSY); /* a full reader sends no offset */
     check(applied(3)->cause == CAUSE_BUSY && !stands("/g"));
     stop();
 }
@@ -135,14 +135,14 @@ what_is_no_file_there(void)
     fetched(7, "/of/excluded/gone");
     no_chunk(7, REFUSED, CAUSE_NOT_FOUND);
     fetched(7, "/of/excluded");
-    chunk(7, 1, 0, 1, ""); /* a file by now, and this backup may get none of it */
+    chunk(7, 1, 0, 1, ""); /* now a file, and excluded from this backup */
     fetched(7, "/of");
     no_chunk(7, REFUSED, CAUSE_IS_A_DIRECTORY);
     check(applied(7)->outcome == DONE && stands("/of/.") && !stands("/of/excluded"));
     stop();
 }
 
-/* Of two files, the primary has one; of the other it says `cause`. */
+/* The primary has one of two files, and answers `cause` for the second file. */
 static void
 prune_of_two(enum cause cause)
 {
@@ -176,7 +176,7 @@ prune_removes_a_file_where_the_primary_has_a_directory(void)
     prune_of_two(CAUSE_IS_A_DIRECTORY);
 }
 
-/* Nor does it hold up the rest. */
+/* The closed directory does not delay the remaining paths either. */
 static void
 a_prune_leaves_what_nobody_may_look_at(void)
 {
@@ -223,7 +223,9 @@ a_comparison_removes_no_file(void)
     stop();
 }
 
-/* It was removed while the backup was not configured, and no change would remove the copy. */
+/*
+ * The directory was removed while the backup was not configured. No change would remove the copy.
+ */
 static void
 a_comparison_removes_empty_directories(void)
 {
@@ -253,7 +255,7 @@ a_comparison_removes_empty_directories(void)
     stop();
 }
 
-/* Else what is in it stays for good if the file goes before it has come. */
+/* Otherwise, the directory's content stays forever if the file is removed before it is copied. */
 static void
 prune_removes_a_directory_where_the_primary_has_a_file(void)
 {
@@ -290,7 +292,7 @@ what_is_excluded_counts_as_none(void)
     for (uint64_t attempt = 1; attempt <= 3; attempt++)
         check(applied(attempt)->outcome == DONE);
     put_by_state(4, "/t/a.zip");
-    check(fetched(4, "/t/a.zip")->length == 0); /* of its content nothing is wanted */
+    check(fetched(4, "/t/a.zip")->length == 0); /* no content is requested */
     chunk(4, 1, 0, 4, "");
     check(applied(4)->outcome == DONE && !stands("/t/a.zip"));
     put_by_state(5, "/t/large");
@@ -310,14 +312,14 @@ what_is_excluded_counts_as_none(void)
 }
 
 /*
- * Until it is opened anew, no flush of the handle would be believed; see local.c.
- * The flush is due with the second change, when all that it shall meet is there.
+ * No flush of the handle is trusted until the place is opened again; see local.c. The flush is due
+ * with the second change, after the test has prepared the other changes.
  */
 static void
 a_failed_flush_is_answered(void)
 {
     set_up();
-    fault_plan("call=syncfs when=1 do=EIO"); /* before there is a thread that asks */
+    fault_plan("call=syncfs when=1 do=EIO"); /* set before the store's thread starts */
     start(1, "local", PATIENCE_MS, 2);
     put_by_state(1, "/fetching");
     put_by_state(2, "/second");
@@ -343,7 +345,7 @@ a_failed_flush_is_answered(void)
     fault_plan(NULL);
 }
 
-/* Else nobody could write until the slowest backup had given back its file. */
+/* Otherwise, all writes would wait until the slowest backup has returned its file. */
 static void
 no_flush_waits_for_what_comes_back(void)
 {
@@ -382,7 +384,7 @@ a_backup_may_be_down_at_first(void)
     stop();
 }
 
-/* The store before it may have told that it could not. */
+/* The previous store may have reported a failed open. */
 static void
 a_place_is_told_to_be_open_at_first(void)
 {
@@ -418,7 +420,10 @@ a_place_opens_again_when_the_journal_asks(void)
     inbox_close(&replica);
 }
 
-/* Nobody can wait for the answer to the first of them: it comes with the flush, after the last. */
+/*
+ * The test cannot wait for the first answer: the answer comes with the flush, after the last
+ * change.
+ */
 static void
 a_backup_that_stops_drops(void)
 {
@@ -435,7 +440,7 @@ a_backup_that_stops_drops(void)
     stop();
 }
 
-/* One that hung when it was to stop may still be there, and do one more thing. */
+/* A store that hung during its stop may still exist and do one more operation. */
 static void
 no_two_stores_write_to_a_place(void)
 {

@@ -161,7 +161,7 @@ the_global_state_is_read(void)
 {
     static const struct {
         const char *text;
-        uint64_t next_seq; /* 0: it is none */
+        uint64_t next_seq; /* 0: invalid text */
     } rows[] = {
         { "{\"version\":1,\"next_seq\":8}", 8 },
         { "{\"next_seq\":8,\"version\":1}", 8 },

@@ -1,4 +1,4 @@
-/* Waits, and the marks that hold them. */
+/* Waits, and the queue entries that hold the waits. */
 
 #include "actors/backup/wait.h"
 #include "tests/check.h"
@@ -33,7 +33,7 @@ a_wait_is_met_when_all_that_hold_it_let_go(void)
     wait_free(wait);
 }
 
-/* Three waits on one mark, whose links move to another mark with links of its own. */
+/* Three waits on one queue entry. Their links move to a second entry that already has links. */
 static void
 a_wait_that_ends_leaves_the_others_held(void)
 {
@@ -47,7 +47,7 @@ a_wait_that_ends_leaves_the_others_held(void)
             wait_hold(waits[i], 0, &heir);
         }
         wait_pass_on(&old, &heir);
-        wait_pass_on(&old, &heir); /* nothing */
+        wait_pass_on(&old, &heir); /* no effect */
         wait_pass_on(&heir, &none);
         check(!old && !heir);
         wait_free(waits[ends]);
@@ -62,7 +62,7 @@ a_wait_that_ends_leaves_the_others_held(void)
     }
 }
 
-/* Of two backups, one refuses the name; that is the end only if both are wanted. */
+/* One of two backups refuses the name. The wait fails only if it needs both backups. */
 static void
 a_wait_ends_when_too_many_backups_refuse_for_good(void)
 {

@@ -1,4 +1,4 @@
-/* Until when a worker's place may work, by what the line to the server hears. */
+/* Messages from the server decide how long a worker may use its place. */
 
 #include "actors/worker/worker_internal.h"
 #include "base/clock.h"
@@ -9,10 +9,10 @@
 enum { SESSION = 5, PATIENCE_MS = 10000 };
 
 static zsock_t *server;
-static struct body worker; /* where it is */
+static struct body worker; /* the worker's address */
 static struct lease lease;
 
-/* Of what the worker says, the next HAIL; all else is passed over. */
+/* Wait for the worker's next HAIL, and skip other messages. */
 static void
 hear_hail(void)
 {
@@ -60,7 +60,7 @@ await_lease(uint64_t longer_than_ms)
     return atomic_load(&lease.until_ms);
 }
 
-/* The server may have given it up long ago. */
+/* The server may have ended the session long ago. */
 static void
 a_server_that_does_not_know_the_session_lets_nobody_work(void)
 {

@@ -1,5 +1,5 @@
 /*
- * What a server says the time is.
+ * Parsing of the dates that a server sends.
  */
 #include "backends/s3/request/http.h"
 #include "tests/check.h"
@@ -14,7 +14,7 @@ only_dates_are_dates(void)
         { "Fri, 24 May 2013 00:00:00 GMT", 1369353600 },
         { "Thu, 01 Jan 1970 00:00:00 GMT", 0 },
         { "Fri, 31 Dec 9999 23:59:59 GMT", 253402300799 },
-        { "Sat, 01 Jan 10000 00:00:00 GMT", -1 }, /* signatures have four digits for it */
+        { "Sat, 01 Jan 10000 00:00:00 GMT", -1 }, /* signatures have four digits for the year */
         { "Mon, 24 May 123456789 00:00:00 GMT", -1 },
         { "Wed, 31 Dec 1969 00:00:00 GMT", -1 },
         { "soon", -1 },

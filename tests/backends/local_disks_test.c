@@ -1,4 +1,4 @@
-/* The contract on a disk that keeps less of a file than others: tests/services/disk mounts it. */
+/* The contract on a disk that stores fewer file attributes. tests/services/disk mounts the disk. */
 
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
@@ -8,8 +8,8 @@ static const struct subject subject = { .kind = "local",
     .place_remove = folder_remove };
 
 /*
- * It has no such names; FUSE keeps an open file under another name when it is removed; and the deepest
- * tree takes minutes.
+ * Skipped tests. The disk does not support their names. FUSE keeps a removed open file under
+ * another name. The deepest tree takes minutes.
  */
 static const char *const beyond_it[] = { "names_are_bytes", "list_in_byte_order",
     "put_survives_removed_parent", "remove_tree_goes_deep" };
@@ -30,7 +30,7 @@ run(const char *name, void (*sentence)(const struct subject *))
     }
 #include "tests/backends/support/contract.def"
 
-/* exFAT takes both names for one; NTFS keeps two files, as others do. */
+/* exFAT treats the two names as equal. NTFS keeps two files, like most file systems. */
 static void
 a_name_that_is_taken_is_refused(void)
 {
@@ -50,7 +50,7 @@ a_name_that_is_taken_is_refused(void)
     check(is_nothing(&scene, "/d/NOTES") && is_nothing(&scene, "/D/notes"));
     check(drop(&scene, "/d/NOTES") == DONE && drop_tree(&scene, "/D") == DONE);
     check(is_file(&scene, "/d/notes", "lower"));
-    check(move(&scene, "/d/notes", "/d/Notes") == DONE); /* its own */
+    check(move(&scene, "/d/notes", "/d/Notes") == DONE); /* the file's own name */
     check(is_file(&scene, "/d/Notes", "lower") && is_nothing(&scene, "/d/notes"));
     scene_end(&scene);
 }

@@ -10,12 +10,12 @@ static const struct subject subject = { .kind = "local",
     .place_new = folder_new_quick,
     .place_remove = folder_remove };
 
-/* Something that a disk may refuse in the middle. */
+/* An operation that a disk may fail in the middle. */
 static const struct deed {
     const char *name;
     struct change change;
-    const char *afterwards; /* what is a file then, with the text "text"; or NULL */
-    const char *gone;       /* what is nothing then; or NULL */
+    const char *afterwards; /* afterwards a file with the content "text"; or NULL */
+    const char *gone;       /* a path that is absent afterwards; or NULL */
 } deeds[] = {
     { "put", { .kind = PUT, .path = "/new/a/f", .size = 4, .mode = 0606 }, "/new/a/f", NULL },
     { "put over a file", { .kind = PUT, .path = "/file", .size = 4 }, "/file", NULL },
@@ -51,7 +51,7 @@ set_up(struct scene *scene)
     check(put(scene, "/tree/a/b", "old") == DONE);
     check(put(scene, "/tree/c", "old") == DONE);
     check(make(scene, "/empty") == DONE);
-    /* As after a pause: nothing is open that a fault would not meet. */
+    /* Reopen, as after a pause: no open descriptor may bypass a fault. */
     scene->kind->close(&scene->backend);
     scene->backend = scene_open(scene, false);
 }
@@ -71,7 +71,7 @@ perform(struct scene *scene, const struct deed *deed)
     return act_wait(&act);
 }
 
-/* Fail the n-th call; false if there was none. */
+/* Fail the n-th call. Returns false if the operation makes fewer calls. */
 static bool
 fail_once(const struct deed *deed, const char *error, int n)
 {
@@ -100,7 +100,7 @@ fail_once(const struct deed *deed, const char *error, int n)
     }
     check(is_file(&scene, "/tree/a/b", "old") == is_file(&scene, "/tree/c", "old"));
     scene.kind->close(&scene.backend);
-    scene.backend = scene_open(&scene, false); /* which deletes what was only set aside */
+    scene.backend = scene_open(&scene, false); /* deletes the entries that were only set aside */
     check(folder_temporaries(scene.place) == 0);
     if (outcome != DONE && deed->change.kind == PUT && strcmp(deed->change.path, "/file") == 0)
         check(is_file(&scene, "/file", "old"));
@@ -171,7 +171,7 @@ occupants_come_back(void)
     for (int renames = 0; renames <= 1; renames++) {
         set_up(&scene);
         check(make(&scene, "/other/tree") == DONE);
-        /* The first is refused by the occupant, the second sets it aside. */
+        /* Rename 1 fails because the target exists. Rename 2 sets the target aside. */
         fault_plan("call=rename when=3 do=EIO");
         check((renames ? move(&scene, "/other", "/tree") : put(&scene, "/tree", "new")) == RETRY);
         check(fault_count("fired") == 1);
@@ -201,7 +201,7 @@ leftovers_go_sooner_or_later(void)
     fault_plan(NULL);
     check(folder_temporaries(scene.place) == 1);
     check(put(&scene, "/t/f", "x") == DONE && drop_tree(&scene, "/t") == DONE);
-    check(folder_temporaries(scene.place) == 1); /* this handle's own: for the next one */
+    check(folder_temporaries(scene.place) == 1); /* left for the next handle */
     open_and_close(&scene, true);
     check(folder_temporaries(scene.place) == 1); /* a reader changes nothing */
     open_and_close(&scene, false);
@@ -248,7 +248,7 @@ failed_flush_is_remembered(void)
     check(strstr(scene.report.text, scene.place));
     check(flush(&scene) == RETRY && scene.report.cause == CAUSE_IO);
     check(fault_count("syncfs") == 1);
-    check(put(&scene, "/g", "x") == DONE); /* which says nothing of /f */
+    check(put(&scene, "/g", "x") == DONE); /* no proof that /f is durable */
     check(flush(&scene) == RETRY && scene.report.cause == CAUSE_IO);
     check(fault_count("syncfs") == 1);
     scene.kind->close(&scene.backend);
@@ -318,7 +318,7 @@ what_was_flushed_is_replaced_by_what_is_on_the_disk(void)
     scene_end(&scene);
 }
 
-/* Else the next flush would wait for all of it, and every other change for the flush. */
+/* Otherwise the next flush waits for the whole file, and later changes wait for the flush. */
 static void
 a_large_file_goes_to_the_disk_as_it_comes(void)
 {
@@ -344,7 +344,7 @@ a_large_file_goes_to_the_disk_as_it_comes(void)
     scene_end(&scene);
 }
 
-/* What else there was than those four. */
+/* Count the calls beyond the four expected calls. */
 static uint64_t
 calls_of_a_small_put(struct scene *scene, const char *path)
 {
@@ -364,7 +364,7 @@ calls_of_a_small_put(struct scene *scene, const char *path)
     return calls;
 }
 
-/* Where the directory was looked at just before: on a busy machine that may take some tries. */
+/* Requires a recent check of the directory. A busy machine may need several tries. */
 static void
 small_put_is_four_calls(void)
 {
@@ -411,7 +411,7 @@ full_disk_is_survived(void)
     free(bytes);
 }
 
-/* As on a network, where the answer to a rename may be lost. */
+/* On a network file system, the response to a rename may be lost. */
 static void
 what_was_renamed_counts_whatever_was_said(void)
 {

@@ -12,13 +12,13 @@ static const struct subject subject = { .kind = "local",
     .place_new = folder_new_quick,
     .place_remove = folder_remove };
 
-/* A place with links in it, and what they lead to: outside/secret, outside/d/secret. */
+/* A place with links, and their targets: outside/secret, outside/d/secret. */
 struct yard {
     struct scene scene;
     char *outside;
 };
 
-/* More of it by the environment, as for a release. */
+/* The environment can request a longer test, for example for a release. */
 static uint64_t
 number_of(const char *name, uint64_t otherwise)
 {
@@ -198,7 +198,7 @@ links_are_removed_as_links(void)
     yard_end(&yard);
 }
 
-/* Somebody who swaps a directory for a link to the outside, again and again. */
+/* A thread that repeatedly replaces a directory with a link to the outside. */
 struct racer {
     const struct yard *yard;
     atomic_bool is_over;
@@ -315,7 +315,7 @@ no_path_escapes(void)
     yard_end(&yard);
 }
 
-/* Who reads a large file while its stage is removed, reads on. */
+/* The read of a large file continues when the file's stage is removed. */
 static void
 the_end_of_a_stage_makes_no_other_version(void)
 {
@@ -328,7 +328,7 @@ the_end_of_a_stage_makes_no_other_version(void)
     check(link_file(&scene, "/stage", "/file") == DONE);
     check(lookup(&scene, "/file") == DONE);
     version = scene.entry.version;
-    check(usleep(20000) == 0); /* the kernel's clock for files goes on */
+    check(usleep(20000) == 0); /* let the kernel's clock for files advance */
     check(drop(&scene, "/stage") == DONE);
     check(read_at(&scene, "/file", 3, &byte, 1, version) == DONE && byte == 't');
     scene_end(&scene);

@@ -13,7 +13,7 @@ static const struct subject subject = { .kind = "local",
     .place_new = folder_new_quick,
     .place_remove = folder_remove };
 
-/* Wall time goes ahead of the files', so that their times prove something. */
+/* The wall clock runs ahead of the file times, so the backend can trust the file times. */
 static const struct clock_source *real;
 
 static uint64_t
@@ -30,7 +30,7 @@ later_ns(void)
 
 static const struct clock_source later = { same_ns, later_ns };
 
-/* Files as somebody else would make them. */
+/* Create files directly, like an external program. */
 static void
 begin_with(struct scene *scene, int files, int name_bytes)
 {
@@ -56,7 +56,7 @@ end(struct scene *scene)
     scene_end(scene);
 }
 
-/* All pages; `between` is called between them. */
+/* Count the entries of all pages. `between` runs between two pages. */
 static size_t
 count_all(struct scene *scene, void (*between)(struct scene *))
 {
@@ -102,7 +102,7 @@ changing_directories_are_read_seldom(void)
     check(count_all(&scene, put_one) == FILES / 4);
     check(fault_count("list") < FILES / 4 / PAGE * (uint64_t) FILES / 4 / 2);
     check(put(&scene, "/0", "x") == DONE);
-    check(count_all(&scene, NULL) == FILES / 4 + 1); /* a first page is never old */
+    check(count_all(&scene, NULL) == FILES / 4 + 1); /* a first page is never stale */
     end(&scene);
 }
 

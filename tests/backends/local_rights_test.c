@@ -1,4 +1,4 @@
-/* A server that is not root, and directories that their owner may not write to. */
+/* The server is not root, and the directories have no write permission for their owner. */
 
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
@@ -97,7 +97,7 @@ nothing_of_them_stays(void)
     scene_end(&scene);
 }
 
-/* As it is after a crash between the two. */
+/* The state after a crash between lending the write permission and restoring the mode. */
 static void
 a_right_that_is_lent_is_not_told(void)
 {

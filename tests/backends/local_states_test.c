@@ -1,11 +1,11 @@
 /*
- * Every state that a power cut may leave of a place, for all workloads of two
- * changes and some of three: cut before each sync and after each change, with
- * every subset of what was not synced on the disk.  Then a start does what
- * actors/journal/recovery.c does with the journal, and the place looks as if nothing had
- * happened.  Its recovery is cut once, too.
+ * Test every state of a place after a power cut, for all workloads of two changes and some
+ * workloads of three. The power is cut before each sync and after each change, with every subset of
+ * the unsynced changes on the disk. Then a start replays the journal like
+ * actors/journal/recovery.c, and the place must look as without the cut. The recovery is also cut
+ * once.
  *
- * All of three: KNARR_TEST_STEPS=3.
+ * KNARR_TEST_STEPS=3 runs all workloads of three changes.
  */
 
 #include "base/log.h"
@@ -57,20 +57,20 @@ enum { STEP_KINDS = sizeof steps / sizeof *steps };
 
 static struct {
     const char *path;
-    bool is_there; /* as a file, when the journal was empty last */
+    bool is_there; /* was a file when the journal was last empty */
 } flushed[] = { { "/a", false }, { "/d/f", false } };
 static const char *const whole_texts[] = { "old", "new", LONG_TEXT, "in a directory", "staged" };
 
-/* What the journal has, and what the place looks like when all of it is done. */
+/* The changes in the journal, and the state of the place after these changes. */
 static struct promise {
     struct change change;
-    uint64_t directory; /* the version of the one that RENAME moves */
+    uint64_t directory; /* the version of the directory that RENAME moves */
     char content[CONTENT_MAX];
 } promises[STEPS_MAX];
 static size_t promise_count;
 static uint64_t wanted, looks_after[STEPS_MAX + 1];
 
-static bool is_backup; /* keeps what was flushed until something whole replaces it */
+static bool is_backup; /* keeps a flushed file until a complete file replaces it */
 static struct scene scene;
 static unsigned long long states, different, impossible, flushed_seen, samples;
 
@@ -100,7 +100,7 @@ perform(struct scene *on, const struct change *what, const char *content)
 
 /* ---- a start ------------------------------------------------------------------------- */
 
-/* Is the file at this path, or a directory it is in, removed or moved by a promise? */
+/* Does a logged change remove or move this file or a parent directory? */
 static bool
 is_taken_away(const char *path)
 {
@@ -127,8 +127,8 @@ is_whole(struct scene *on, const char *path)
 }
 
 /*
- * A file that was flushed, and only replaced since, is whole in some version.
- * One that was removed and made anew is a new file, which a cut may tear.
+ * A file that was flushed, and afterwards only replaced, is complete in some version. A file that
+ * was removed and created again is a new file, and a cut may tear a new file.
  */
 static void
 check_flushed(struct scene *again)
@@ -147,7 +147,7 @@ note_flushed(void)
         flushed[i].is_there = is_whole(&scene, flushed[i].path);
 }
 
-/* All before the last rename of a directory was flushed; it may have happened, too. */
+/* Changes before the last rename of a directory were flushed. The rename may be done, too. */
 static size_t
 first_to_redo(struct scene *again)
 {
@@ -195,7 +195,7 @@ start_again(void)
     again.kind->close(&again.backend);
 }
 
-/* Of what recovery did, every second change is on the disk. */
+/* Cut the recovery: every second change of the recovery reaches the disk. */
 static void
 cut_recovery(void)
 {
@@ -219,7 +219,7 @@ next_chance(void)
     return chance >> 20;
 }
 
-/* Every subset, or so many by chance where all would be too many: after three changes. */
+/* Try every subset. With too many subsets (after three changes), try a random sample. */
 static void
 cut_here(void)
 {
@@ -248,7 +248,7 @@ cut_here(void)
 
 /* ---- workloads ------------------------------------------------------------------------ */
 
-/* What the router would have refused is no change: nothing to rename, nothing with a mode. */
+/* The router refuses a RENAME or CHMOD of a missing path, so no change results. */
 static bool
 is_refused(const struct change *change)
 {
@@ -256,7 +256,7 @@ is_refused(const struct change *change)
         lookup(&scene, change->path) != DONE;
 }
 
-/* The journal has the content of a file that is renamed, and its mode. */
+/* The journal has the content and the mode of a renamed file. */
 static void
 promise(const struct step *step, unsigned number)
 {
@@ -323,7 +323,7 @@ run(const unsigned *chosen, unsigned count)
     scene.kind->close(&scene.backend);
 }
 
-/* Once to see what it should look like, once with cuts in the last step. */
+/* Run once to get the expected state, then again with cuts in the last step. */
 static void
 run_and_cut(const unsigned *chosen, unsigned count)
 {
@@ -349,7 +349,7 @@ run_all(unsigned *chosen, unsigned count, unsigned most)
     }
 }
 
-/* A change, another, and the first again: of all workloads of three what is worth its time. */
+/* Changes A, B, A: the only workloads of three changes that are worth their time. */
 static void
 run_repeats(void)
 {

@@ -131,7 +131,7 @@ left_temporaries_are_no_content(void)
     close(open(file, O_CREAT | O_WRONLY, 0644));
     check(mkdir(directory, 0755) == 0);
     check(drop(&scene, "/d") == REFUSED);
-    check(access(file, F_OK) == 0); /* nothing is swept in vain */
+    check(access(file, F_OK) == 0); /* a refused removal deletes no file */
     check(drop(&scene, "/d/.knarr-marker") == DONE);
     check(drop(&scene, "/d") == DONE && is_nothing(&scene, "/d"));
     free(file);
@@ -206,7 +206,7 @@ other_mounts_are_not_entered(void)
     scene_end(&scene);
 }
 
-/* Deeper than any path, so made by its own directory's descriptor. */
+/* The tree is deeper than the longest path, so each level uses its parent's descriptor. */
 static void
 make_deep(const char *place, int levels)
 {
@@ -259,7 +259,7 @@ renames_by_others_are_noticed(void)
     ahead_ns += UINT64_C(25000000);
     check(put(&scene, "/d/e/two", "x") == DONE);
     check(is_file(&scene, "/d/e/two", "x") && is_nothing(&scene, "/moved/e/two"));
-    folder_remove(old); /* at once: a directory that is open and gone is noticed by itself */
+    folder_remove(old); /* no delay: the backend detects a removed open directory */
     check(put(&scene, "/d/e/three", "x") == DONE && is_file(&scene, "/d/e/three", "x"));
     folder_remove(old);
     check(make(&scene, "/d/e/four") == DONE && is_directory(&scene, "/d/e/four"));

@@ -13,7 +13,7 @@ place_new(void)
 static void
 place_remove(const char *place)
 {
-    (void) place; /* went with its last handle */
+    (void) place; /* freed with the last handle */
 }
 
 static const struct subject subject = { .kind = "memory",

@@ -1,5 +1,5 @@
 /*
- * Answers that look like a success, and are none of the service.
+ * Responses that look like a success, but do not come from the service.
  */
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
@@ -36,7 +36,10 @@ a_page_in_front_of_the_service_is_no_object(void)
     answers_close(&store);
 }
 
-/* The page is where it would say that the directory was moved: then what is at the target would go, or stay. */
+/*
+ * An HTML page replaces the object that marks the directory as moved. That object decides whether
+ * the target's content is removed or kept.
+ */
 static struct said
 say_page_for_moved(const struct http_call *call)
 {

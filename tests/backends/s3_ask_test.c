@@ -1,5 +1,5 @@
 /*
- * What the configuration has each object say, beside what knarr has it say.
+ * Headers that the configuration adds to each object, besides knarr's own headers.
  */
 #include "base/bucket.h"
 #include "base/memory.h"

@@ -1,5 +1,5 @@
 /*
- * What is asked of the service to make a directory.
+ * The requests that create a directory.
  */
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
@@ -10,7 +10,7 @@
 static struct {
     bool is_there;
     unsigned looks, puts;
-    char mode[16]; /* "" if it says none */
+    char mode[16]; /* "" if the marker has no mode */
 } marker;
 
 static struct said

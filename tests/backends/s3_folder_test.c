@@ -1,10 +1,13 @@
 /*
- * Directories of a bucket, if requests come late, or nobody hears of them.
+ * Directories in a bucket, when requests are executed late or responses are lost.
  */
 #include "tests/backends/support/late.h"
 #include "tests/check.h"
 
-/* It was a directory, then a file, which was put and nobody heard of that, and is a directory again. */
+/*
+ * A directory is replaced by a file, the PUT gets no response, and the path becomes a directory
+ * again.
+ */
 static void
 check_directory_again(uint64_t after_ms, bool is_new_handle)
 {
@@ -15,7 +18,7 @@ check_directory_again(uint64_t after_ms, bool is_new_handle)
     late.loses_next = late.goes_down = true;
     check(late_try(store, (struct change){ .kind = PUT, .size = 1 }, "1") == RETRY);
     late.goes_down = false;
-    late_do(store, (struct change){ .kind = PUT, .path = "/b", .size = 1 }, "x"); /* beside it */
+    late_do(store, (struct change){ .kind = PUT, .path = "/b", .size = 1 }, "x"); /* a sibling */
     late_pass(after_ms);
     if (is_new_handle) {
         late.kind->close(&store);
@@ -37,7 +40,10 @@ no_file_hides_a_directory(void)
     check_directory_again(LONG_MS, true);
 }
 
-/* The file goes for a directory that nobody wants any more when that is heard of. */
+/*
+ * The file is removed to make room for a directory. The change is cancelled before the result is
+ * known.
+ */
 static void
 a_late_removal_for_a_directory_removes_nothing(void)
 {
@@ -65,7 +71,7 @@ a_late_removal_for_a_directory_removes_nothing(void)
     late.kind->close(&store);
 }
 
-/* What says that it was moved would hit the next time that it is. */
+/* A leftover "moved" object would affect the next move of the directory. */
 static void
 a_directory_is_there_when_nothing_says_that_it_was_moved(void)
 {
@@ -80,7 +86,7 @@ a_directory_is_there_when_nothing_says_that_it_was_moved(void)
     late.kind->close(&store);
 }
 
-/* A MKDIR of the primary fails, and comes late. */
+/* A MKDIR on the primary fails, but the service executes the request later. */
 static void
 a_file_takes_the_place_of_a_directory_that_came_late(void)
 {
@@ -97,7 +103,10 @@ a_file_takes_the_place_of_a_directory_that_came_late(void)
     late.kind->close(&store);
 }
 
-/* A removal that was asked for before comes late, while nobody knows yet how a change in the directory ended. */
+/*
+ * An earlier removal is executed late, while the result of a change in the directory is still
+ * unknown.
+ */
 static void
 a_directory_gets_its_marker_again_after_a_change_in_it_that_failed(void)
 {

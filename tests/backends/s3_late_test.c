@@ -1,4 +1,4 @@
-/* Requests to a bucket that have no answer, and that the service carries out late. */
+/* Requests to a bucket that get no response, and that the service executes late. */
 #include "tests/backends/support/late.h"
 #include "tests/check.h"
 
@@ -15,7 +15,7 @@ change_to(char content)
         .ended = late_ended };
 }
 
-/* It is asked again, and then there is no such upload any more. */
+/* The request is repeated, but the upload no longer exists. */
 static void
 a_copy_in_parts_is_done_without_an_answer(void)
 {
@@ -27,7 +27,10 @@ a_copy_in_parts_is_done_without_an_answer(void)
     late.kind->close(&store);
 }
 
-/* It is asked again, and then there is no such upload any more; and a stage has no time to be known by. */
+/*
+ * The request is repeated, but the upload no longer exists. And a stage has no mtime for
+ * identification.
+ */
 static void
 an_upload_in_parts_is_done_without_an_answer(void)
 {
@@ -42,7 +45,10 @@ an_upload_in_parts_is_done_without_an_answer(void)
     late.kind->close(&store);
 }
 
-/* Nobody waits for it any more, and some services would take the bytes of such an upload from the object. */
+/*
+ * No caller waits for the upload any more. On some services, an abort would remove the upload's
+ * bytes from the object.
+ */
 static void
 what_may_be_complete_is_not_aborted(void)
 {
@@ -69,7 +75,7 @@ what_may_be_complete_is_not_aborted(void)
     }
 }
 
-/* How many parts are sent of a file that was put so long ago; the server has begun anew since. */
+/* Count the parts that are sent again for a file put `after_ms` ago, after a server restart. */
 static unsigned
 parts_sent_again(uint64_t after_ms)
 {
@@ -90,7 +96,7 @@ parts_sent_again(uint64_t after_ms)
     return parts;
 }
 
-/* All that can be asked says that it is there, also if it has rotted. */
+/* Every available check reports the file as present, even if the content is corrupt. */
 static void
 a_file_in_parts_is_sent_again_unless_it_was_just_put(void)
 {
@@ -107,7 +113,7 @@ on_consumed(struct change *change, size_t bytes)
     taken += bytes;
 }
 
-/* Clients send more than the service takes: all that is consumed is in memory. */
+/* Clients send faster than the service receives, so all consumed bytes are in memory. */
 static void
 uploads_have_so_much_memory_together(void)
 {
@@ -138,7 +144,7 @@ uploads_have_so_much_memory_together(void)
     memset(&late.upload, 0, sizeof late.upload);
 }
 
-/* Its parts are all that the service gets at once, and nothing else would wake up who waits for them. */
+/* The upload's parts use every request slot. Only the cancel can wake the waiting change. */
 static void
 what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
 {
@@ -173,7 +179,10 @@ what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
     memset(&late.upload, 0, sizeof late.upload);
 }
 
-/* What is in front of the service gives up on it, and the copy is done again; but the service goes on. */
+/*
+ * A proxy gives up on the request, and the copy is repeated. But the service continues the first
+ * copy.
+ */
 static void
 a_late_copy_replaces_nothing(void)
 {
@@ -194,7 +203,10 @@ a_late_copy_replaces_nothing(void)
     late.kind->close(&store);
 }
 
-/* All tries to complete it are lost, and the service joins its parts for long. */
+/*
+ * Every attempt to complete the upload is lost, and the service needs a long time to join the
+ * parts.
+ */
 static void
 a_failed_copy_in_parts_replaces_nothing(void)
 {

@@ -1,6 +1,7 @@
 /*
- * How often a service is asked again that hangs up on everybody, and when: a socket of the test's own, where
- * connections are counted and closed.  And how long one is waited for that says nothing at all.
+ * How often and when the backend retries if a service closes every connection. The service is a
+ * socket of the test, which counts and closes connections. Also: how long the backend waits for a
+ * silent service.
  */
 #include "backends/s3/s3_internal.h"
 #include "base/clock.h"
@@ -13,7 +14,7 @@
 
 enum { LOOKUPS = 40, TRIES_MAX = 5, REPEATS_MAX = 50, DESCRIPTORS = 64 };
 enum { WAITS = TRIES_MAX - 1, FIRST_WAIT_MS = 50, MS = 1000000 };
-enum { CONNECT_MS = 100, CONNECT_PATIENCE_S = 20 }; /* a stall is waited for longer */
+enum { CONNECT_MS = 100, CONNECT_PATIENCE_S = 20 }; /* the timeout for a stall is longer */
 
 static int listener = -1;
 
@@ -65,7 +66,7 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
     under_way--;
 }
 
-/* Wait until there is something to do, and do it; how many connections came. */
+/* Wait for work and do the work. Returns the number of new connections. */
 static unsigned
 turn(const struct backend_kind *kind, struct backend *backend)
 {
@@ -82,7 +83,7 @@ turn(const struct backend_kind *kind, struct backend *backend)
     return connections;
 }
 
-/* How many connections came for so many lookups at once. */
+/* Returns the number of connections for `count` concurrent lookups. */
 static unsigned
 connections_for(struct bucket *bucket, unsigned count)
 {
@@ -136,7 +137,7 @@ standing_ns(void)
     return now_ns;
 }
 
-/* How long one request rests after each try but the last; that is all that moves the clock. */
+/* Record a request's backoff after each try except the last. Only these waits advance the clock. */
 static void
 note_waits(const struct backend_kind *kind, struct backend *backend, uint64_t waits_ms[WAITS])
 {
@@ -167,7 +168,7 @@ all_grow(const uint64_t waits_ms[WAITS])
     return is_so;
 }
 
-/* Or all who lost their connections at once come back at once. */
+/* Otherwise clients that lose their connections together also retry together. */
 static void
 waits_grow_and_differ(void)
 {
@@ -191,7 +192,7 @@ waits_grow_and_differ(void)
     bucket_free(&bucket);
 }
 
-/* It takes the connection, and does not say a word of TLS. */
+/* The service accepts the connection, but never answers the TLS handshake. */
 static void
 who_does_not_greet_is_given_up(void)
 {
@@ -200,7 +201,7 @@ who_does_not_greet_is_given_up(void)
     struct bucket *bucket = bucket_behind("https", port);
 
     bucket->connect_ms = CONNECT_MS;
-    alarm(CONNECT_PATIENCE_S); /* which ends this program */
+    alarm(CONNECT_PATIENCE_S); /* the alarm ends this program */
     connections_for(bucket, 1);
     alarm(0);
     bucket_free(&bucket);

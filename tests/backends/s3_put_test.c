@@ -1,5 +1,5 @@
 /*
- * How large a file may be that goes to a bucket.
+ * The maximum size of a file in a bucket.
  */
 #include "backends/s3/s3_internal.h"
 #include "tests/backends/support/answers.h"
@@ -62,7 +62,7 @@ what_no_object_can_have_is_refused_before_it_comes(void)
     answers_close(&store);
 }
 
-/* With parts of a byte. */
+/* Each part has one byte. */
 static void
 what_comes_without_a_size_has_room_in_so_many_parts(void)
 {
@@ -81,7 +81,7 @@ what_comes_without_a_size_has_room_in_so_many_parts(void)
 
 static unsigned put_count; /* of the file */
 
-/* Another server put an object there since. */
+/* A second server has put an object at the key in the meantime. */
 static struct said
 say_other(const struct http_call *call)
 {

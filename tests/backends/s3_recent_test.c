@@ -1,5 +1,5 @@
 /*
- * Trees that are removed or moved when the service does not list all that was put there moments ago.
+ * Removal and rename of trees when the service does not yet list very recent objects.
  */
 #include "backends/s3/s3_object.h"
 #include "base/bucket.h"
@@ -10,12 +10,12 @@
 
 enum { KEYS_MAX = 32, LONG_MS = 61000 };
 
-/* What there is: "d/a", and whether it is listed. */
+/* The existing objects: a key like "d/a", and whether listings show the key. */
 static struct object {
     char key[64];
     bool is_listed;
 } objects[KEYS_MAX];
-static unsigned removals; /* of what is below "d/" */
+static unsigned removals; /* of objects below "d/" */
 
 static struct object *
 find(const char *key)
@@ -42,7 +42,7 @@ list(const char *url)
     return (struct said){ .status = 200, .body = text };
 }
 
-/* What a PUT copies; NULL: it brings its own. */
+/* The copy source of a PUT. NULL: the PUT has its own content. */
 static const char *
 source_of(const struct http_call *call)
 {
@@ -143,13 +143,13 @@ what_is_gone_does_not_come_back(void)
 {
     struct backend *store = open_with_files();
 
-    *find("d/late") = (struct object){ "", false }; /* by somebody else */
+    *find("d/late") = (struct object){ "", false }; /* removed by a different client */
     change(store, RENAME, "/d", "/e");
     check(find("e/a") && !find("e/late"));
     answers_close(&store);
 }
 
-/* One request for each removal, and none for what a listing has had the time to know. */
+/* One request per removal, and no request for an object that is old enough to be listed. */
 static void
 it_is_asked_for_once(void)
 {

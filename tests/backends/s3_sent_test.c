@@ -1,5 +1,5 @@
 /*
- * What a request says of its body, so that the service refuses what comes damaged: its hash is signed.
+ * A request signs the hash of its body, so the service refuses a damaged body.
  */
 #include "backends/s3/s3_internal.h"
 #include "tests/backends/support/bucket.h"
@@ -28,7 +28,7 @@ a_body_goes_with_its_hash(void)
     bucket->connections = 1;
     check(kind->open(&backend, &args, &report) == DONE);
     ask.key = memory_print("a");
-    ask_begin(backend, &ask); /* nothing is sent before somebody turns */
+    ask_begin(backend, &ask); /* sends no data before the next turn */
     check(has_line(&ask,
         "x-amz-content-sha256: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"));
     check(has_line(&ask, "SignedHeaders=host;x-amz-content-sha256;"));

@@ -1,5 +1,5 @@
 /*
- * Uploads that may have been given up: only the service's own list of their parts can tell.
+ * Uploads that may be abandoned. Only the service's own list of parts can decide.
  */
 #include "backends/s3/s3_internal.h"
 #include "backends/s3/s3_stale.h"
@@ -7,7 +7,7 @@
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
-static const char *list; /* of its parts */
+static const char *list; /* of the upload's parts */
 static bool is_aborted;
 
 static struct said
@@ -27,7 +27,7 @@ only_a_list_of_its_parts_ends_an_upload(void)
         bool is_aborted;
     } rows[] = {
         { "<ListPartsResult></ListPartsResult>", true },
-        { "<ListPartsResult><IsTruncated>false</IsTruncated>", false }, /* it was cut */
+        { "<ListPartsResult><IsTruncated>false</IsTruncated>", false }, /* truncated */
         { "<html>Back soon</html>", false },
         { "", false },
     };

@@ -1,12 +1,12 @@
 /*
- * The end of a change whose file has two keys: ours, and the one that OpenViking gives it.
+ * The end of a change whose file has two keys: knarr's key and OpenViking's key.
  */
 #include "backends/s3/s3_internal.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
-static bool loses_next; /* the file is put, and nobody hears of it */
+static bool loses_next; /* the file is put, but the response is lost */
 static unsigned theirs_removed;
 
 static struct said
@@ -28,7 +28,7 @@ say(const struct http_call *call)
     return (struct said){ .status = 200, .tag = "\"1\"" };
 }
 
-/* Whether another one may still come is asked of the key that was changed. */
+/* The check for a possible late request uses the key that was changed. */
 static void
 a_late_request_is_expected_where_it_was_sent(void)
 {

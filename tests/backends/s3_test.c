@@ -1,6 +1,6 @@
 /*
- * The contract, against a real service: $KNARR_S3 is its address, "http://127.0.0.1:7480", and
- * $KNARR_S3_KEY and $KNARR_S3_SECRET say who we are.  Without them there is nothing to test.
+ * The contract, against a real service. $KNARR_S3 is the address, like "http://127.0.0.1:7480".
+ * $KNARR_S3_KEY and $KNARR_S3_SECRET are the credentials. Without these variables, no test runs.
  */
 #include "base/bucket.h"
 #include "base/clock.h"
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A prefix where nothing is yet. */
+/* An unused prefix. */
 static char *
 prefix_new(void)
 {
@@ -24,7 +24,7 @@ prefix_new(void)
 static void
 prefix_remove(const char *prefix)
 {
-    (void) prefix; /* it goes with the service */
+    (void) prefix; /* removed together with the service */
 }
 
 enum { BLOCK = 256 << 10 };
@@ -63,7 +63,7 @@ static const struct subject subject = { .kind = "s3",
 
 /* ---- beyond the contract ------------------------------------------------------------------ */
 
-/* Two and a bit of what is copied in one go, and three parts of an upload. */
+/* The size needs a little more than two copy requests, and three upload parts. */
 static void
 large_files_are_copied_in_parts(void)
 {
@@ -81,7 +81,7 @@ large_files_are_copied_in_parts(void)
     check(move(&scene, "/a", "/c") == DONE);
     check(is_nothing(&scene, "/a"));
     for (const char *const *path = (const char *const[]){ "/b", "/c", NULL }; *path; path++) {
-        /* Piece by piece: so the last one is compared with the tag of the copy. */
+        /* Read in pieces, so that the last piece is compared with the tag of the copy. */
         for (size_t at = 0; at < size; at += scene.got)
             check(read_at(&scene, *path, at, back + at, 1 << 20, 0) == DONE && scene.got > 0);
         check(memcmp(bytes, back, size) == 0);
@@ -93,7 +93,10 @@ large_files_are_copied_in_parts(void)
     free(back);
 }
 
-/* Ceph's answer to whoever completes such an upload is no XML.  Swift names parts after it, and has no room for that. */
+/*
+ * Ceph's response to the completion of such an upload is not XML. Swift names the parts after the
+ * path, and these names become too long.
+ */
 static void
 a_large_file_may_have_a_long_path(void)
 {
@@ -118,7 +121,7 @@ a_large_file_may_have_a_long_path(void)
     free(bytes);
 }
 
-/* Whole blocks are asked for, and compared; what comes is what was wanted. */
+/* The backend requests and checks whole blocks, but returns only the wanted range. */
 static void
 pieces_are_cut_out_of_blocks(void)
 {
@@ -189,7 +192,7 @@ put_aside(struct scene *scene, const char *path)
     return act_wait(&act);
 }
 
-/* It may have come behind the removal. */
+/* The metadata file may have arrived after the removal of the directory. */
 static void
 what_is_kept_about_a_directory_does_not_make_it_be_there(void)
 {

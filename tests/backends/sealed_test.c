@@ -1,4 +1,4 @@
-/* Places whose files are sealed: the contract, what is on the disk, and what is not believed. */
+/* Encrypted places: the contract, the bytes on the disk, and the data that is rejected. */
 
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
@@ -19,7 +19,7 @@ static struct subject subject = {
     .kind = "local", .place_new = folder_new_quick, .place_remove = folder_remove, .sealed = &how
 };
 
-/* The contract moves files all over the place: there they are all one account's. */
+/* The contract moves files across the whole place, so all files belong to one account. */
 static struct sealed_args shared;
 static struct subject one_account;
 
@@ -81,7 +81,7 @@ content(size_t length)
     return bytes;
 }
 
-/* Looked up, listed, and read from everywhere, in pieces of every kind. */
+/* Check lookup, listing, and reads at many offsets and with many lengths. */
 static void
 is_seen(struct scene *scene, const char *path, const char *bytes, size_t length)
 {
@@ -136,7 +136,7 @@ what_is_stored_is_sealed_and_seen_plain(void)
     free(bytes);
 }
 
-/* OpenViking seals files of any size as a whole. */
+/* OpenViking encrypts a file of any size as a whole. */
 static void
 a_large_file_of_openviking_is_read_in_parts(void)
 {
@@ -158,7 +158,7 @@ a_large_file_of_openviking_is_read_in_parts(void)
     scene_end(&scene);
 }
 
-/* A place that says of each file that it has the same version. */
+/* A place that reports the same version for every file. */
 static void (*told)(struct reading *, enum outcome, const struct report *);
 
 static void
@@ -188,7 +188,7 @@ versions_are_of_one_path_only(void)
     liar.read = read_as_one_version;
     lying.kind = &liar;
     other.sealed = &lying;
-    for (size_t kept = 0; kept < 2; kept++) { /* or only known to be right */
+    for (size_t kept = 0; kept < 2; kept++) { /* 0: the file is only known to be intact */
         const size_t size = kept ? MIB : HUGE;
 
         scene_begin(&scene, &other);
@@ -199,7 +199,7 @@ versions_are_of_one_path_only(void)
 
             plain[100000] = (char) ('a' + i);
             seal_whole(how.keys, path, (struct view){ plain, size }, &sealed);
-            sealed.at[sealed.length - 20] ^= (char) i; /* the second one is damaged */
+            sealed.at[sealed.length - 20] ^= (char) i; /* damage the second file */
             store(&scene, path, sealed.at, sealed.length);
             check(read_at(&scene, path, 100000, &found, 1, 0) == (i ? REFUSED : DONE));
             check(i || found == 'a');
@@ -227,7 +227,7 @@ begin_plain(struct sealed_args *plain, struct subject *other)
 }
 
 struct copying {
-    struct reading reading; /* first */
+    struct reading reading; /* must be first */
     enum outcome outcome;
 };
 
@@ -238,7 +238,7 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
     ((struct copying *) reading)->outcome = outcome;
 }
 
-/* As backups get it: the bytes as they are stored. */
+/* Copy the stored bytes, as for a backup. */
 static enum outcome
 copy(struct scene *from, struct scene *to, const char *path, const char *to_path, int flip)
 {
@@ -315,7 +315,7 @@ a_file_moves_and_is_linked_within_its_account(void)
     scene_end(&scene);
 }
 
-/* What is called otherwise for a while, and for whom it is. */
+/* A file with a temporary name, and the path that owns the file. */
 static void
 a_file_may_be_for_another_path(void)
 {

@@ -7,7 +7,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
-/* Somewhere is a stub: so every change of the contract goes the long way. */
+/* With a stub in the place, every change of the contract takes the slow path. */
 static void
 with_a_stub(struct scene *scene)
 {
@@ -69,9 +69,9 @@ a_stub_is_there_like_a_file(void)
 }
 
 struct test_courier {
-    struct courier courier; /* first */
+    struct courier courier; /* must be first */
     uint64_t asked;
-    enum cause why; /* it is here, and cannot be read */
+    enum cause why; /* why the local content cannot be read */
 };
 
 static void
@@ -243,7 +243,7 @@ store_remove(const char *place)
     (void) place;
 }
 
-/* The same change to both; where one gets a stub, the other gets as many bytes. */
+/* Apply a change to both places. For a stub, `whole` gets a file of the same size. */
 static void
 change_both(struct scene *tiered, struct scene *whole, struct change what, uint64_t *seed)
 {
@@ -306,7 +306,7 @@ lies(const struct scene *scene, const char *name)
     return is_there;
 }
 
-/* As a file has that came back before a crash, after which it is away again. */
+/* The state of a file that was recalled before a crash, and is redirected again afterwards. */
 static void
 what_lies_below_a_stub_goes_alone(void)
 {
@@ -363,7 +363,7 @@ what_could_not_go_is_told(void)
     scene_end(&scene);
 }
 
-/* In an object store a tree's removal may fail when half of it has gone. */
+/* In an object store, the removal of a tree may fail halfway. */
 static void
 a_stub_has_a_directory_where_trees_go_piece_by_piece(void)
 {
@@ -392,7 +392,7 @@ a_stub_has_a_directory_where_trees_go_piece_by_piece(void)
     scene_end(&scene);
 }
 
-/* A file goes and comes, and a directory with another one changes its name. */
+/* Repeatedly write and offload a file, and rename a directory with a second file. */
 static void *
 go_and_come(void *context)
 {

@@ -1,5 +1,5 @@
 /*
- * What a service answers, as it should be and as it should not.
+ * Valid and invalid responses of a service.
  */
 #include "backends/s3/request/xml.h"
 #include "base/bytes.h"
@@ -28,8 +28,8 @@ elements_are_told_at_their_end(void)
     } rows[] = {
         { "<a><b>1</b><b/>2</a>", "a/b=1 a/b= a=2 ", true },
         { " \r\n<a/>", "a= ", true },       /* blanks keep a connection alive */
-        { "<a><b>1</b>", "a/b=1 ", false }, /* it was cut */
-        { "<!DOCTYPE a><a/>", "", false },  /* it may define entities */
+        { "<a><b>1</b>", "a/b=1 ", false }, /* truncated */
+        { "<!DOCTYPE a><a/>", "", false },  /* a DOCTYPE may define entities */
         { "<" NAME_256 "/>", "", false },   /* names that are too long */
         { "<a><" NAME_256 "/></a>", "", false },
         { "<a><a><a><a><a><a><a><a><a/></a></a></a></a></a></a></a></a>", "",

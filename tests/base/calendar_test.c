@@ -1,4 +1,4 @@
-/* Dates in the place of {calendar:NAME}. */
+/* Dates that replace {calendar:NAME}. */
 
 #include "base/calendar.h"
 
@@ -66,7 +66,7 @@ other_names_have_none(void)
     check(calendar_text(view_of("today "), 0, into) == 0);
 }
 
-/* In the night in which clocks are turned, a day later is still the next day. */
+/* When daylight saving time begins or ends, tomorrow is still the next calendar day. */
 static void
 a_day_need_not_have_24_hours(void)
 {

@@ -6,9 +6,9 @@
 #include <stdint.h>
 
 struct asker {
-    struct claim claim; /* first: granted() casts back */
+    struct claim claim; /* must be first: granted() casts back */
     const char *path, *other;
-    int granted_at; /* 0: not yet; else which grant it was */
+    int granted_at; /* 0: not yet; else the number of the grant */
     bool drops_at_once;
 };
 
@@ -102,7 +102,7 @@ first_come_first_served(void)
     begin();
     ask(&file, "/a/x", NULL);
     ask(&tree, "/a", NULL);
-    ask(&late_file, "/a/y", NULL); /* would be free to go, but the tree came first */
+    ask(&late_file, "/a/y", NULL); /* the path is free, but the tree came first */
     ask(&elsewhere, "/b", NULL);
     check(file.granted_at == 1 && elsewhere.granted_at == 2);
     check(!tree.granted_at && !late_file.granted_at);
@@ -132,7 +132,7 @@ who_drops_while_waiting_lets_the_next_go(void)
     claim_drop(claims, &late_file.claim);
     check(later_tree.granted_at == 3);
     claim_drop(claims, &later_tree.claim);
-    claim_drop(claims, &later_tree.claim); /* nothing to drop any more */
+    claim_drop(claims, &later_tree.claim); /* a second drop has no effect */
     end();
 }
 
@@ -228,7 +228,7 @@ a_path_of_two_thousand_levels_is_claimed(void)
     end();
 }
 
-/* ---- against a model that compares every claim with every earlier one ----------- */
+/* ---- against a model that compares every claim with all earlier claims ----------------------- */
 
 enum { ROUNDS = 60000, OPEN_MAX = 24 };
 
@@ -298,7 +298,7 @@ any_sequence_grants_what_the_model_grants(void)
     end();
 }
 
-/* The best of several rounds of asking and dropping beside so many others, in ns. */
+/* The best time of several rounds of ask and drop, beside `count` other claims, in ns. */
 static uint64_t
 cost_beside(struct asker *others, size_t count)
 {
@@ -341,7 +341,7 @@ the_cost_does_not_depend_on_how_many_there_are(void)
     many = cost_beside(others, MANY);
     printf("# ask and drop: %llu ns beside 10, %llu ns beside %d\n", (unsigned long long) few,
         (unsigned long long) many, MANY);
-    check(many < 10 * few + 1000); /* a walk over them would be 20,000 times slower */
+    check(many < 10 * few + 1000); /* a linear scan would be 20,000 times slower */
     free(others);
 }
 

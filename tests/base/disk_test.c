@@ -23,7 +23,7 @@ begin(void)
     check(dir >= 0);
 }
 
-/* One level of directories is all these tests make. */
+/* These tests create only one level of directories. */
 static void
 empty(int fd)
 {
@@ -185,7 +185,7 @@ check_copy(int from)
         check(from_offset == 5 + to_offset);
     check(holds(to, text + 5));
     check(lseek(from, 0, SEEK_CUR) == 0 && lseek(to, 0, SEEK_CUR) == 0);
-    check(disk->copy(from, NULL, to, NULL, 4) == 4); /* from where the files stand, moving both */
+    check(disk->copy(from, NULL, to, NULL, 4) == 4); /* uses and advances both file positions */
     check(lseek(from, 0, SEEK_CUR) == 4 && lseek(to, 0, SEEK_CUR) == 4);
     check(holds(to, "somes to copy"));
     disk->close(from);
@@ -220,7 +220,7 @@ a_listing_has_every_name_once(void)
         seen |= 1u << (*name - 'a');
     }
     check(seen == 7 && !streams[1]);
-    for (int i = 0; i < 2; i++) /* the other has a position of its own */
+    for (int i = 0; i < 2; i++) /* the second stream has its own position */
         check(disk->list(dir, &streams[0], &name, &type) == 1);
     check(disk->list(dir, &streams[0], &name, &type) == 0);
     check(disk->list(dir, &streams[0], &name, &type) == 1);

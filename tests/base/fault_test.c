@@ -48,7 +48,7 @@ work(void)
     disk->close(fd);
 }
 
-/* In a process of its own; returns its wait status. */
+/* Run in a child process. Returns the wait status. */
 static int
 work_apart(const char *rules)
 {
@@ -195,13 +195,14 @@ a_site_narrows_a_rule_to_one_function(void)
     sync_here(fd);
     check(disk->datasync(fd) < 0 && errno == EIO);
     check(disk->sync(fd) < 0 && disk->syncfs(fd) < 0);
-    check(disk->pwrite(fd, "1", 1, 0) == 1); /* no sync, wherever the last one was asked for */
+    /* A write is no sync, wherever the last sync came from. */
+    check(disk->pwrite(fd, "1", 1, 0) == 1);
     sync_here(fd);
     close(fd);
     end();
 }
 
-/* Three allocations, one of each kind, and a word at the end. */
+/* Three allocations, one of each kind. The final message on stderr goes to the file "b". */
 static void
 allocate(const char *rules)
 {

@@ -13,7 +13,7 @@ has(const struct keys *keys, uint64_t id)
     return false;
 }
 
-/* Files that were sealed with the first one may still be there. */
+/* Files that were encrypted with the first key may still exist. */
 static void
 no_rotation_makes_an_old_key_unusable(void)
 {

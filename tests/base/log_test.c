@@ -23,7 +23,7 @@ noon(void)
 
 static const struct clock_source still = { noon, noon };
 
-/* From here on what goes to stderr is kept. */
+/* Capture stderr from now on. */
 static void
 listen_to(void)
 {
@@ -138,7 +138,7 @@ a_forgotten_quote_cannot_break_the_line(void)
     check(is(what_was_said(), "2026-11-22T19:10:01.123Z info  e k=a?b?\n"));
 }
 
-/* Closed, on one line, every byte printable: what a reader of JSON needs at least. */
+/* The minimum for a JSON reader: a closed object on one line, with only printable bytes. */
 static void
 check_json_shape(const char *line)
 {

@@ -7,7 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* A manager that listens at this path, whose first byte may be an '@'. */
+/* A service manager that listens at `path`. The first byte may be an '@'. */
 static int
 listen_at(const char *path)
 {

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SERVICE = 949, PERSON = 54321, GROUP = 4322 }; /* nobody has these numbers */
+enum { SERVICE = 949, PERSON = 54321, GROUP = 4322 }; /* unused ids */
 
 static char directory[] = "/tmp/knarr-rights-XXXXXX";
 
@@ -31,7 +31,7 @@ make(const char *name, mode_t mode, uid_t uid, gid_t gid)
     free(path);
 }
 
-/* The advice with paths as they are named here. */
+/* The advice, without the test directory in its paths. */
 static char *
 advice_for(int error, const char *name)
 {
@@ -44,7 +44,7 @@ advice_for(int error, const char *name)
     return text;
 }
 
-/* In a process of that user, who is in one more group if that is not 0. */
+/* Check the advice in a process of user `uid`, with the extra group `also` unless it is 0. */
 static void
 says(uid_t uid, gid_t also, int error, const char *name, const char *wanted)
 {
@@ -121,7 +121,7 @@ nothing_is_said_where_no_command_would_help(void)
     free(longer);
 }
 
-/* Many sentences are one: report_errno_at() has it behind strerror's words, or not at all. */
+/* Many errors use report_errno_at(), which adds the whole advice after strerror's text, or none. */
 static void
 a_report_has_all_of_the_command_or_nothing(void)
 {

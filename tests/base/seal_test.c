@@ -1,4 +1,4 @@
-/* Sealed files: OpenViking's vectors, both ways, and whatever a disk may do to them. */
+/* Encrypted files: OpenViking's test vectors in both directions, and damage on disk. */
 
 #include "base/seal.h"
 #include "base/seal_internal.h"
@@ -56,7 +56,7 @@ accounts_have_the_keys_that_openviking_gives_them(void)
     char text[2 * KEY_BYTES + 1];
 
     begin();
-    for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) { /* derived, and remembered */
+    for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) { /* derived, then cached */
         keys_derive(keys, 0, view_of(rows[i % 3].account), key);
         hex(key, sizeof key, text);
         check(strcmp(text, rows[i % 3].key) == 0);
@@ -74,7 +74,7 @@ a_path_belongs_to_an_account(void)
     check(view_is(keys_account("/backend_meta.json"), "_system"));
 }
 
-/* File key, nonce of the content, nonce of the key: a byte each, repeated. */
+/* The file key, the content nonce and the key nonce are each one repeated byte. */
 struct vector {
     const char *path, *plain;
     uint8_t key, nonce, random;
@@ -136,7 +136,7 @@ openviking_opens_what_we_seal_and_we_what_it_did(void)
     keys_free(&keys);
 }
 
-/* docs/ENVELOPE.md has it; a program in another language made it. */
+/* The vector is in docs/ENVELOPE.md. A program in a different language made the vector. */
 static void
 segments_are_as_specified(void)
 {
@@ -239,7 +239,7 @@ what_was_sealed_comes_out_whatever_its_size_and_its_pieces(void)
     keys_free(&keys);
 }
 
-/* ---- what a disk, or somebody at it, may do --------------------------------------------- */
+/* ---- damage by a disk or an attacker --------------------------------------------------------- */
 
 static void
 refuses(const char *path, struct view sealed, const char *why)
@@ -265,7 +265,7 @@ every_flipped_bit_is_noticed(void)
 
         for (size_t i = 0; i < sealed.length; i++) {
             if (i == 5 && layout == SEAL_WHOLE)
-                continue; /* who keeps the root key: for information */
+                continue; /* the provider of the root key: only informative */
             for (int bit = 0; bit < 8; bit++) {
                 sealed.at[i] ^= (char) (1 << bit);
                 refuses("/default/a", seen(&sealed), "");
@@ -312,7 +312,7 @@ what_is_wrong_is_said(void)
     bytes_free(&segments);
 }
 
-/* Left out, changed over, put in from another file, or added. */
+/* Segments are omitted, swapped, inserted from a different file, or added. */
 static void
 segments_are_not_to_be_moved(void)
 {
@@ -326,7 +326,8 @@ segments_are_not_to_be_moved(void)
     second = first + SEALED_SEGMENT;
 
     bytes_add(&c, (struct view){ a.at, SEAL_HEADER + 2 * SEALED_SEGMENT });
-    refuses("/default/a", seen(&c), "its bytes from 65536 on"); /* which was not the last */
+    /* Not the last segment originally. */
+    refuses("/default/a", seen(&c), "its bytes from 65536 on");
     c.length = SEAL_HEADER;
     bytes_add(&c, (struct view){ second, a.length - SEAL_HEADER - SEALED_SEGMENT });
     refuses("/default/a", seen(&c), "its bytes from 0 on");
@@ -350,7 +351,7 @@ segments_are_not_to_be_moved(void)
     keys_free(&keys);
 }
 
-/* What is behind the first 84 bytes stays as it is. */
+/* The bytes after the first 84 stay unchanged. */
 static void
 a_file_of_an_old_key_is_opened_and_gets_the_new_one(void)
 {

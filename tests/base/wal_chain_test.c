@@ -1,5 +1,5 @@
 /*
- * What a log makes of segment files that are missing, exchanged or cut.
+ * How a log handles missing, swapped or truncated segment files.
  */
 
 #include "base/log.h"
@@ -25,7 +25,7 @@ done(void)
     log_dir_drop(&dir);
 }
 
-/* A log of several segments, and one thing done to one of them. */
+/* A log of several segments. Each test then damages one segment. */
 static void
 make_segments(void)
 {
@@ -86,7 +86,7 @@ an_earlier_segment_must_reach_its_end(void)
 
     make_segments();
     bytes = log_dir_read(&dir, 2, &length);
-    bytes[WAL_PAGE_BYTES + 2 * WAL_BLOCK_BYTES + WAL_RECORD_HEADER_BYTES] ^= 1; /* its last group */
+    bytes[WAL_PAGE_BYTES + 2 * WAL_BLOCK_BYTES + WAL_RECORD_HEADER_BYTES] ^= 1; /* the last group */
     log_dir_write(&dir, 2, bytes, length);
     check(log_dir_open(&dir, &wal) == REFUSED && dir.report.cause == CAUSE_DAMAGED);
     check(strstr(dir.report.text, "0000000000000002.wal is damaged at byte 5120"));
@@ -106,7 +106,7 @@ a_half_made_spare_is_removed(void)
     done();
 }
 
-/* Power went while its header page was on its way: `has` says how much of it arrived. */
+/* The power failed during the write of the header page. `has` bytes of the page arrived. */
 static void
 write_torn_begin(uint64_t number, size_t has)
 {
@@ -137,7 +137,7 @@ a_torn_begin_behind_a_whole_chain_is_a_torn_tail(void)
     }
     make_segments();
     for (uint64_t number = 1; number <= 9; number++)
-        write_torn_begin(number, 64); /* nothing whole is left in front of it */
+        write_torn_begin(number, 64); /* no intact segment precedes */
     check(unlinkat(dir.fd, "0000000000000001.wal", 0) == 0);
     check(log_dir_open(&dir, &wal) == REFUSED && dir.report.cause == CAUSE_DAMAGED);
     done();
@@ -174,7 +174,7 @@ a_bad_header_in_front_of_records_is_damage(void)
     bytes[20] ^= 1;
     log_dir_write(&dir, last, bytes, length);
     check(log_dir_open(&dir, &wal) == REFUSED && dir.report.cause == CAUSE_DAMAGED);
-    log_dir_write(&dir, last, bytes, 0); /* cut short is not torn */
+    log_dir_write(&dir, last, bytes, 0); /* a truncated file is not a torn write */
     check(log_dir_open(&dir, &wal) == REFUSED && dir.report.cause == CAUSE_DAMAGED);
     free(bytes);
     done();

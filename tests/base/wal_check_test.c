@@ -1,5 +1,5 @@
 /*
- * Looking at a log without opening it: the same judgement, and no byte changes.
+ * Check a log without opening it: the result is the same, and no byte changes.
  */
 
 #include "base/wal.h"

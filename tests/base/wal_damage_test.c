@@ -1,8 +1,7 @@
 /*
- * What a log makes of bytes that are not as it left them.  The oracle is the
- * undamaged file: a record that comes back is one of its records, they come
- * back in order from the first, and one may be missing at the end only where
- * a crash could have taken it.
+ * How a log handles damaged bytes. The oracle is the undamaged file. Every returned record is a
+ * record of this file. Records come back in order, from the first. A record may be missing at the
+ * end only where a crash could have lost the record.
  */
 
 #include "base/wal.h"
@@ -38,8 +37,8 @@ static struct {
     uint64_t end, group;
 } records[RECORDS_MAX];
 static size_t record_count;
-static uint64_t image_end;   /* of the last group */
-static uint64_t last_group;  /* where it starts */
+static uint64_t image_end;   /* the end of the last group */
+static uint64_t last_group;  /* the start of the last group */
 static struct wal_page page; /* as read from the image */
 
 static size_t
@@ -128,7 +127,7 @@ only_this(const char *bytes, size_t length)
     log_dir_write(&dir, 1, bytes, length);
 }
 
-/* What was read is the beginning of what was written. */
+/* The records read are a prefix of the records written. */
 static void
 check_prefix(void)
 {
@@ -151,7 +150,7 @@ cut_segment_bytes(void)
     return told ? strtoull(told, NULL, 10) : TINY;
 }
 
-/* What is there is the records that end before the first byte that differs. */
+/* The log returns the records that end before the first different byte. */
 static void
 check_whole(const char *bytes, size_t length)
 {
@@ -183,7 +182,7 @@ a_cut_at_any_byte_leaves_the_longest_whole_prefix(void)
     done();
 }
 
-/* From any byte on: `behind` for what was written there. */
+/* For every offset, replace the rest of the image with the bytes of `behind`. */
 static void
 check_cuts_before(const char *behind)
 {
@@ -200,7 +199,7 @@ check_cuts_before(const char *behind)
     free(mixed);
 }
 
-/* Stale are the records that the file held before it was recycled, of the same shape and place. */
+/* Stale records are from before the file was recycled, and have the same shape and position. */
 static void
 and_so_do_zeros_or_stale_records_from_any_byte_on(void)
 {
@@ -301,7 +300,10 @@ keep_wanted(void)
     wanted = memory_copy(dir.kept, record_count * sizeof *wanted);
 }
 
-/* Damage before the last commit is always noticed; in it, it looks like a torn one. */
+/*
+ * Damage before the last commit is always detected. Damage in the last commit looks like a torn
+ * tail.
+ */
 static void
 no_flipped_bit_makes_a_wrong_record(void)
 {
@@ -363,8 +365,8 @@ a_clean_stop_protects_the_last_record_too(void)
 }
 
 /*
- * The blocks of one more commit reach the disk in any combination: what was
- * before it is whole, of it a beginning is there, and the log opens.
+ * The blocks of one more commit reach the disk in any combination. Earlier commits stay whole, a
+ * prefix of the last commit remains, and the log opens.
  */
 static void
 any_blocks_of_the_last_commit_may_be_lost(void)
@@ -418,7 +420,7 @@ a_lost_block_before_the_last_commit_is_damage(void)
     done();
 }
 
-/* A careless log promises nothing about power, so a hole is where it ends. */
+/* A careless log gives no guarantee for power cuts, so the log ends at a hole. */
 static void
 a_careless_log_with_a_hole_ends_there(void)
 {
@@ -438,7 +440,9 @@ a_careless_log_with_a_hole_ends_there(void)
     done();
 }
 
-/* Bytes a user stores may look like records of this very segment, only not be sealed by its salt. */
+/*
+ * User data may look like records of this segment, but lacks the protection by the segment's salt.
+ */
 static void
 stored_bytes_that_look_like_records_are_not(void)
 {

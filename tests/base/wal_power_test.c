@@ -1,7 +1,6 @@
 /*
- * A log on a disk that loses power, over and over.  What was acknowledged is
- * there; what an open has reported is there from then on; what an open did not
- * report never comes back.
+ * A log on a disk that loses power repeatedly. Acknowledged records survive. A record that an open
+ * has reported stays from then on. A record that an open did not report never comes back.
  */
 
 #include "base/disk.h"
@@ -25,7 +24,7 @@ enum { RESTARTS = 12, SEQS = 4000 };
 
 enum fate { UNUSED, IN_DOUBT, THERE, GONE };
 
-static struct log_dir dir; /* its list only; the directory is power's */
+static struct log_dir dir; /* only the list is used; the directory is on disk_power */
 static struct wal *wal;
 static struct report report;
 static enum fate fates[SEQS];
@@ -97,7 +96,10 @@ check_what_is_there(void)
     }
 }
 
-/* Careless, a cut may take what was acknowledged; it must still open, and nothing comes back. */
+/*
+ * A careless log may lose acknowledged records. The log must still open, and no lost record
+ * returns.
+ */
 static void
 cut_power(void)
 {
@@ -107,7 +109,7 @@ cut_power(void)
             fates[seq] = IN_DOUBT;
 }
 
-/* A start that fails for want of power or because of a sync is tried again. */
+/* Repeat a start that fails because of a power cut or a failed sync. */
 static void
 start(void)
 {
@@ -198,7 +200,7 @@ a_careless_log_opens_after_any_power_cut(void)
     dir.is_careless = false;
 }
 
-/* In a process of its own: there the first broken promise ends the test. */
+/* Run in a child process, because the first broken guarantee ends the process. */
 static bool
 is_missed(const char *site, bool is_careless)
 {
@@ -220,7 +222,7 @@ is_missed(const char *site, bool is_careless)
     return status != 0;
 }
 
-/* The other one, in wal_prepare_more, only spreads what prepare_finish would wait for. */
+/* The sync in wal_prepare_more is not listed: it only spreads the wait of prepare_finish. */
 static const struct {
     const char *function;
     bool is_careless;

@@ -1,8 +1,8 @@
 /*
- * Every state that a power cut may leave of a log, for all workloads of a few
- * steps: cut before each sync and after each step, with every subset of what
- * was not synced on the disk.  Whatever it is, the log opens; what was
- * acknowledged is there; what it then reports is there from then on.
+ * Every possible state of a log after a power cut, for all workloads of a few steps. The test cuts
+ * before each sync and after each step, with every subset of the unsynced changes on the disk. In
+ * every state, the log opens and has the acknowledged records. The records that the log then
+ * reports stay from then on.
  *
  * A longer run: KNARR_TEST_STEPS=7.
  */
@@ -24,12 +24,12 @@ enum { STEPS = 6 };
 #endif
 enum { SEGMENT_BYTES = 8 << 10, STEPS_MAX = 8, PENDING_MAX = 16, LATER_SEQ = 1000 };
 
-static struct log_dir dir, after; /* their lists only; the directory is on the simulated disk */
+static struct log_dir dir, after; /* only the lists are used; the directory is on simdisk */
 static struct wal *wal;
 static struct report report;
 
 static uint64_t appended, acknowledged;     /* the last seq */
-static uint64_t first_of_segment, released; /* no seq below need be there */
+static uint64_t first_of_segment, released; /* lower seqs may be missing */
 static unsigned long long states, different;
 
 static size_t
@@ -47,7 +47,7 @@ open_log(struct log_dir *log, struct wal **opened)
     return log_dir_open(log, opened);
 }
 
-/* ---- a death without a last word ----------------------------------------------------- */
+/* ---- a kill without a last write ------------------------------------------------------------- */
 
 static ssize_t
 refuse_write(int fd, const struct iovec *from, int count, off_t offset)
@@ -86,7 +86,7 @@ forget(struct wal **forgotten)
     disk = &disk_sim;
 }
 
-/* ---- what a start finds -------------------------------------------------------------- */
+/* ---- the state after a start ----------------------------------------------------------------- */
 
 static void
 check_records(void)
@@ -160,7 +160,7 @@ commit(unsigned records)
     check(wal_commit(wal, &report) == DONE);
     acknowledged = appended;
     if (wal_segment(wal) != segment)
-        first_of_segment = first; /* where a group does not fit, all of it goes to the next */
+        first_of_segment = first; /* a group that does not fit moves whole to the next segment */
 }
 
 static void
@@ -200,7 +200,7 @@ stop_and_start(void)
 static void (*const steps[])(void) = { commit_one, commit_two, rotate, release, stop_and_start };
 enum { STEP_KINDS = sizeof steps / sizeof *steps };
 
-/* The cuts are in the last step; those before are workloads of their own. */
+/* Cut only in the last step. The earlier steps are separate workloads. */
 static void
 run(const unsigned *chosen, unsigned count)
 {

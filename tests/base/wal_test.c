@@ -21,7 +21,7 @@ static struct report report;
 static void
 begin(uint64_t segment_bytes)
 {
-    log_setup((enum log_level)(LEVEL_ERROR + 1), 0); /* refusals here are wanted */
+    log_setup((enum log_level)(LEVEL_ERROR + 1), 0); /* refusals are expected here */
     log_dir_make(&dir, segment_bytes);
     check(log_dir_open(&dir, &wal) == DONE);
 }
@@ -53,7 +53,7 @@ length_of(uint64_t seq)
     return (size_t) (seq * 37 % 700);
 }
 
-/* Everything from `first` on, with nothing missing and nothing else. */
+/* The log has exactly the records from `first` to `last`. */
 static void
 check_history(uint64_t first, uint64_t last)
 {
@@ -195,7 +195,7 @@ rotation_closes_the_segment(void)
     put(1, length_of(1));
     check(wal_rotate(wal, &report) == DONE);
     check(wal_segment(wal) == 2);
-    check(wal_rotate(wal, &report) == DONE); /* nothing in it yet */
+    check(wal_rotate(wal, &report) == DONE); /* the segment is still empty */
     check(wal_segment(wal) == 2);
     put(2, length_of(2));
     reopen();
@@ -224,7 +224,7 @@ released_segments_are_gone_and_reused(void)
     check(wal_release(wal, wal_segment(wal), &report) == DONE);
     reopen();
     check(dir.count == 0);
-    check(dir.found.last_seq == seq - 1); /* not forgotten with the records */
+    check(dir.found.last_seq == seq - 1); /* outlives the records */
     end();
 }
 
@@ -255,7 +255,7 @@ stale_bytes_of_a_recycled_segment_are_not_read(void)
     check(wal_rotate(wal, &report) == DONE);
     check(wal_release(wal, wal_segment(wal), &report) == DONE);
     for (uint64_t seq = 401; seq <= 410; seq++) {
-        put(seq, 100); /* over records of the same length, at the same places */
+        put(seq, 100); /* overwrites records of equal length and position */
         log_dir_kill(&wal);
         check(log_dir_open(&dir, &wal) == DONE);
         check(dir.count > 0 && dir.found.torn_bytes == 0);
@@ -307,7 +307,7 @@ a_sync_that_keeps_failing_breaks_the_log(void)
 
 enum { HISTORY = 300 };
 
-/* What a run was told: for each seq the segment it went to, or 0 if it failed. */
+/* The results of a run: the segment of each seq, or 0 after a failure. */
 struct told {
     uint64_t segment_of[HISTORY + 1];
     uint64_t released_before;
@@ -345,7 +345,7 @@ check_told(const struct told *told)
             check(is_there[seq]);
 }
 
-/* One step of opening, commits, rotations and releases fails; then a crash. */
+/* One step of the open, commits, rotations and releases fails. A crash follows. */
 static void
 fail_at(const char *what, unsigned long when, bool *has_fired)
 {
@@ -394,7 +394,7 @@ a_full_disk_fails_the_group_and_nothing_more(void)
     check(report.cause == CAUSE_NO_SPACE && seq > 10);
     check(log_dir_append(wal, seq, 600, &report) == DONE);
     check(wal_commit(wal, &report) == RETRY);
-    fault_plan(NULL); /* somebody made room */
+    fault_plan(NULL); /* the disk has space again */
     check(log_dir_append(wal, seq, 600, &report) == DONE);
     check(wal_commit(wal, &report) == DONE);
     reopen();

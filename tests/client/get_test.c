@@ -7,11 +7,11 @@ enum { CHUNK_BYTES = 1000, IN_FLIGHT = 4 };
 
 static const char uri[] = "viking://resources/a";
 
-/* A file on the fake server, and how it is told. */
+/* A file on the fake server, and how the server sends the file. */
 struct file {
     uint64_t size;
-    uint64_t end;        /* of what the test asks for */
-    uint64_t changes_at; /* from this offset on it is another version; 0: never */
+    uint64_t end;        /* of the range that the test requests */
+    uint64_t changes_at; /* the version changes at this offset; 0: never */
     bool is_shuffled;    /* answers in the order 4 3 2 1 */
     unsigned refuses_at; /* the n-th READ; 0: none */
     unsigned reads;
@@ -20,7 +20,7 @@ struct file {
     /* How an answer is garbled. */
     int64_t offset_off, length_off, size_off;
     bool is_doubled, is_answer, is_page;
-    const struct knarr_need *need; /* what the test wants, and whether each READ says so */
+    const struct knarr_need *need; /* the test's need; is_needed: every READ has the need */
     bool is_needed;
 };
 
@@ -65,7 +65,7 @@ static void
 say_shuffled(struct fake *fake, const struct message_read *read)
 {
     struct file *file = fake->data;
-    bool is_first = file->reads == 1; /* the client waits for this one */
+    bool is_first = file->reads == 1; /* the client waits for the first answer */
     bool is_last = read->offset + read->length >= file->end;
 
     file->waiting[file->count++] = *read;

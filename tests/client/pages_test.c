@@ -36,14 +36,14 @@ static const struct message a_target = {
     },
 };
 
-/* Pages of `each` the same message, `pages` of them, and how they are garbled. */
+/* `pages` pages that repeat the message `each`, and how the pages are garbled. */
 struct book {
     const struct message *each;
-    enum message_tag ask; /* what to ask for, where it is not what `each` answers */
+    enum message_tag ask; /* selects the request, if `each` does not imply the request */
     unsigned per_page, pages, page;
     int count_off;
-    const char *next; /* the same on every page; NULL: its number */
-    struct view junk; /* behind the messages */
+    const char *next; /* the same on every page; NULL: the page number */
+    struct view junk; /* after the messages */
     bool is_go, answers;
 };
 
@@ -109,7 +109,7 @@ on_request(struct fake *fake, const struct message *message, struct view body)
 struct reader {
     struct knarr *knarr;
     unsigned found, lags, targets, stop_at;
-    bool asks; /* something else in between */
+    bool asks; /* sends a PING between entries */
 };
 
 static bool
@@ -153,7 +153,7 @@ on_target(void *context, const struct knarr_target *target)
     return true;
 }
 
-/* Whatever the book holds, asked for in the way that fits it. */
+/* Read the book with the request that fits its messages. */
 static struct knarr_result
 read_book(struct book *book, struct reader *reader, uint64_t limit)
 {

@@ -7,18 +7,18 @@ enum { CHUNK_BYTES = 64 << 10, CREDIT_BYTES = 150000, BIG_BYTES = 3000000 };
 
 static const char uri[] = "viking://resources/a";
 
-/* What the fake server saw of one write. */
+/* The fake server's record of one write. */
 struct seen {
     uint64_t id, size, how;
     uint64_t bytes;   /* received */
-    uint64_t granted; /* in all */
-    uint64_t most;    /* under way at once */
-    uint64_t grant;   /* returned with each GO; 0: what was received */
+    uint64_t granted; /* in total */
+    uint64_t most;    /* in flight at the same time */
+    uint64_t grant;   /* returned with each GO; 0: the bytes received */
     unsigned frames;
     atomic_uint cancels;
     bool is_right; /* every byte and offset so far */
     atomic_bool is_complete;
-    uint64_t stop_after; /* refuse the write once so many bytes are there */
+    uint64_t stop_after; /* refuse the write after this number of bytes */
     bool refuses_early, answers_early;
     bool awaits_cancel;
 };
@@ -29,7 +29,7 @@ byte_at(uint64_t offset)
     return (unsigned char) (offset * 31 + offset / 251);
 }
 
-/* The test's bytes, `size` of them, in portions that fit no chunk. */
+/* `size` test bytes, in portions that fit no chunk. */
 struct bytes {
     uint64_t at, size, fail_at;
 };
@@ -115,7 +115,7 @@ receive(struct fake *fake, const struct message *message, struct view body)
     go_on(fake, seen, body.length);
 }
 
-/* One write of `size` bytes to a fake server that starts with what `seen` says. */
+/* Write `size` bytes to a fake server. `seen` has the server's initial state. */
 static struct knarr_result
 put_bytes(struct seen *seen, struct bytes *bytes, uint64_t size)
 {
@@ -134,7 +134,7 @@ put_bytes(struct seen *seen, struct bytes *bytes, uint64_t size)
     knarr_put(knarr, uri, size, more, bytes, NULL, &result);
     knarr_close(&knarr);
     while (seen->awaits_cancel && seen->cancels == 0)
-        zmq_poll(NULL, 0, 5); /* it is on its way */
+        zmq_poll(NULL, 0, 5); /* the CANCEL is in flight */
     fake_end(&fake);
     return result;
 }
@@ -175,10 +175,10 @@ big_files(void)
         uint64_t size, announced, grant;
     } rows[] = {
         { BIG_BYTES, BIG_BYTES, 0 }, { BIG_BYTES, BIG_BYTES, 1000 }, /* a little at a time */
-        { BIG_BYTES, BIG_BYTES, UINT64_MAX },                        /* and more than there is */
+        { BIG_BYTES, BIG_BYTES, UINT64_MAX },                        /* excessive credit */
         { BIG_BYTES, KNARR_SIZE_UNKNOWN, 0 },                        /* a pipe */
         { (uint64_t) CHUNK_BYTES * 8, KNARR_SIZE_UNKNOWN,
-            (uint64_t) CHUNK_BYTES } /* that ends with a chunk */
+            (uint64_t) CHUNK_BYTES } /* a pipe that ends at a chunk boundary */
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

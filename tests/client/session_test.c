@@ -4,8 +4,8 @@
 #include "tests/client/support/fake.h"
 
 /*
- * As a client's patience: SOON where nobody is to answer, PATIENT where somebody
- * must answer within a part of it and somebody is waited for in vain, LONG otherwise.
+ * Client timeouts. SOON: no answer is expected. PATIENT: an answer must come within a part of the
+ * timeout, and a second wait times out. LONG: all remaining cases.
  */
 enum { SOON_MS = 300, PATIENT_MS = 3000, LONG_MS = 120000 };
 
@@ -116,7 +116,7 @@ silence(void)
     fake_end(&fake);
 }
 
-/* At the fourth PING: there are three in the time that the client would wait in silence. */
+/* Answer at the fourth PING. The client sends three PINGs within its timeout. */
 static void
 answer_late(struct fake *fake, const struct message *message, struct view body)
 {
@@ -193,7 +193,7 @@ restarted(void)
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_DONE);
     fake_stop(&fake);
     fake_start_again(&fake);
-    zmq_poll(NULL, 0, 1000); /* the kernel tells the client's thread, not us */
+    zmq_poll(NULL, 0, 1000); /* the kernel notifies the client's thread, not this thread */
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_DONE);
     knarr_close(&knarr);
     fake_end(&fake);
@@ -211,7 +211,7 @@ know_it_the_second_time(struct fake *fake, const struct message *message, struct
         fake_answer(fake, id, DONE, CAUSE_NONE, "");
 }
 
-/* Others needed its room while it was silent. */
+/* The server dropped the idle session to make room for other clients. */
 static void
 forgotten(void)
 {
@@ -387,7 +387,7 @@ copies(void)
     fake_end(&fake);
 }
 
-/* Send the packed bytes as the copies of an answer; they must be refused. */
+/* Send the packed bytes as the copies of an answer. The client must refuse the bytes. */
 static void
 refuse_copies(struct packed *packed)
 {

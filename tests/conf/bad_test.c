@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* One mistake, why it is one, and what is said about it: "LINE: PATH: TEXT". */
+/* A mistake, the reason, and the expected message: "LINE: PATH: TEXT". */
 struct row {
     const char *why, *json, *said;
 };

@@ -17,10 +17,10 @@
 
 struct row {
     const char *was, *is;
-    const char *changes; /* "PATH: FROM -> TO", with '!' in front if it needs a restart */
+    const char *changes; /* "PATH: FROM -> TO", with '!' in front if a restart is needed */
 };
 
-/* Backups a and b, and b gets what is redirected to `target`. */
+/* Backups a and b, and a redirect to `target`. */
 #define REDIRECTING(target)                                                                        \
     "{\"storage\":{\"workspace\":\"/tmp/knarr-changes\",\"agfs\":{\"backups\":{\"items\":[" LOCAL( \
         "a", "") "," LOCAL("b", "") "]},\"redirects\":[{\"type\":\"FileOverSizePolicy\","          \
@@ -92,7 +92,7 @@ what_differs_is_told(void)
     }
 }
 
-/* In a sentence such a pattern is cut, so the sentences are the same. */
+/* Messages truncate such a long pattern, so the two messages are equal. */
 static void
 long_patterns_are_compared_to_the_end(void)
 {
@@ -118,7 +118,7 @@ long_patterns_are_compared_to_the_end(void)
 
 /* ---- the primary's bucket ------------------------------------------------------------------ */
 
-/* With another value of one key, or NULL. */
+/* Parse with a different value for `key`. NULL: no change. */
 static struct parsed
 parse_store(const char *key, json_t *take_value)
 {
@@ -138,7 +138,7 @@ parse_store(const char *key, json_t *take_value)
     return parsed;
 }
 
-/* Another value than it has there, which is right. */
+/* A valid value that differs from the value in parse_store. */
 static json_t *
 other_value(const struct key *key)
 {
@@ -153,7 +153,7 @@ other_value(const struct key *key)
     }
 }
 
-/* It stays open over a reload, as it was opened; and no secret is told. */
+/* The bucket stays open with its old settings during a reload. No message shows a secret. */
 static void
 whatever_changes_at_the_primarys_bucket_needs_a_restart(void)
 {

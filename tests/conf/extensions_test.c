@@ -2,7 +2,7 @@
 #include "conf/extensions.h"
 #include "tests/check.h"
 
-/* The list as one text, "pdf ppt"; or the flaw, "3: why". */
+/* The list as text, "pdf ppt"; or the error, "3: why". */
 static const char *
 said_of(const char *pattern)
 {

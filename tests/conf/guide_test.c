@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-/* The guide's examples as they are printed; a fragment is put where it belongs. */
+/* Parse an example as the guide prints it. `before` and `behind` complete a fragment. */
 static struct parsed
 parse_example(const char *before, const char *name, const char *behind)
 {
@@ -126,7 +126,7 @@ each_backup_is_encrypted_or_not(void)
     parsed_free(&parsed);
 }
 
-/* A line of an example is a comment that begins as JSON does. */
+/* An example line is a comment that begins like JSON. */
 static void
 switch_examples_on(char *text)
 {

@@ -37,7 +37,7 @@ try_mutation(const char *text, size_t length, size_t at, char byte, size_t backu
 static const char bytes_to_try[] = { 'x', '0', '9', '"', '\\', '{', '}', '[', ']', ',', ':', '$',
     ' ', '\n', '/', '.', '-', '\x01', '\x7f', '\xc3', '\xff', '\0' };
 
-/* One blank of an indentation is like the next. */
+/* The blanks of an indentation are equivalent. */
 static bool
 is_indent(const char *at)
 {
@@ -121,7 +121,7 @@ is_refused(const char *text, size_t length, const char *said)
     parsed_free(&parsed);
 }
 
-/* So many times one text, between two others. */
+/* `before`, then `times` copies of `what`, then `behind`. */
 static char *
 repeat(const char *before, const char *what, size_t times, const char *behind)
 {

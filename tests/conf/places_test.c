@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Every test works in a new directory; names are below it. */
+/* Every test works in a new directory. Names are relative to this directory. */
 static char *root;
 
 static void
@@ -134,7 +134,7 @@ a_bind_mount_is_seen_through(void)
     leave();
 }
 
-/* A place there may hang: its links are not followed, as the last line shows. */
+/* A place on another file system may hang, so its links are not followed (see the last check). */
 static void
 other_file_systems_are_not_looked_at(void)
 {

@@ -5,7 +5,7 @@
 
 #include <czmq.h>
 
-/* A worker's key, in this file of the directory we are in. */
+/* Save a new worker key to `file` in the working directory. */
 static void
 put(const char *file, char text[41])
 {

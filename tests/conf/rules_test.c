@@ -151,13 +151,16 @@ what_receives_nothing_need_not_exclude(void)
     parsed_free(&parsed);
 }
 
-/* ---- contradictions ---------------------------------------------------------------------------- */
+/* ---- contradictions -------------------------------------------------------------------------- */
 
 #define REDIRECT(inside, target) "{" inside ",\"target\":" target "}"
 #define BY_SIZE(n) "\"type\":\"FileOverSizePolicy\",\"max_size_mb\":" #n
 #define BY_EXTENSION(e) "\"type\":\"FileExtensionPolicy\",\"extensions\":[\"" e "\"]"
 
-/* Redirects on line 2; backup "a" excludes on line 3, "b" on line 4; "r" only serves reads, line 5. */
+/*
+ * Line 2: redirects. Lines 3 and 4: excludes of backups "a" and "b". Line 5: "r", which only serves
+ * reads.
+ */
 static struct parsed
 parse_both(const char *redirects, const char *a, const char *b)
 {
@@ -180,7 +183,7 @@ parse_both(const char *redirects, const char *a, const char *b)
 
 struct redirected {
     const char *why, *redirects, *a, *b;
-    const char *said; /* NULL: nothing */
+    const char *said; /* NULL: no message */
 };
 
 static void

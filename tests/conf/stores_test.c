@@ -1,7 +1,7 @@
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"
 
-/* Each prefix begins a line: the primary's the second, those of the backups the next two. */
+/* Each prefix begins a line: line 2 for the primary, lines 3 and 4 for the backups. */
 #define STORE(server, bucket, prefix)                                             \
     "\"backend\":\"s3\",\"s3\":{\"endpoint\":\"" server "\",\"bucket\":\"" bucket \
     "\",\"access_key\":\"a\",\"secret_key\":\"b\",\n\"prefix\":\"" prefix "\"}"

@@ -1,6 +1,6 @@
 /*
- * Any bytes as a configuration: they are refused with a reason or understood,
- * and what was understood is whole.
+ * Parse any bytes as a configuration. The result is a refusal with a reason, or a complete
+ * configuration.
  */
 
 #include "conf/conf.h"

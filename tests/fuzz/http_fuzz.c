@@ -1,11 +1,11 @@
 /*
- * What clients send over HTTP, as far as the gateway reads it itself.  The first byte says which part:
+ * The parts of an HTTP request that the gateway parses itself. The first byte selects the part:
  *
- *     t    the target of a request: no path leads out, whatever is escaped
- *     r    a size, a line break, and the header Range: no byte behind the end is asked for
+ *     t    the target of a request: no path leaves the root, with any escapes
+ *     r    a size, a line break, and the header Range: no byte after the end is requested
  *     k    the key of a user: no account or user with a slash
- *     d    the bytes of a file, to be told as text: every text is sound UTF-8
- *     x    the XML of WebDAV: names of properties, and no more than there may be
+ *     d    the bytes of a file, sent as text: every text is valid UTF-8
+ *     x    the XML of WebDAV: names of properties, and no more than the limit
  */
 
 #include "base/memory.h"

@@ -1,9 +1,9 @@
 /*
- * Any bytes as messages, one behind the other: each is refused, or understood
- * and the same when it is packed and opened again.
+ * Parse any bytes as a sequence of messages. Each message is refused, or stays the same after
+ * packing and parsing again.
  *
- * The corpus begins with a message of each row of the table, which
- * tests/transport/message_test.c writes.
+ * The initial corpus has a message for each row of the table, written by
+ * tests/transport/message_test.c.
  */
 
 #include "transport/flat.h"

@@ -1,8 +1,8 @@
 /*
- * What a client uploads to be unpacked.  The first byte says which part:
+ * Uploads that the server unpacks. The first byte selects the part:
  *
- *     z    a package: if it is accepted, each file has the bytes that the manifest says
- *     j    a manifest alone: no path leads out
+ *     z    a package: in an accepted package, each file matches the manifest
+ *     j    a manifest alone: no path leaves the root
  *     m    a form: the part is in the body
  */
 

@@ -1,10 +1,10 @@
 /*
- * Any rules and any names: what the compiled rules say of a file is what a
- * simple reading of them says, with a regular expression library for patterns.
+ * For any rules and names, the compiled rules must agree with a simple reference implementation.
+ * The reference uses a regular expression library for patterns.
  *
- *     :PATTERN     a rule by extension, if it is one
+ *     :PATTERN     a rule by extension, if valid
  *     >BYTES       a rule by size
- *     NAME         a file, asked for with sizes on both sides of every limit
+ *     NAME         a file, checked with sizes on both sides of every limit
  */
 
 #include "base/memory.h"
@@ -37,7 +37,7 @@ must(bool so)
         abort();
 }
 
-/* ---- a simple reading ---------------------------------------------------------------------- */
+/* ---- the reference ------------------------------------------------------------------------- */
 
 static bool
 matches(const struct rule *rule, const char *text)
@@ -59,9 +59,9 @@ takes(const struct rule *rule, const char *name, uint64_t size)
     return dot && dot != name && dot[1] && (matches(rule, dot) || matches(rule, dot + 1));
 }
 
-/* ---- a trial ---------------------------------------------------------------------------------- */
+/* ---- a trial --------------------------------------------------------------------------------- */
 
-/* Python takes "[:" for the beginning of a set.  PCRE2 expects the name of a class. */
+/* For Python, "[:" starts a set. PCRE2 expects the name of a class. */
 static bool
 pcre2_reads_otherwise(const char *text)
 {

@@ -1,6 +1,6 @@
 /*
- * Any text as .redirect.json: it is read or refused; what was read names files that a
- * client could name, and can be written and read again.
+ * Parse any text as .redirect.json. Accepted text has only file names that a client could use, and
+ * can be written and read again.
  */
 
 #include "actors/openviking/redirectmap.h"

@@ -1,8 +1,8 @@
 /*
- * replay - give every file of a corpus to a fuzzer's entry point once.
+ * replay - pass every file of a corpus to a fuzzer's entry point once.
  *
- * So what a fuzzer found stays a plain test, for any compiler and sanitizer.
- * An empty corpus is a failure: it would be a test that cannot fail.
+ * A fuzzer's findings become plain tests, for any compiler and sanitizer. An empty corpus is a
+ * failure, because the test could never fail.
  */
 
 #include <dirent.h>
@@ -30,7 +30,7 @@ replay_file(const char *directory, const char *name)
         exit(1);
     }
     rewind(file);
-    /* A block of exactly that size, so that a read past its end is seen. */
+    /* Allocate the exact size, to detect a read past the end. */
     uint8_t *bytes = malloc((size_t) size);
     if (size > 0 && (!bytes || fread(bytes, 1, (size_t) size, file) != (size_t) size)) {
         perror(path);

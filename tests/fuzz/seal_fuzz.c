@@ -1,6 +1,6 @@
 /*
- * Any bytes as a sealed file: it is opened or refused, whole and in pieces alike; and what
- * it says of its size is true if it is opened.
+ * Decrypt any bytes as a file, whole and in pieces. The two results must agree. If decryption
+ * succeeds, the file's stated size must be correct.
  */
 
 #include "base/seal.h"

@@ -1,6 +1,6 @@
 /*
- * Any text as a log or as the global state of OpenViking: it is read or refused,
- * and what was read of an entry can be written and read again.
+ * Parse any text as a log or as the global state of OpenViking. An accepted entry can be written
+ * and read again.
  */
 
 #include "actors/openviking/synclog.h"

@@ -1,12 +1,11 @@
 /*
  * wal_fuzz - any bytes as one or two segments of a log.
  *
- *     0  1  flags: 1 repairs the checksums, so that what they guard is reached
- *     1  2  blocks of 64 bytes that are segment 1; the rest is segment 2
+ *     0  1  flags: 1 repairs the checksums, to reach the code after the checks
+ *     1  2  the size of segment 1 in blocks of 64 bytes; the rest is segment 2
  *
- * Whatever the bytes are, opening ends with records or a report; and once it
- * opened, the log is whole: it takes another record, and the next open finds
- * the same records and that one.
+ * For any bytes, wal_open returns records or a report. An opened log is intact: the log accepts a
+ * new record, and the next open finds the old records and the new record.
  */
 
 #include "base/crc32c.h"
@@ -138,7 +137,7 @@ open_log(struct wal **wal, uint32_t epoch, struct digest *digest, struct wal_fou
     return outcome;
 }
 
-/* With an epoch the log would refuse there is nothing to go on with. */
+/* The test can only continue with an epoch that the log accepts. */
 static void
 go_on(struct wal **wal, struct digest before, uint32_t epoch)
 {

@@ -5,7 +5,7 @@
 
 static const char base[] = "viking://resources/";
 
-/* "b/" is a directory.  `wanted` is a list of the names that come out, each with a space behind. */
+/* "b/" is a directory. `wanted` lists the expected names, each followed by a space. */
 static void
 expect(struct entries entries, const char *const *names, const char *wanted)
 {

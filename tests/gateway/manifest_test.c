@@ -7,7 +7,7 @@
 #define HEAD "{'kind':'openviking.ovpack','format_version':3,'root':"
 #define PROJECT "{'name':'p','uri':'viking://resources/p'}"
 
-/* With ' for ". */
+/* In `text`, ' stands for ". */
 static enum outcome
 parse(struct manifest *manifest, const char *text, struct report *report)
 {

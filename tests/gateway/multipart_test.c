@@ -68,7 +68,7 @@ a_form_without_the_part_is_refused(void)
     upload_fini(&upload);
 }
 
-/* The end of the part is where one window ends, and where the file ends and memory begins. */
+/* The part ends at the end of a window, and at the border between the file and memory. */
 static void
 a_long_part_is_found_whole(void)
 {

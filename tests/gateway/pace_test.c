@@ -38,10 +38,10 @@ the_end_follows_from_the_last_minute(void)
     } rows[] = {
         { { 0, 0, 0 }, 3, 0, 0 },                         /* nothing to do */
         { { 1000 }, 1, 0, -1 },                           /* one point has no speed */
-        { { 1000, 1000, 1000 }, 3, 0, -1 },               /* it stands still */
-        { { 1000, 2000, 3000 }, 3, 0, -1 },               /* more comes than goes */
-        { { 4000, 3000, 2000 }, 3, 500, 4 },              /* it goes down */
-        { { 0, 0, 9000, 8000, 7000, 6000 }, 6, 500, 12 }, /* and what was before the peak is past */
+        { { 1000, 1000, 1000 }, 3, 0, -1 },               /* no progress */
+        { { 1000, 2000, 3000 }, 3, 0, -1 },               /* the backlog grows */
+        { { 4000, 3000, 2000 }, 3, 500, 4 },              /* the backlog shrinks */
+        { { 0, 0, 9000, 8000, 7000, 6000 }, 6, 500, 12 }, /* points before the peak are ignored */
         { { 9000, 0, 0 }, 3, 2250, 0 },                   /* done */
         { { 5000, 4000, 3000, 3000 }, 4, 333.33, 9 },     /* a pause counts */
     };

@@ -14,7 +14,7 @@ a_key_names_its_user(void)
     free(key);
 }
 
-/* Keys that people have must stay good. */
+/* Keys that users already have must stay valid. */
 static void
 a_key_is_always_the_same(void)
 {

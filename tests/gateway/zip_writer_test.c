@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include <zip.h>
 
-/* What there is of the archive goes into a file, at the place that the writer says. */
+/* Write the buffered part of the archive to a file, at the writer's offset. */
 static void
 save(struct zip_writer *writer, int fd)
 {

@@ -103,7 +103,7 @@ a_backup_never_holds_a_write_that_did_not_happen(void)
     }
 }
 
-/* The one without an answer would have brought the same file there, had it been done. */
+/* The unanswered rename, if applied, would have moved the same file to the same path. */
 static void
 a_busy_backup_holds_what_one_of_two_moves_brought(void)
 {
@@ -147,7 +147,7 @@ as_many_backups_have_it_as_acknowledged_it(void)
     check(trial.verdict.counts[RULE_ACKS] == 1);
 }
 
-/* Under the old name there is still what was before. */
+/* The old name still has the previous version. */
 static void
 what_gets_another_name_is_acknowledged_there(void)
 {
@@ -167,7 +167,7 @@ what_gets_another_name_is_acknowledged_there(void)
     }
 }
 
-/* It was brought there by one rename, and taken away by the next. */
+/* The first rename moves the file to the path, and the second rename moves the file away. */
 static void
 so_it_is_with_a_file_that_was_moved_there(void)
 {
@@ -186,8 +186,8 @@ so_it_is_with_a_file_that_was_moved_there(void)
 }
 
 /*
- * The backup has the file under its new name, and makes the directory later, whoever was
- * the first to have it made.
+ * The backup has the file under the new name and creates the directory later, no matter which
+ * change first created the directory.
  */
 static void
 a_directory_is_acknowledged_with_the_file_that_left_it(void)
@@ -226,7 +226,7 @@ backups_that_acknowledged_may_have_something_later(void)
     check(trial.verdict.total == 0);
 }
 
-/* A write and a removal that were not answered: the removal came first. */
+/* A write and a removal got no answer. The removal came first. */
 static void
 a_backup_follows_writes_in_an_order_that_only_the_primary_tells(void)
 {
@@ -282,7 +282,7 @@ after_a_power_cut_only_what_was_acknowledged_counts(void)
     trial_end();
 }
 
-/* Where it had gone, the remains of a later write take nothing away. */
+/* If the file was removed, the remains of a later write destroy no data. */
 static void
 remains_of(bool has_later, bool is_gone_acknowledged)
 {
@@ -329,7 +329,10 @@ remains_are_files_no_longer_than_what_was_on_its_way(void)
     }
 }
 
-/* The removal came before the write, or it would be gone: nobody who showed the write loses it. */
+/*
+ * The file exists, so the removal came before the write. A backup that showed the write must keep
+ * the write.
+ */
 static void
 a_backup_that_has_what_the_primary_shows_last_keeps_it(void)
 {
@@ -351,8 +354,8 @@ a_backup_that_has_what_the_primary_shows_last_keeps_it(void)
 }
 
 /*
- * Two writes that nobody answered, told in the order in which they began.  A backup
- * had the second first, and gets the other before anybody looked at the primary.
+ * Two unanswered writes, listed in the order of their start. A backup has the second write first,
+ * and gets the first write before any snapshot of the primary.
  */
 static void
 writes_that_nobody_answered_come_in_any_order_until_the_primary_tells(void)
@@ -377,7 +380,7 @@ writes_that_nobody_answered_come_in_any_order_until_the_primary_tells(void)
     trial_end();
 }
 
-/* And what was answered stays where it is, whatever nobody answered around it. */
+/* An answered change keeps its position, regardless of unanswered changes nearby. */
 static void
 what_was_answered_does_not_come_again(void)
 {
@@ -395,7 +398,9 @@ what_was_answered_does_not_come_again(void)
     trial_end();
 }
 
-/* Outcomes that were not kept may be on a backup, also when the primary has gone on. */
+/*
+ * A backup may have an outcome that the checker dropped, even after later changes on the primary.
+ */
 static void
 of_a_crowd_a_backup_may_show_any_outcome(void)
 {

@@ -2,16 +2,16 @@
 #define TESTS_HISTORY_COUNTERS_H
 
 /*
- * counters - every item ends as exactly one thing, so the numbers add up (I10).
+ * counters - every item ends in exactly one state, so the numbers add up (I10).
  *
- *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED DEAD PENDING      one line a backup
+ *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED DEAD PENDING      one line per backup
  */
 
 #include "tests/history/verdict.h"
 
 #include <stdbool.h>
 
-/* False if the line is not one of the above. */
+/* Returns false if the line does not have this format. */
 bool counters_check(const char *line, struct verdict *);
 
 #endif

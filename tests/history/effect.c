@@ -1,12 +1,12 @@
 /*
- * An operation is a list of (path, what becomes of it): the path itself, the
- * directories above it, which appear, and for tree operations every path below.
- * They are worked out from how things are before any of them is changed.
+ * An operation is a list of (path, new value). The list has the path itself, the parent
+ * directories, which are created, and for tree operations every path below. All new values are
+ * computed from the state before the operation.
  *
- * Of an operation of unknown fate a path gets both: how it is without it, and
- * how it would be with it.  When it cannot have happened before, the first is
- * marked as assuming that it did not; later on, after something else changed
- * the path, nothing is assumed, for its trace may have been overwritten.
+ * If the fate of an operation is unknown, a path gets two values: without and with the operation.
+ * If the operation cannot have happened earlier, the first value assumes "not applied". After a
+ * later change of the path, the value makes no assumption, because the later change may have
+ * overwritten the effect.
  */
 
 #include "tests/history/effect.h"
@@ -21,7 +21,7 @@ enum role { SELF, PARENT, BELOW, TAKER };
 
 struct touch {
     struct node *node;
-    struct node *source; /* of a TAKER; NULL: it becomes empty */
+    struct node *source; /* of a TAKER; NULL: the node becomes empty */
     enum role role;
     struct possibilities after;
 };
@@ -116,7 +116,7 @@ touch_all(struct touches *self, struct world *world, const struct op *op)
         touch_parents(self, top);
 }
 
-/* What becomes of a path itself; NULL if the operation would be refused. */
+/* The new value of the operation's own path; NULL if the operation would be refused. */
 static const struct value *
 after_self(struct world *world, const struct value *value, struct op *op)
 {
@@ -142,7 +142,7 @@ after_one(struct world *world, const struct touch *touched, const struct value *
     }
 }
 
-/* A rename brings what is at the other path, which exists if it is the renamed one. */
+/* The values that a rename brings from the source path. The renamed path itself must exist. */
 static const struct possibilities *
 brought(const struct touch *touched)
 {
@@ -175,7 +175,7 @@ work_out_applied(struct world *world, struct touch *touched, struct op *op)
             one.value = after_one(world, touched, one.value, op);
         if (!one.value)
             continue;
-        if (!is_taker && !one.value->base) /* nothing of what was before can be seen in it */
+        if (!is_taker && !one.value->base) /* no earlier content is visible */
             one = (struct possibility){ .value = one.value };
         possibilities_add(&touched->after, &one);
     }
@@ -183,7 +183,7 @@ work_out_applied(struct world *world, struct touch *touched, struct op *op)
         touched->after.is_anything = false;
 }
 
-/* The possibility that it happens here, beside the one that it does not. */
+/* Add two possibilities: the operation happens here, or does not happen. */
 static void
 add_both(struct touch *touched, const struct possibility *without, const struct value *value,
     struct op *op, bool is_first)
@@ -254,7 +254,7 @@ may_be(const struct node *node, int kind)
     return node->now.is_anything;
 }
 
-/* Whether it can have any effect: one that would be refused has none, also not on parents. */
+/* Can the operation have an effect? A refused operation has no effect, not even on parents. */
 static bool
 can_succeed(struct world *world, const struct op *op)
 {

@@ -2,10 +2,10 @@
 #define TESTS_HISTORY_EFFECT_H
 
 /*
- * effect - what an operation does to each path it touches.
+ * effect - how an operation changes each affected path.
  *
- *     applied    it happened, at this place in the order, and succeeded
- *     possible   it may happen here, may have happened before, or never does
+ *     applied    the operation succeeded, at this position in the order
+ *     possible   the operation may happen here, may have happened earlier, or never happens
  */
 
 #include "tests/history/verdict.h"
@@ -13,10 +13,12 @@
 
 void effect_applied(struct world *, struct op *, struct verdict *);
 
-/* `is_first`: it cannot have happened before.  Returns whether that makes anything more possible. */
+/*
+ * `is_first`: the operation cannot have happened earlier. Returns true if possibilities were added.
+ */
 bool effect_possible(struct world *, struct op *, bool is_first);
 
-/* Does the order of the two matter? */
+/* Does the order of the two operations matter? */
 bool effect_conflicts(const struct op *, const struct op *);
 
 #endif

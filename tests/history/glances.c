@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-/* With a min_seq a backup may be behind, but for the changes up to that one. */
+/* With a min_seq, a backup may lag, but must have the changes up to min_seq. */
 static bool
 is_bound_by(const struct glance *glance, const struct floor *floor)
 {
@@ -27,7 +27,10 @@ floor_of(const struct node *node, const struct glance *glance)
     return made > read ? made : read;
 }
 
-/* Where too much was possible to follow it all, others than the last one may have made it. */
+/*
+ * If a path had too many possibilities to track, an operation before `by` may have made the
+ * version.
+ */
 static bool
 may_show(const struct version *version, const struct glance *glance)
 {
@@ -37,7 +40,7 @@ may_show(const struct version *version, const struct glance *glance)
         value_is(version->value, glance->source ? &glance->found : NULL);
 }
 
-/* The first version from `begin` on, or `end`. */
+/* The first matching version from `begin` on, or `end`. */
 static uint32_t
 shown(const struct node *node, const struct glance *glance, uint32_t begin, uint32_t end)
 {
@@ -63,8 +66,8 @@ accuse(const struct node *node, const struct glance *glance, uint32_t least,
 }
 
 /*
- * Where an operation that had no answer came in, nobody knows; so only what others
- * made is a floor for the reads behind this one.
+ * The position of an unanswered operation is unknown. So only a version from an answered operation
+ * is a floor for later reads.
  */
 static void
 remember(struct node *node, const struct glance *glance, uint32_t version)

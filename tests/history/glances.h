@@ -2,12 +2,11 @@
 #define TESTS_HISTORY_GLANCES_H
 
 /*
- * glances - what clients were shown when they read files, judged once all that
- * happened has been replayed.
+ * glances - checks the results of client reads, after the replay of the whole history.
  *
  *     versions of a path    0    1    2    3    4    5
- *                                     └ the floor: this one, or a later one,
- *                                       if its change began before the read ended
+ *                                     └ the floor: this version, or a later version
+ *                                       whose change began before the read ended
  */
 
 #include "tests/history/verdict.h"

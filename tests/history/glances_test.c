@@ -3,7 +3,7 @@
 #include "tests/history/replay_internal.h"
 #include "tests/history/support/trial.h"
 
-/* A read of /a as the history tells it; id 0: nothing was there. */
+/* Add a read of /a to the history. id 0: the file was absent. */
 static void
 reads(unsigned begin, unsigned end, unsigned min_seq, uint64_t id)
 {
@@ -26,7 +26,7 @@ stale(void)
     return trial.verdict.counts[RULE_STALE];
 }
 
-/* Written 10-12, written anew 20-22, removed 30-32. */
+/* Written 10-12, written again 20-22, removed 30-32. */
 static void
 begin(void)
 {
@@ -73,7 +73,7 @@ a_read_is_shown_what_there_was_while_it_lasted(void)
     }
 }
 
-/* Whoever sees a change that is not answered yet has seen it. */
+/* A read of a change counts, even if the change has no answer yet. */
 static void
 no_read_goes_behind_one_before(void)
 {
@@ -101,7 +101,7 @@ what_had_no_answer_may_be_shown_or_not(void)
     check(stale() == 0);
 }
 
-/* A removal is under way, and another one that is never answered begins behind it. */
+/* A removal is in progress. A second removal begins later and never gets an answer. */
 static void
 what_two_did_may_be_shown_since_the_first_began(void)
 {
@@ -117,7 +117,7 @@ what_two_did_may_be_shown_since_the_first_began(void)
     }
 }
 
-/* What was seen on the primary after a start is what there is. */
+/* A snapshot of the primary after a start defines the state. */
 static void
 what_the_primary_showed_is_shown_from_then_on(void)
 {

@@ -108,7 +108,7 @@ find_kind(const char *name, enum op_kind *kind)
     return false;
 }
 
-/* Room for one more element in an array that doubles. */
+/* Make room for one more element. A full array doubles. */
 static void *
 grow(void *at, size_t count, size_t *room, size_t each)
 {
@@ -118,7 +118,7 @@ grow(void *at, size_t count, size_t *room, size_t each)
     return memory_resize(at, *room * each);
 }
 
-/* The last field of a beginning, which only some kinds have. */
+/* Parse the last field of a `b` line. Only some kinds use the field. */
 static bool
 read_to(struct op *op, const char *field)
 {
@@ -145,7 +145,7 @@ add_begin(struct history *self, char **field)
     return true;
 }
 
-/* A client waits for its answers, so the operation is among the latest ones. */
+/* A client waits for its answers, so the operation is near the end. */
 static struct op *
 find_op(const struct history *self, uint64_t id)
 {

@@ -2,27 +2,26 @@
 #define TESTS_HISTORY_HISTORY_H
 
 /*
- * history - what clients asked for, what they were told, and when.
+ * history - the requests of clients, the answers, and their times.
  *
- * A text file to which workloads and drivers append whole lines; fields are
- * separated by one blank; %XX stands for a byte that is a blank, a percent
- * sign or not printable; times are CLOCK_MONOTONIC, in nanoseconds.
+ * Workloads and drivers append whole lines to a text file. One blank separates the fields. %XX
+ * encodes a blank, a percent sign or an unprintable byte. Times are CLOCK_MONOTONIC, in
+ * nanoseconds.
  *
- *     b NS ID CLIENT KIND SIZE PATH TO      an operation begins; TO is where a rename
- *                                           goes, the offset of a write_at, else -
+ *     b NS ID CLIENT KIND SIZE PATH TO      an operation begins; TO is the target of a rename,
+ *                                           the offset of a write_at, or -
  *     e NS ID OUTCOME SEQ REQUIRED ACKED CAUSE
- *                                           its answer came; none: it is unknown
- *     r NS END MIN SOURCE SIZE HASH PATH     a file was read, from NS to END: SOURCE had
- *                                           it, or -: nothing was there; MIN: the seq of a change that had
- *                                           to be in it, or 0: it was to be as on the primary
- *     m NS start|kill|cut|stop              the server began, or had ended by then
- *     s NS primary|BACKUP FILE              a snapshot taken while nothing was under way
- *     p NS BACKUP FILE                      one taken right after a power cut: what nobody
- *                                           acknowledged may be torn there until the next start
+ *                                           the answer arrived; none: the outcome is unknown
+ *     r NS END MIN SOURCE SIZE HASH PATH    a file was read, from NS to END. SOURCE had the
+ *                                           file; -: the file was absent. The result must
+ *                                           contain change MIN; 0: must match the primary
+ *     m NS start|kill|cut|stop              the server started, or had ended at that time
+ *     s NS primary|BACKUP FILE              a snapshot, with no operation in progress
+ *     p NS BACKUP FILE                      a snapshot right after a power cut: unacknowledged
+ *                                           changes may be torn until the next start
  *
- * SIZE is the payload of put, append and write_at and the new length of truncate.  What
- * was written is payload_fill(ID).  A line that is cut off (the last one, when
- * a workload was killed) is left out.
+ * SIZE is the payload size of put, append and write_at, and the new length of truncate. The written
+ * bytes are payload_fill(ID). A truncated line (the last line of a killed workload) is ignored.
  */
 
 #include "tests/history/snapshot.h"
@@ -35,7 +34,7 @@
 enum op_kind {
     OP_PUT,
     OP_APPEND,
-    OP_WRITE_AT, /* over what is there, which may become longer */
+    OP_WRITE_AT, /* overwrites content, and may extend the file */
     OP_TRUNCATE,
     OP_REMOVE,
     OP_REMOVE_TREE,
@@ -47,12 +46,12 @@ enum op_kind {
 extern const char *const op_names[OP_KINDS]; /* "put" */
 
 /*
- * How an operation ended.  An error that carries a seq was applied (a missed
- * quorum).  An error REFUSED without one was not.  Everything else may be.
+ * How an operation ended. An error with a seq means applied (a missed quorum). REFUSED without a
+ * seq means not applied. After any other error, the operation may be applied.
  */
 enum fate { FATE_UNKNOWN, FATE_APPLIED, FATE_NOT_APPLIED };
 
-/* What observations said of an operation whose fate was unknown. */
+/* The result of observations for an operation of unknown fate. */
 enum proof { PROOF_NONE, PROOF_APPLIED, PROOF_NOT_APPLIED };
 
 struct value;
@@ -63,10 +62,10 @@ struct op {
     enum op_kind kind;
     uint64_t size;
     uint64_t offset; /* of a write_at */
-    char *path, *to; /* to is NULL if there is none */
+    char *path, *to; /* `to` may be NULL */
     uint64_t begin_ns;
     uint64_t end_ns;      /* UINT64_MAX if no answer came */
-    uint64_t deadline_ns; /* it cannot take effect after this: the server had ended */
+    uint64_t deadline_ns; /* no effect is possible after this time: the server had ended */
     bool acknowledged;    /* answered "done" */
     enum fate fate;
     uint64_t seq;
@@ -74,7 +73,7 @@ struct op {
 
     enum proof proof;
     const char *proof_path;
-    struct value *written; /* the file it wrote, if it is a put */
+    struct value *written; /* the written file, for a put */
 };
 
 struct sighting { /* an `s` or `p` line */
@@ -86,32 +85,32 @@ struct sighting { /* an `s` or `p` line */
 
 struct glance { /* an `r` line */
     uint64_t begin_ns, end_ns, min_seq;
-    char *source;       /* who had it, or NULL: nothing was there */
-    struct found found; /* its path, and its size and hash if it is there */
+    char *source;       /* the place that had the file; NULL: the file was absent */
+    struct found found; /* the path; size and hash if the file exists */
 };
 
 struct history {
-    struct op **ops; /* in the order of their beginnings */
+    struct op **ops; /* sorted by begin time */
     size_t count, room;
     uint64_t *deaths_ns; /* ascending */
     size_t death_count, death_room;
-    struct sighting *sightings; /* as they are in the file */
+    struct sighting *sightings; /* in the order of the file */
     size_t sighting_count, sighting_room;
-    struct glance *glances; /* in the order of their ends, once sealed */
+    struct glance *glances; /* sorted by end time, after history_seal */
     size_t glance_count, glance_room;
 };
 
 struct history *history_new(void);
 void history_free(struct history **);
 
-/* One line, without its end. False, and nothing kept, if it is not one of the above. */
+/* Add a line, without the newline. For an invalid line, returns false and stores no data. */
 bool history_line(struct history *, const char *line);
-/* All lines of a file; false with a sentence on stderr. */
+/* Add all lines of a file. On failure, prints a message to stderr and returns false. */
 bool history_read(struct history *, const char *path);
-/* Call once after the last line: orders everything and derives deadlines. */
+/* Call once after the last line. Sorts the history and derives the deadlines. */
 void history_seal(struct history *);
 
-/* Names as fields of a line: the result is the caller's. */
+/* Convert between names and the fields of a line. The caller owns the result. */
 char *field_escape(const char *);
 char *field_unescape(const char *);
 

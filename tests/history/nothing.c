@@ -8,7 +8,7 @@
 #include <string.h>
 #include <uthash.h>
 
-/* What was done to one path. */
+/* The operations on one path. */
 struct deeds {
     UT_hash_handle hh;
     const char *path;
@@ -54,13 +54,13 @@ note(struct deeds **all, const struct op *op)
         add(&at->takings, &at->taking_count, op);
     else if (op->fate == FATE_APPLIED)
         add(&at->writes, &at->write_count, op);
-    if (op->to) { /* what was there is gone */
+    if (op->to) { /* the target's old content is gone */
         at = deeds_at(all, op->to);
         add(&at->takings, &at->taking_count, op);
     }
 }
 
-/* The write that began last of those that had ended. */
+/* Among the writes that ended before `before_ns`, the write that began last. */
 static const struct op *
 last_write(const struct deeds *at, uint64_t before_ns)
 {

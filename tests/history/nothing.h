@@ -2,11 +2,11 @@
 #define TESTS_HISTORY_NOTHING_H
 
 /*
- * nothing - removals that were answered "done" without a seq.
+ * nothing - checks removals that were answered "done" without a seq.
  *
- * They say that there was nothing to remove, and nothing else tells of them.  It
- * cannot be so if a write of that path had been acknowledged before, and nothing
- * that began before the answer can have taken it away since.
+ * Such an answer means that the path did not exist, and the removal leaves no other trace. The
+ * answer is wrong if a write of the path was acknowledged earlier, and no operation that began
+ * before the answer can have removed the file since.
  */
 
 #include "tests/history/history.h"

@@ -1,11 +1,11 @@
 #include "tests/check.h"
 #include "tests/history/support/trial.h"
 
-/* A write of /d/a was acknowledged at 20; at 30 to 40 its removal finds nothing. */
+/* A write of /d/a was acknowledged at 20. From 30 to 40, a removal of /d/a finds no file. */
 static const struct row {
     const char *why;
     size_t violations;
-    const char *begin, *end; /* of something else, or NULL */
+    const char *begin, *end; /* of a further operation, or NULL */
 } rows[] = {
     { "it cannot be gone by itself", 1, NULL, NULL },
     { "another path went", 1, "b 21 2 2 remove 0 /d/b -", "e 22 2 done 2 0 0 none" },

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* An end, with the slot behind the last change that had ended by then. */
+/* An end time, and the slot after the last change that had ended at that time. */
 struct edge {
     uint64_t ns;
     size_t place;
@@ -48,7 +48,7 @@ collect(struct order *self, const struct history *history, struct verdict *verdi
                 op_names[op->kind], op->path, op->seq, op->acked, op->required);
         if (op->seq > 0)
             self->ops[self->count++] = op;
-        else if (!is_removal(op)) /* removing nothing changes nothing: nothing.h */
+        else if (!is_removal(op)) /* the removal of a missing path is no change: nothing.h */
             verdict_add(verdict, RULE_SEQ_MISSING, "%s %s (id %" PRIu64 ")", op_names[op->kind],
                 op->path, op->id);
     }
@@ -99,7 +99,7 @@ order_fini(struct order *self)
     free(self->by_end);
 }
 
-/* How many edges are at or before `ns`. */
+/* The number of edges at or before `ns`. */
 static size_t
 edges_until(const struct edge *edges, size_t count, uint64_t ns)
 {

@@ -2,11 +2,10 @@
 #define TESTS_HISTORY_ORDER_H
 
 /*
- * order - where in the sequence of applied changes everything else belongs.
+ * order - the position of other events in the sequence of applied changes.
  *
- * Changes that were applied and named a seq are in one order, which the server
- * chose and which must agree with real time.  Slot i is the gap before the
- * i-th of them; slot `count` is behind the last.
+ * Applied changes with a seq have a total order. The server chose the order, and the order must
+ * agree with real time. Slot i is the gap before change i; slot `count` follows the last change.
  */
 
 #include "tests/history/history.h"
@@ -21,7 +20,7 @@ struct order {
 void order_init(struct order *, const struct history *, struct verdict *);
 void order_fini(struct order *);
 
-/* The first slot behind all that had ended before `ns`. */
+/* The first slot after all changes that ended before `ns`. */
 size_t order_slot_after(const struct order *, uint64_t ns);
 
 #endif

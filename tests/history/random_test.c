@@ -1,6 +1,6 @@
 /*
- * Histories by chance: of a right server, of which nothing may be said, and of
- * one that forgot, or did half, what it had promised.
+ * Random histories. A correct server must cause no violation. A faulty server loses an acknowledged
+ * change, or applies only half of the change.
  */
 
 #include "tests/check.h"
@@ -16,7 +16,7 @@ enum { GAMES = 100 };
 #endif
 enum { CLIENTS_MAX = 32, TURNS_MAX = 800, FILES = 6 };
 
-/* How many clients, how long, on how many directories, and one turn in how many is a death. */
+/* The numbers of clients, turns and directories. The server dies in one of `life` turns. */
 struct size {
     unsigned clients, turns, tops, life;
 };
@@ -30,7 +30,7 @@ struct client {
     bool is_done;
 };
 
-/* What the server does wrong, once, in the second half. */
+/* The server's error. The error happens once, in the second half. */
 enum crime { NO_CRIME, FORGETS_A_PUT, LOSES_A_MOVED_FILE };
 
 struct game {
@@ -72,7 +72,7 @@ begin(struct game *self, struct client *client, unsigned number)
     says(line);
 }
 
-/* Of a directory at its new name. */
+/* Lose a file of a renamed directory. `directory` is the new name. */
 static bool
 lose_a_file(struct game *self, const char *directory)
 {
@@ -164,7 +164,7 @@ judge(struct game *self)
     trial_end();
 }
 
-/* Returns whether the crime was done. */
+/* Returns true if the server made the error. */
 static bool
 play(const struct size *size, uint64_t seed, enum crime crime)
 {
@@ -209,7 +209,7 @@ of_a_right_server_in_a_crowd_nothing_is_said(void)
     play_fairly(&crowd);
 }
 
-/* Something later hides what was done wrong in some histories; not in most. */
+/* Later operations hide the error in some histories, but not in most. */
 static bool
 is_mostly_found(enum crime crime)
 {

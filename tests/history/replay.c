@@ -58,7 +58,10 @@ is_in_play(const struct replay *self, size_t count, const struct op *op, const s
     return is_one;
 }
 
-/* Brings to the front what may act on what `op` left, or on what such a one leaves; how many. */
+/*
+ * Move to the front the operations that may act on the result of `op`, directly or in a chain.
+ * Returns their number.
+ */
 static size_t
 bring_in_play(struct replay *self, const struct op *op)
 {
@@ -70,12 +73,12 @@ bring_in_play(struct replay *self, const struct op *op)
             continue;
         self->active[i] = self->active[count];
         self->active[count] = one;
-        i = count++; /* those passed by may follow this one */
+        i = count++; /* skipped operations may follow this operation */
     }
     return count;
 }
 
-/* The first `count` on top of each other: as many rounds, for any order of them. */
+/* Apply the first `count` operations in up to `count` rounds, to cover every order. */
 static void
 let_all_happen(struct replay *self, size_t count)
 {
@@ -88,14 +91,14 @@ let_all_happen(struct replay *self, size_t count)
     }
 }
 
-/* After `op`, whatever may still happen may do so on top of it. */
+/* Every operation that is still possible may act on the result of `op`. */
 static void
 let_happen(struct replay *self, const struct op *op)
 {
     let_all_happen(self, bring_in_play(self, op));
 }
 
-/* What becomes possible before slot `slot` and before `ns`. */
+/* Activate the operations that become possible before slot `slot` and before `ns`. */
 static void
 activate(struct replay *self, size_t slot, uint64_t ns)
 {
@@ -136,7 +139,7 @@ replay_run_until(struct replay *self, uint64_t ns)
     retire(self, ns);
 }
 
-/* One that was answered with an error may have made directories for what it did not make. */
+/* An operation that was answered with an error may still have created parent directories. */
 static bool
 is_parent_only(const struct op *op, const char *path)
 {
@@ -168,13 +171,13 @@ prove(struct replay *self, struct op *op, enum proof proof, const char *path)
     op->proof_path = path;
 }
 
-/* What all possibilities that agree with what was seen assume of an operation. */
+/* Treat an assumption as proven if all possibilities that match `found` share the assumption. */
 static void
 conclude(struct replay *self, const struct node *node, const struct found *found)
 {
     const struct possibility *first = NULL;
 
-    if (node->now.is_anything) /* what is not in the set may assume something else */
+    if (node->now.is_anything) /* values outside the set may have different assumptions */
         return;
     for (size_t i = 0; i < node->now.count && !first; i++)
         if (value_is(node->now.at[i].value, found))
@@ -212,9 +215,9 @@ accuse(struct replay *self, const struct node *node, const struct found *found)
 }
 
 /*
- * The primary shows last what we thought to have come earlier.  If only one
- * operation ever made it, and nothing carried it there again, it never was there
- * earlier; who showed it has been as far as this.
+ * The primary's last value is a version that the checker had placed earlier. If only one operation
+ * made the value, and no operation brought the value back, the earlier position is wrong. A backup
+ * that showed the value has then reached the last version.
  */
 static void
 place_last(struct node *node, const struct value *value)
@@ -234,7 +237,7 @@ place_last(struct node *node, const struct value *value)
     }
 }
 
-/* In whatever order we thought operations to have come: what the primary shows is the last. */
+/* The primary's value is the last version, regardless of the assumed order of operations. */
 static void
 believe(struct node *node, const struct value *value, const struct found *found)
 {
@@ -281,7 +284,7 @@ see_foreign(struct replay *self, const struct snapshot *snapshot)
     }
 }
 
-/* What has not ended may still happen, unless it was seen to have happened. */
+/* An unfinished operation may still happen, unless a snapshot proved that it happened. */
 static void
 stay_active(struct replay *self)
 {
@@ -303,7 +306,7 @@ replay_see_primary(struct replay *self, uint64_t at_ns, const struct snapshot *s
 {
     replay_run_until(self, at_ns);
     if (at_ns >= self->first_ns)
-        self->is_told = true; /* else this is how it all began */
+        self->is_told = true; /* otherwise the snapshot is the initial state */
     for (struct node *node = self->world.first; node; node = node->next_in_world)
         if (*node->path)
             conclude(self, node, snapshot_find(snapshot, node->path));

@@ -2,9 +2,9 @@
 #define TESTS_HISTORY_REPLAY_H
 
 /*
- * replay - a history, run again beside what snapshots saw.
+ * replay - runs a history again and compares the state with snapshots.
  *
- *     replay_start ──▶ replay_see_* ──▶ replay_finish     sightings in order of time
+ *     replay_start ──▶ replay_see_* ──▶ replay_finish     snapshots in order of time
  */
 
 #include "tests/history/order.h"
@@ -14,7 +14,7 @@ struct replay {
     struct world world;
     struct order order;
     struct verdict *verdict;
-    struct op **unknown; /* of unknown fate, by the slot where they become possible */
+    struct op **unknown; /* of unknown fate, sorted by first possible slot */
     size_t *unknown_slots;
     size_t unknown_count, next_unknown;
     struct op **active;
@@ -23,37 +23,36 @@ struct replay {
     char *backups[BACKUPS_MAX];
     size_t backup_count;
     uint64_t first_ns; /* when the first operation began */
-    bool is_told;      /* how it began is known: nothing else is believed unseen */
-    bool
-        may_be_half; /* what a change that fails leaves on the primary; set it after replay_start() */
+    bool is_told;      /* the initial state is known: unexplained values are errors */
+    bool may_be_half;  /* the primary may half apply a failed change; set after replay_start */
 };
 
 void replay_start(struct replay *, const struct history *, struct verdict *);
 
-/* The primary at a time when nothing was under way; what it holds is believed from then on. */
+/* Check the primary while no operation is in progress. The snapshot becomes the known state. */
 void replay_see_primary(struct replay *, uint64_t at_ns, const struct snapshot *);
 
 /*
- * Backups, all seen at one time while nothing was under way: each may hold
- * versions of its own choice, but never go back, and as many as acknowledged
- * a change must have it.  After a power cut only that is judged.
+ * Check snapshots of backups, taken at the same time with no operation in progress. Each backup may
+ * hold any version, but must never go back. A change that k backups acknowledged must be on k
+ * backups. After a power cut, only the acknowledgements are checked.
  */
 void replay_see_backups(struct replay *, const struct sighting *, size_t count,
     const struct snapshot *);
 
 /*
- * A backup while anything was under way: what it has under a path was to be there at some time.
- * Told when all has been replayed.
+ * Check a snapshot of a backup with operations in progress. Each entry must match some version of
+ * its path. Call after the whole replay.
  */
 void replay_see_busy(struct replay *, const char *backup, const struct snapshot *);
 
-/* A backup at rest. */
+/* Compare an idle backup with the primary. */
 void replay_compare(struct replay *, const struct snapshot *primary, const char *backup,
     const struct snapshot *);
 
 void replay_finish(struct replay *);
 
-/* How many operations of unknown fate nothing ever proved or disproved. */
+/* The number of operations of unknown fate that were never proved or disproved. */
 size_t replay_undecided(const struct replay *);
 
 #endif

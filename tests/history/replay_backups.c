@@ -46,7 +46,7 @@ backup_number(struct replay *self, const char *name)
     return i;
 }
 
-/* What nobody answered came in any order, until the primary tells. */
+/* Unanswered operations may have any order, until a snapshot of the primary shows the order. */
 static bool
 may_have_come_later(const struct node *node, size_t version, size_t seen)
 {
@@ -56,7 +56,7 @@ may_have_come_later(const struct node *node, size_t version, size_t seen)
     return true;
 }
 
-/* Returns the newest version that this can be. */
+/* Returns the newest version that matches `found`. */
 static int64_t
 see_copy(struct replay *self, struct node *node, const char *name, const struct found *found)
 {
@@ -84,9 +84,9 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
 }
 
 /*
- * What is torn lies where nothing was to be, and is no longer than what was on
- * its way: the version by which it had gone, or -1.  Were something to be there,
- * tearing it would take it away.
+ * A torn file is allowed only at a path that was absent, and is not longer than a later write.
+ * Returns the version in which the path was absent, or -1. Tearing an existing file would lose
+ * data.
  */
 static int64_t
 see_torn(const struct node *node, const struct found *found)
@@ -107,7 +107,10 @@ see_torn(const struct node *node, const struct found *found)
     return -1;
 }
 
-/* After a power cut: the newest version that this can be, or -1, which acknowledges nothing. */
+/*
+ * After a power cut: the newest version that matches `found`, or -1, which satisfies no
+ * acknowledgement.
+ */
 static int64_t
 see_remains(const struct node *node, const struct found *found)
 {
@@ -117,7 +120,7 @@ see_remains(const struct node *node, const struct found *found)
     return newest < 0 ? see_torn(node, found) : newest;
 }
 
-/* If an operation was wrongly thought to have made it, whoever made the same before did. */
+/* If the version's operation did not happen, use the earlier version with the same value. */
 static uint32_t
 acked_version(const struct node *node, size_t acks)
 {
@@ -130,7 +133,10 @@ acked_version(const struct node *node, size_t acks)
     return version;
 }
 
-/* What gets another name is acknowledged when it is there; here may be what was before, until it goes. */
+/*
+ * A renamed file is acknowledged at the new name. The old name may keep an older version until its
+ * removal.
+ */
 static bool
 may_have_moved(const struct node *node, uint32_t version)
 {
@@ -141,7 +147,9 @@ may_have_moved(const struct node *node, uint32_t version)
     return false;
 }
 
-/* A directory that was made for a file comes with it, or after it when that has another name by now. */
+/*
+ * A directory that was created for a file arrives with the file, or later if the file was renamed.
+ */
 static bool
 is_for_moved(const struct world *world, const struct node *node, const struct op *by)
 {

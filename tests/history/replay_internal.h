@@ -5,17 +5,20 @@
  * The two halves of replay:
  *
  *     replay.c            runs changes, and compares the primary
- *     replay_backups.c    which version of a path a backup shows
+ *     replay_backups.c    finds the version of a path that a backup shows
  */
 
 #include "tests/history/replay.h"
 
 void replay_run_until(struct replay *, uint64_t ns);
 
-/* Made by an operation that did not happen. */
+/* True if the version's operation did not happen. */
 bool version_is_denied(const struct version *);
 
-/* The first, from `begin` to `end` in either direction, that nothing denies and that is `found`; or -1. */
+/*
+ * The first version from `begin` to `end`, in either direction, that matches `found` and is not
+ * denied; or -1.
+ */
 int64_t version_find(const struct node *, const struct found *, int64_t begin, int64_t end);
 
 /* "a file" */

@@ -82,7 +82,7 @@ complain(const char *path)
     return false;
 }
 
-/* With the key in $KNARR_SNAPSHOT_KEY what is sealed is seen as it was before. */
+/* Decrypt encrypted content with the key in $KNARR_SNAPSHOT_KEY. */
 static void
 unseal(struct view *bytes, struct bytes *plain, const char *path)
 {
@@ -150,7 +150,7 @@ visit(struct snapshot *self, int dir, const char *parent, const char *name)
     return is_good;
 }
 
-/* Takes the descriptor. */
+/* Takes ownership of the descriptor. */
 static bool
 walk(struct snapshot *self, int fd, const char *path)
 {

@@ -2,12 +2,12 @@
 #define TESTS_HISTORY_SNAPSHOT_H
 
 /*
- * snapshot - what a directory holds: every path below it with its kind, mode,
- * size and content hash, in byte order of the paths.
+ * snapshot - the contents of a directory: every path with kind, mode, size and content hash, in
+ * byte order of the paths.
  *
- *     KIND MODE SIZE HASH PATH        a file of such lines, KIND is f or d
+ *     KIND MODE SIZE HASH PATH        one line of a snapshot file; KIND is f or d
  *
- * Names that are the server's own business are left out.
+ * The server's internal names are omitted.
  */
 
 #include <stdbool.h>
@@ -30,12 +30,12 @@ struct snapshot {
 
 void snapshot_free(struct snapshot *);
 
-/* Both return false with a sentence on stderr. */
+/* On failure, these functions print a message to stderr and return false. */
 bool snapshot_take(struct snapshot *, const char *directory);
 bool snapshot_read(struct snapshot *, const char *file);
 void snapshot_print(const struct snapshot *, FILE *);
 
-/* The server's own business. */
+/* True for the server's internal names. */
 bool snapshot_skips(const char *name);
 void snapshot_add(struct snapshot *, const struct found *); /* takes the path */
 void snapshot_sort(struct snapshot *);

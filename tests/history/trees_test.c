@@ -252,7 +252,7 @@ what_has_no_answer_may_come_in_any_order(void)
     check(trial_is_well());
 }
 
-/* Each may act on what the one before it left, also where they have no path in common. */
+/* Each rename may act on the result of the previous rename, even without a common path. */
 static void
 moves_without_an_answer_may_follow_each_other(void)
 {
@@ -266,7 +266,9 @@ moves_without_an_answer_may_follow_each_other(void)
     check(trial_is_well());
 }
 
-/* More outcomes than are kept of one path: no longer sure, but no false alarm either. */
+/*
+ * A path has more outcomes than the checker keeps. The check is weaker, but gives no false alarm.
+ */
 static void
 of_a_crowd_without_answers_nothing_false_is_said(void)
 {

@@ -79,7 +79,7 @@ value_seen(struct values *values, const struct found *found)
     return self;
 }
 
-/* Where in the file the bytes of its newest operation are. */
+/* The file offset of the bytes of the newest operation. */
 static uint64_t
 value_start(const struct value *self)
 {
@@ -89,10 +89,10 @@ value_start(const struct value *self)
 }
 
 /*
- * From the newest layer to the oldest, bytes [from, to): each fills what the
- * ones above left to it, and leaves what is before and behind its own bytes.  A
- * truncate hides what its base has behind its end; it shows zeros where it is
- * longer, which the caller's buffer holds already.
+ * Fill bytes [from, to), from the newest layer to the oldest. A layer fills only the ranges that
+ * newer layers left open, and leaves the ranges before and after its own bytes to older layers. A
+ * truncate hides the bytes of its base after the new end. A truncate that extends the file adds
+ * zeros, which the caller's buffer already holds.
  */
 static void
 value_bytes(const struct value *self, uint64_t from, uint64_t to, char *into)

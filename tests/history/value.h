@@ -2,11 +2,11 @@
 #define TESTS_HISTORY_VALUE_H
 
 /*
- * value - what can be at a path: nothing, a directory, or a file whose content
- * is told by the operations that made it.
+ * value - the state of a path: absent, a directory, or a file. The operations that made a file
+ * define its content.
  *
- * The same content made the same way is the same pointer.  Its bytes are only
- * made, and hashed, when a snapshot holds a file of the same size.
+ * Equal content from the same operations has the same pointer. The bytes are generated and hashed
+ * only when a snapshot has a file of the same size.
  */
 
 #include "tests/history/history.h"
@@ -14,12 +14,12 @@
 
 struct value {
     enum { VALUE_ABSENT, VALUE_DIRECTORY, VALUE_FILE, VALUE_ANYTHING } kind;
-    const struct op *by;      /* put, append, ...; NULL: seen, and nobody knows whose */
-    const struct value *base; /* what all but a put changed; NULL: nothing was there */
+    const struct op *by;      /* put, append, ...; NULL: observed, origin unknown */
+    const struct value *base; /* the previous value, except for a put; NULL: absent */
     uint64_t size;
-    bool is_opaque;               /* made from something nobody knows: only its size is known */
+    bool is_opaque;               /* made from unknown content: only the size is known */
     char hash[33];                /* empty until needed */
-    struct value *derived, *next; /* made from this one */
+    struct value *derived, *next; /* values made from this value */
     struct value *all;            /* for values_free */
 };
 
@@ -28,17 +28,17 @@ struct values {
 };
 
 extern const struct value value_absent, value_directory;
-extern const struct value value_anything; /* one of more than are kept */
+extern const struct value value_anything; /* stands for values beyond the limit */
 
 void values_free(struct values *);
 
-/* What an operation that writes leaves where `base` was; NULL if it would be refused. */
+/* The value after a writing operation on `base`; NULL if the operation would be refused. */
 struct value *value_after(struct values *, const struct value *base, struct op *);
 
-/* What a snapshot found, when no operation explains it. */
+/* The value for a snapshot entry that no operation explains. */
 struct value *value_seen(struct values *, const struct found *);
 
-/* `found` may be NULL: nothing there. */
+/* `found` may be NULL: the path is absent. */
 bool value_is(const struct value *, const struct found *);
 
 #endif

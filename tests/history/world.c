@@ -173,7 +173,10 @@ possibility_assume(struct possibility *self, struct op *op, bool is_applied)
     self->applied |= (unsigned) is_applied << i;
 }
 
-/* Is the same value possible in the same way: with `by`, or whoever made it possible before? */
+/*
+ * Does the set have the same value? If `wanted` assumes that `by` was applied, the match must
+ * assume so, too.
+ */
 static bool
 is_possible(const struct possibilities *set, const struct possibility *wanted, const struct op *by)
 {
@@ -210,7 +213,7 @@ note(struct node *self, const struct value *value, const struct op *by)
     self->versions[self->version_count++] = (struct version){ .value = value, .by = by };
 }
 
-/* It may be so now although this one was not done. */
+/* Can the node have `value` now, even if `op` was not applied? */
 static bool
 is_there_without(const struct node *self, const struct value *value, const struct op *op)
 {
@@ -223,7 +226,10 @@ is_there_without(const struct node *self, const struct value *value, const struc
     return false;
 }
 
-/* Of several that made it so, the first to begin: whoever read since then may have been shown it. */
+/*
+ * If several operations made the value, record the operation that began first. Any read since then
+ * may have returned the value.
+ */
 static void
 credit(struct node *self, const struct value *value, const struct op *by)
 {
@@ -237,7 +243,7 @@ credit(struct node *self, const struct value *value, const struct op *by)
         self->now.count == 1 || is_there_without(self, value, self->versions[i - 1].by);
     if (self->versions[i - 1].by && by->begin_ns < self->versions[i - 1].by->begin_ns)
         self->versions[i - 1].by = by;
-    if (i < self->version_count) /* it may have been otherwise meanwhile, and been seen so */
+    if (i < self->version_count) /* a different value may have been read in between */
         note(self, value, by);
 }
 

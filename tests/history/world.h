@@ -2,20 +2,20 @@
 #define TESTS_HISTORY_WORLD_H
 
 /*
- * world - every path that a history names, and what may be there.
+ * world - every path that a history names, and the possible values of the path.
  *
- * A path has a set of possibilities: one if all is known, more while an
- * operation of unknown fate may or may not have changed it.  A possibility
- * remembers what it assumes of such operations, so that one snapshot can show
- * an operation half applied.  Beside it the path keeps its versions, all values
- * it ever may have had, in order: what a backup may show.
+ * A path has a set of possibilities. The set has one element if the state is known, and more while
+ * an operation of unknown fate may have changed the path. A possibility records its assumptions
+ * about such operations, so a single snapshot can reveal a half-applied operation. A path also
+ * keeps its versions: every value that the path may have had, in order. A backup may show any of
+ * these versions.
  */
 
 #include "tests/history/value.h"
 
 enum {
-    ASSUMPTIONS_MAX = 8,    /* of one possibility; more are forgotten, which only misses errors */
-    POSSIBILITIES_MAX = 64, /* of one path; with more, anything counts as possible there */
+    ASSUMPTIONS_MAX = 8,    /* per possibility; more are dropped, which can only hide errors */
+    POSSIBILITIES_MAX = 64, /* per path; with more, any value counts as possible */
     BACKUPS_MAX = 8,
 };
 
@@ -34,19 +34,19 @@ struct possibilities {
 
 struct version {
     const struct value *value;
-    const struct op *by; /* NULL: how it began, or seen */
-    bool is_misplaced;   /* it was not there then, but later */
-    bool is_sure;        /* whether or not `by` was done: another one made it so, too */
+    const struct op *by; /* NULL: the initial state, or observed */
+    bool is_misplaced;   /* the path had this value later, not at this position */
+    bool is_sure;        /* holds even without `by`: a second operation made the value, too */
 };
 
-/* Whoever reads the path after `ns` is shown this version, or a later one. */
+/* A read of the path after `ns` returns this version or a later version. */
 struct floor {
     uint64_t ns;
-    uint64_t seq; /* of the change that made it so; 0: it was seen */
+    uint64_t seq; /* of the change that made the version; 0: observed */
     uint32_t version;
 };
 
-struct floors { /* in the order of their versions */
+struct floors { /* sorted by version */
     struct floor *at;
     size_t count, room;
 };
@@ -57,11 +57,11 @@ struct node {
     struct possibilities now;
     struct version *versions;
     size_t version_count, version_room;
-    size_t told; /* so many were there when the primary was last seen: their order is known */
-    uint32_t acked[BACKUPS_MAX + 1];            /* [k]: k backups said they have this version */
-    const struct op *acked_by[BACKUPS_MAX + 1]; /* whose answer told that first */
-    struct floors made, read;                   /* by changes; by what a read was shown */
-    uint32_t seen[BACKUPS_MAX]; /* the oldest version that a backup's last sight can be */
+    size_t told; /* version count at the last primary snapshot; the order up to here is known */
+    uint32_t acked[BACKUPS_MAX + 1];            /* [k]: k backups acknowledged this version */
+    const struct op *acked_by[BACKUPS_MAX + 1]; /* the first operation with that answer */
+    struct floors made, read;                   /* from changes; from the results of reads */
+    uint32_t seen[BACKUPS_MAX]; /* the oldest version that fits a backup's last snapshot */
 };
 
 struct world {
@@ -74,30 +74,30 @@ struct world {
 void world_init(struct world *);
 void world_fini(struct world *);
 
-struct node *world_node(struct world *, const char *path); /* made if missing, as are its parents */
+struct node *world_node(struct world *, const char *path); /* creates missing nodes and parents */
 struct node *world_find(const struct world *, const char *path); /* or NULL */
 
-/* Of the tree below and including `top`, parents first; NULL at the end. */
+/* The next node in the tree of `top`, including `top`, parents first; NULL at the end. */
 struct node *node_next(const struct node *top, const struct node *);
 
-void possibilities_add(struct possibilities *, const struct possibility *); /* unless it is there */
+void possibilities_add(struct possibilities *, const struct possibility *); /* skips duplicates */
 void possibilities_fini(struct possibilities *);
 
 void possibility_assume(struct possibility *, struct op *, bool is_applied);
-/* Returns false if it assumes nothing of it. */
+/* Returns false if the possibility has no assumption about the operation. */
 bool possibility_assumes(const struct possibility *, const struct op *, bool *is_applied);
 /*
- * Forget what it takes as not done and could still be done after `ns`: for what
- * is carried to a name where that would no longer show.
+ * Drop the "not applied" assumptions about operations that can still happen after `ns`. Used when a
+ * value moves to a name where such an operation would not be visible.
  */
 void possibility_forget(struct possibility *, uint64_t ns);
 
-/* Take over `set`, which is left empty; what was not possible before is a new version. */
+/* Take over `set` and leave `set` empty. Each newly possible value becomes a new version. */
 void node_become(struct node *, struct possibilities *set, const struct op *by);
 void node_become_value(struct node *, const struct value *, const struct op *by);
-/* The earliest of the versions that it may have now. */
+/* The earliest version that the node may have now. */
 uint32_t node_version(const struct node *);
-/* What it may have now, or later, is what readers are shown from then on. */
+/* From `ns` on, reads must return a currently possible version or a later version. */
 void node_settle(struct node *, uint64_t ns, uint64_t seq);
 void floors_add(struct floors *, struct floor);
 

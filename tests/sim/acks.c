@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* In this life.  One whose client has left without an answer may still be under way. */
+/* Requests of this life. A request may still run after its client has left without an answer. */
 static struct {
     bool is_under_way, is_disturbed;
 } asked[DEEDS_MAX];
@@ -27,7 +27,7 @@ overlaps(const char *one, const char *other)
     return path_overlaps(view_of(one), view_of(other));
 }
 
-/* A rename is about two paths, any other step about one. */
+/* A rename has two paths. Other steps have one path. */
 static bool
 touches(const struct step *step, const char *path)
 {
@@ -51,7 +51,7 @@ acks_asked(size_t deed)
             asked[i].is_disturbed = asked[deed].is_disturbed = true;
 }
 
-/* Some backup may have let it go already; what is in memory does with its backup. */
+/* A backup may have dropped the file already. Files in memory disappear with their backup. */
 static bool
 may_be_gone(void)
 {

@@ -2,17 +2,17 @@
 #define TESTS_SIM_ACKS_H
 
 /*
- * acks - when a client is told that so many backups have its file, do they?
+ * acks - checks that a file is on as many backups as the acknowledgement says.
  *
- * For files that nobody else has touched meanwhile, so that it is known what they hold.
- * Whether they keep it when the power is cut, the state at the end says.
+ * Only for files without concurrent changes, because their content is known. The final state shows
+ * whether the backups keep the file after a power cut.
  */
 
 #include <stddef.h>
 #include <stdint.h>
 
 void acks_asked(size_t deed);
-/* It was answered, and so many backups have it. */
+/* The answer arrived, and says that `acked` backups have the change. */
 void acks_told(size_t deed, uint64_t acked);
 
 #endif

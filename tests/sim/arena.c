@@ -8,7 +8,7 @@
 
 enum { ALIGNMENT = 16 };
 
-static const size_t arena_bytes = (size_t) 2 << 30; /* of addresses; memory is what is used */
+static const size_t arena_bytes = (size_t) 2 << 30; /* address space; only used pages need memory */
 
 static struct {
     size_t used;
@@ -23,7 +23,7 @@ arena_open(void)
         perror("memory for a simulated world");
         exit(2);
     }
-    madvise(arena, arena_bytes, MADV_HUGEPAGE); /* or each process has thousands of faults */
+    madvise(arena, arena_bytes, MADV_HUGEPAGE); /* avoids thousands of page faults per process */
     arena_clear();
 }
 

@@ -4,15 +4,14 @@
 /*
  * arena - memory that outlives a simulated server.
  *
- * Each life of the server is a process of its own (process.h), so that a crash is
- * a real end: nothing of it is left but what is in here.  What is taken comes
- * zeroed and is at the same address in all of these processes.
+ * Each life of the server is a separate process (process.h), so only the arena survives a crash.
+ * Allocations are zeroed, and have the same address in every process.
  */
 
 #include <stddef.h>
 
 void arena_open(void);  /* once */
-void arena_clear(void); /* all that was taken is gone */
+void arena_clear(void); /* frees all allocations */
 void *arena_new(size_t bytes);
 char *arena_text(const char *);
 

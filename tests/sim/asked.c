@@ -1,5 +1,5 @@
 /*
- * What a request to an object store says, and what is said back: the parts of HTTP in it.
+ * The HTTP parts of requests to an object store, and of the answers.
  */
 #include "tests/sim/service.h"
 
@@ -10,9 +10,9 @@
 #include <strings.h>
 #include <time.h>
 
-/* ---- asked ---------------------------------------------------------------------------------- */
+/* ---- requests ------------------------------------------------------------------------------- */
 
-/* "%2F" is a slash again. */
+/* Decode escapes: "%2F" becomes a slash. */
 static char *
 decode(const char *text, size_t length)
 {
@@ -103,7 +103,7 @@ asked_has(const struct asked *asked, const char *name)
     return find_value(asked, name);
 }
 
-/* ---- said back ------------------------------------------------------------------------------ */
+/* ---- answers -------------------------------------------------------------------------------- */
 
 void
 answer_field(struct answer *answer, const char *name, const char *format, ...)

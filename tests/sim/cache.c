@@ -45,7 +45,7 @@ cache_read(unsigned backup, const char *path, struct bytes *content)
     return is_there;
 }
 
-/* ---- all of it ------------------------------------------------------------------------------ */
+/* ---- snapshots ------------------------------------------------------------------------------ */
 
 struct walk {
     const struct backend_kind *kind;

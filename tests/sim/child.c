@@ -1,6 +1,6 @@
 /*
- * In place of the processes that look at places (cli/knarrd/child.c): a world has one process, so the
- * work is done at once.
+ * Replaces the processes that inspect places (cli/knarrd/child.c). A world has one process, so the
+ * work runs immediately.
  */
 
 #include "cli/knarrd/child.h"

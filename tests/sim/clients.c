@@ -1,11 +1,11 @@
 /*
- * clients - they ask for what the script says, and write down what they are told.
+ * clients - send the requests of the script, and record the answers.
  *
  *     away ──GREET──▶ greeting ──WELCOME──▶ free ──a deed──▶ asking ──ANSWER──▶ free
- *       ▲                                                       │ nothing for too long
+ *       ▲                                                       │ timeout
  *       └───────────────────────────────────────────────────────┘
  *
- * When all deeds are done, a client who is the operator takes over (operator.c).
+ * After the last deed, the operator's client takes over (operator.c).
  */
 
 #include "base/memory.h"
@@ -34,22 +34,22 @@ enum {
     MS_NS = 1000000,
     RETRY_MS = 5,
     PATIENCE_MS = 60000, /* for an answer */
-    LOOK_MS = 20,        /* at how the backups are */
-    LOOK_DEEDS = 4,      /* at what they have, after so many */
+    LOOK_MS = 20,        /* between checks of the backups' status */
+    LOOK_DEEDS = 4,      /* deeds between snapshots of the backups */
     OPERATOR = SCRIPT_CLIENTS_MAX,
 };
 
 struct client {
     enum { AWAY, GREETING, FREE, ASKING } state;
     char name[8];
-    uint64_t due_ns; /* does something, or gives up */
+    uint64_t due_ns; /* the time of the next action or timeout */
     size_t deed;
     uint64_t began_ns;
-    struct bytes read; /* of a file, so far */
+    struct bytes read; /* the bytes of a file received so far */
 };
 
 static struct client clients[SCRIPT_CLIENTS_MAX + 1];
-static bool has_begun; /* somebody was served in this life */
+static bool has_begun; /* the server has served a client in this life */
 
 static struct view
 peer_of(const struct client *client)
@@ -157,7 +157,7 @@ ask(struct client *client, const struct deed *deed, uint64_t id)
     be(client, ASKING, deed->leaves_ms > 0 ? deed->leaves_ms : PATIENCE_MS);
 }
 
-/* Good until the next call. */
+/* Valid until the next call. */
 static const char *
 below_root(const char *path)
 {
@@ -300,7 +300,7 @@ look_after(struct client *operator)
 
     if (!world->is_calm && are_all_done()) {
         operator_begin();
-        rest_ms += world->settings.late_ms; /* who left may have something on its way */
+        rest_ms += world->settings.late_ms; /* late requests of clients that left */
     } else if (world->is_calm) {
         operator_look();
     }
@@ -330,14 +330,14 @@ hear_answer(const struct client *client, const struct message_answer *m)
             m->cause == CAUSE_NONE ? "none" : cause_name(m->cause));
 }
 
-/* Nobody promises to notice what a disk says that was changed behind the server's back. */
+/* The server does not promise to detect external changes of a disk. */
 static bool
 is_rotten(struct view source)
 {
     return source.length == 2 && source.at[0] == 'b' && (world->rotten >> (source.at[1] - '0') & 1);
 }
 
-/* False if there is more to come. */
+/* False if more content follows. */
 static bool
 hear_content(struct client *client, struct envelope *envelope)
 {

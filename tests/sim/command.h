@@ -2,14 +2,14 @@
 #define TESTS_SIM_COMMAND_H
 
 /*
- * command - a program that operators run beside the server, with the same configuration.
+ * command - a program that operators run next to the server, with the same configuration.
  */
 
 #include "conf/conf.h"
 
 #include <jansson.h>
 
-/* What it prints, as JSON; NULL if that is none. */
+/* Returns the command's output as JSON, or NULL if the output is not JSON. */
 json_t *command_run(enum outcome (*command)(const struct conf *, struct report *));
 
 #endif

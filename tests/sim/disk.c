@@ -66,7 +66,7 @@ sim_device(unsigned number)
     return &disks->devices[number];
 }
 
-/* ---- looking ---------------------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------------------- */
 
 static const struct node *
 find(const char *path)

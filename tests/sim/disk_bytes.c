@@ -96,7 +96,7 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
-/* It makes nothing sure; pages are written back by chance anyway. */
+/* Makes no data durable. Pages are written back at random anyway. */
 int
 sim_writeout(int fd, off_t offset, off_t bytes, bool waits)
 {

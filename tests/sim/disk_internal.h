@@ -2,13 +2,13 @@
 #define TESTS_SIM_DISK_INTERNAL_H
 
 /*
- * disk_internal - what the files of the simulated disk share.
+ * disk_internal - shared definitions of the simulated disk.
  *
- *     disk_nodes.c    bytes and names: as they are seen, and as they are for sure
- *     disk_paths.c    descriptors, paths, and the faults that every call may meet
+ *     disk_nodes.c    bytes and names: the visible state and the durable state
+ *     disk_paths.c    descriptors, paths, and the faults of every call
  *     disk_bytes.c    calls on the bytes of a file, and syncs
  *     disk_names.c    calls on names
- *     disk.c          all of them in one table
+ *     disk.c          the table of calls
  */
 
 #include "tests/sim/disk.h"
@@ -18,12 +18,12 @@
 enum { CALL_NS = 2000, NAME_BYTES = 256 };
 enum { PAGE_BYTES = 4096, SECTOR_BYTES = 512, NODES_MAX = 1 << 16, CHANGES_MAX = 1 << 16 };
 
-/* NULL is all zeros.  What is `sure` is never written to: the next write takes a new copy. */
+/* NULL means zeros. The durable bytes (`sure`) are read-only: the next write makes a copy. */
 struct page {
     const unsigned char *sure;
     unsigned char *seen;
-    bool is_own;  /* seen is not sure, and has memory of its own */
-    bool is_lost; /* a sync that failed has dropped it: none writes it until it is written to */
+    bool is_own;  /* `seen` is not durable, and has its own memory */
+    bool is_lost; /* dropped by a failed sync: no sync writes the page until the next write */
 };
 
 struct attributes {
@@ -45,10 +45,10 @@ struct node {
     struct page *pages;
     size_t page_room;
     struct name *names, *sure_names; /* of a directory */
-    char *path;                      /* where it was made, for people */
+    char *path;                      /* the path at creation, for messages */
 };
 
-/* Where a name is; NULL: nowhere. */
+/* The location of a name; NULL: nowhere. */
 struct slot {
     struct node *directory;
     char *text;
@@ -64,12 +64,12 @@ struct disks {
     struct device devices[DEVICES_MAX];
     struct node *nodes[NODES_MAX];
     unsigned node_count;
-    struct name_change changes[CHANGES_MAX]; /* of names, not sure yet, in their order */
+    struct name_change changes[CHANGES_MAX]; /* of names, not yet durable, in order */
     size_t change_count;
     struct random *random;
     struct node *root;
-    unsigned char *free_pages; /* each begins with where the next one is */
-    uint64_t tick;             /* file times differ */
+    unsigned char *free_pages; /* a free page starts with a pointer to the next page */
+    uint64_t tick;             /* makes file times differ */
 };
 
 extern struct disks *disks;
@@ -78,7 +78,7 @@ struct node *disk_node_new(struct node *parent, const char *name, mode_t mode);
 bool node_is_directory(const struct node *);
 struct name *names_find(struct name *first, const char *text);
 
-/* Everyone sees it; it is not sure. */
+/* The change is visible, but not durable. */
 void names_change(struct node *, struct slot from, struct slot to);
 
 void node_read(const struct node *, void *into, size_t bytes, uint64_t offset);
@@ -86,24 +86,24 @@ void node_write(struct node *, const void *from, size_t bytes, uint64_t offset);
 void node_resize(struct node *, uint64_t size);
 
 void node_sync(struct node *, bool has_attributes);
-void node_drop(struct node *); /* a sync of it has failed */
+void node_drop(struct node *); /* after a failed sync of the node */
 void names_sync(const struct node *directory);
 void device_sync(unsigned device);
 void device_drop(unsigned device);
 
-/* The descriptor's; ends the program if there is none. */
+/* The descriptor's node. Ends the program if the descriptor is not open. */
 struct node *disk_node(int fd);
-/* What is at a path, the directory of its last part, and that part: "." for what has none. */
+/* Find the node at a path, the directory of the last part, and the last part ("." if none). */
 struct node *disk_look(int fd, const char *path, struct node **directory, char last[NAME_BYTES]);
-int disk_fail(int error); /* -1, and errno */
-/* Has a sync dropped something there?  Each descriptor is told once, whoever's sync that was. */
+int disk_fail(int error); /* sets errno and returns -1 */
+/* Has any sync dropped data of the file? Each descriptor reports the loss once. */
 bool disk_tells_loss(int fd);
 
 void disk_take_time(const struct node *, uint64_t ns);
-/* Before anything is changed: the machine may end here, or the call fail. */
+/* Call before any change. The machine may crash here, or the call may fail. */
 bool disk_refuses(const struct node *, const char *call, const char *name);
 bool disk_has_room(const struct node *, uint64_t bytes);
-/* The device, while it is bad; else one that is not. */
+/* The node's device during a fault; otherwise a healthy device. */
 const struct device *disk_device(const struct node *);
 
 int sim_openat(int fd, const char *path, int flags, mode_t mode);

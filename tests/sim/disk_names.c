@@ -76,7 +76,7 @@ is_above(const struct node *above, const struct node *node)
     return false;
 }
 
-/* 0, or why the one cannot take the other's place. */
+/* Returns 0, or the reason why `node` cannot replace `there`. */
 static int
 find_obstacle(const struct node *node, const struct node *there, const struct node *directory)
 {
@@ -204,7 +204,7 @@ sim_space(int fd, struct statvfs *found)
 
 struct stream {
     size_t count, next;
-    const struct name *at[]; /* as they were at the start, in no order */
+    const struct name *at[]; /* the names at the start, in random order */
 };
 
 static struct stream *

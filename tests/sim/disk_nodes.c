@@ -47,7 +47,7 @@ page_free(const unsigned char *bytes)
     disks->free_pages = page;
 }
 
-/* What is seen is now sure. */
+/* Make the visible bytes durable. */
 static void
 page_settle(struct page *page)
 {
@@ -224,7 +224,7 @@ is_same_slot(const struct slot *a, const struct slot *b)
     return a->directory && a->directory == b->directory && strcmp(a->text, b->text) == 0;
 }
 
-/* `later` makes no sense without `earlier`: a name that it gave, or the shape of the tree. */
+/* `later` depends on `earlier`: on a name that `earlier` gave, or on the shape of the tree. */
 static bool
 builds_on(const struct name_change *later, const struct name_change *earlier)
 {
@@ -247,7 +247,7 @@ choose_grounds(void)
                 disks->changes[i].is_chosen = builds_on(&disks->changes[later], &disks->changes[i]);
 }
 
-/* Those chosen are sure now, and the others still wait. */
+/* Make the chosen changes durable. The remaining changes stay pending. */
 static void
 settle_chosen(void)
 {
@@ -349,7 +349,7 @@ device_drop(unsigned device)
 
 /* ---- power cuts ------------------------------------------------------------------------ */
 
-/* Of a page that was not synced: each sector as it was, or as it was to be. */
+/* Each sector of an unsynced page gets either the old or the new content. */
 static void
 tear(struct page *page, uint64_t kept_per_mille)
 {
@@ -406,7 +406,7 @@ count_all_links(void)
         }
 }
 
-/* Often nothing, or all, of what was not synced is there; else each part by itself. */
+/* Often none or all of the unsynced changes survive. Otherwise, each part survives at random. */
 static uint64_t
 pick_kept(void)
 {
@@ -415,7 +415,7 @@ pick_kept(void)
     return kept[random_below(disks->random, sizeof kept / sizeof *kept)];
 }
 
-/* Changes of names there that no disk has. */
+/* Drop the device's changes of names that are not durable. */
 static void
 drop_changes(unsigned device)
 {

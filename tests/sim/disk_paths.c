@@ -14,11 +14,11 @@ enum { FD_FIRST = 1000, FDS = 2048 };
 void (*sim_disk_at_change)(const char *call, const char *path);
 void (*sim_disk_took)(uint64_t ns);
 
-/* Of this process: they end with it. */
+/* The descriptors of this process. They end with the process. */
 static struct {
     struct node *node;
-    unsigned site;   /* who opened it */
-    unsigned losses; /* that it was told of, or that were before it */
+    unsigned site;   /* the site that opened the file */
+    unsigned losses; /* losses already reported, or older than the descriptor */
     int lock;        /* LOCK_EX or LOCK_SH; 0: none */
 } fds[FDS];
 
@@ -204,7 +204,7 @@ sim_disk_release(unsigned site)
             sim_close(FD_FIRST + i);
 }
 
-/* Who has one and asks for another has none if that is refused. */
+/* If a change of the lock is refused, the descriptor also loses the old lock. */
 int
 sim_lock(int fd, int how)
 {

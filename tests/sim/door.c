@@ -1,5 +1,5 @@
 /*
- * In place of the thread that counts connections (actors/runtime/door.c): here there are few.
+ * Replaces the thread that counts connections (actors/runtime/door.c). A world has few connections.
  */
 #include "actors/runtime/door.h"
 

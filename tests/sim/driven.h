@@ -2,22 +2,22 @@
 #define TESTS_SIM_DRIVEN_H
 
 /*
- * driven - a backend whose requests end later, and the actor that has it work for them.
+ * driven - an asynchronous backend, and the actor that drives its requests.
  */
 
 #include "backends/backend.h"
 #include "tests/sim/threads.h"
 
 struct sim_driven {
-    const struct backend_kind *kind; /* NULL: there is none */
+    const struct backend_kind *kind; /* NULL: no backend */
     struct backend *const *backend;
     struct sim_wait wait;
     bool is_watched;
 };
 
-/* When there is something to do for it, as it said when it was last asked. */
+/* When the backend has work, according to its last answer. */
 uint64_t sim_driven_due_ns(const struct sim_driven *);
 void sim_driven_watch(struct sim_driven *);
-bool sim_driven_turn(struct sim_driven *); /* false: there was nothing to do */
+bool sim_driven_turn(struct sim_driven *); /* false: no work */
 
 #endif

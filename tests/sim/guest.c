@@ -17,7 +17,7 @@
 
 enum { FILE_BYTES = 3000, FIRST_ID = 1000000, CLIENT = 99 };
 
-/* Its own word for what a backup lacks: all do. */
+/* Write OpenViking's own log of pending changes. The change is pending for every backup. */
 static enum outcome
 write_log(const struct sidecar_home *primary, uint64_t seq, bool is_committed,
     struct report *report)
@@ -72,7 +72,7 @@ write_file(const struct conf *conf, uint64_t id, struct report *report)
     return outcome;
 }
 
-/* In its order: the number, what it is about to do, the file, that it is done. */
+/* In OpenViking's order: the sequence number, the intent, the file, the commit. */
 static enum outcome
 change(const struct conf *conf, const struct sidecar_home *primary, uint64_t seq,
     struct report *report)
@@ -84,7 +84,7 @@ change(const struct conf *conf, const struct sidecar_home *primary, uint64_t seq
         return outcome;
     world_tell("b %" PRIu64 " %" PRIu64 " %d put %d " PLACE "/a -\n", sim_now_ns(), id, CLIENT,
         FILE_BYTES);
-    write_log(primary, seq, false, report); /* the first time its directory is not there yet */
+    write_log(primary, seq, false, report); /* the first time, the directory is missing */
     outcome = write_file(conf, id, report);
     if (outcome == DONE)
         outcome = write_log(primary, seq, true, report);
@@ -94,8 +94,9 @@ change(const struct conf *conf, const struct sidecar_home *primary, uint64_t seq
 }
 
 /*
- * The disk and its power do not fail meanwhile: nobody knows what it would keep of its own work.  And where the
- * disk was too full for our number, it could not have written, either.
+ * The disk and its power do not fail during the run, because OpenViking's behavior after a failure
+ * is unknown. If the disk was too full for our sequence number, OpenViking could not have written
+ * either.
  */
 void
 guest_run(const struct conf *conf)

@@ -2,10 +2,10 @@
 #define TESTS_SIM_GUEST_H
 
 /*
- * guest - OpenViking, which runs while the server does not.
+ * guest - OpenViking, which runs while the server is stopped.
  *
- * It writes one file, which no client here changes.  So all that the next start
- * believes is what our files told OpenViking.
+ * OpenViking writes one file, which no client changes. So the next start relies only on the
+ * information that our files gave to OpenViking.
  */
 
 #include "conf/conf.h"

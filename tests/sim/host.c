@@ -36,11 +36,11 @@ struct host {
     pthread_mutex_t *guard;                  /* or NULL */
     bool holds_guard;
     uint64_t wake_ms;
-    uint64_t turns_ms, turns_in_ms; /* how often it had one in that millisecond */
-    uint64_t busy_until_ns;         /* its disk has not answered yet */
+    uint64_t turns_ms, turns_in_ms; /* the number of turns in that millisecond */
+    uint64_t busy_until_ns;         /* the actor waits for its disk */
     bool is_stopping, has_ended;
     struct sim_driven driven;
-    struct sim_thread *thread; /* where a turn may wait in the middle */
+    struct sim_thread *thread; /* lets a turn wait in the middle */
     bool is_in_turn;
 };
 
@@ -52,7 +52,7 @@ struct actor {
 static const struct sim_host_args *args;
 static struct actor *actors;
 static struct host *whose_turn;  /* NULL: the supervisor's */
-static struct sim_mailbox *door; /* where strangers knock */
+static struct sim_mailbox *door; /* the mailbox for clients */
 static bool is_acting;
 static uint64_t turns, stop_by_ms = NEVER;
 
@@ -69,7 +69,7 @@ sim_turns(void)
     return turns;
 }
 
-/* ---- what actors may do -------------------------------------------------------------------- */
+/* ---- the interface for actors -------------------------------------------------------------- */
 
 void
 host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
@@ -214,7 +214,7 @@ finish(struct host *host)
     host->has_ended = true;
 }
 
-/* An actor that is woken again and again, and never waits, keeps a processor busy for nothing. */
+/* An actor that wakes up repeatedly and never waits wastes a processor. */
 static void
 spin_check(struct host *host)
 {
@@ -276,7 +276,7 @@ take_turns(void *host)
     }
 }
 
-/* To its end, or until it waits for somebody outside. */
+/* Run the turn until its end, or until the actor waits for an outside event. */
 static void
 begin_turn(struct host *host)
 {
@@ -290,7 +290,7 @@ begin_turn(struct host *host)
     sim_thread_go(host->thread);
 }
 
-/* Somebody else may have it, and wait in the middle of his turn. */
+/* Another actor may hold the guard and wait in the middle of a turn. */
 static bool
 take_guard(struct host *host)
 {
@@ -319,7 +319,7 @@ take_turn(struct host *host)
         sim_driven_watch(&host->driven);
 }
 
-/* ---- whose turn it is ------------------------------------------------------------------------- */
+/* ---- scheduling ------------------------------------------------------------------------------ */
 
 static uint64_t
 earliest(uint64_t a, uint64_t b)
@@ -347,7 +347,7 @@ wanted_ns(const struct host *host)
     return at_ns > host->busy_until_ns ? at_ns : host->busy_until_ns;
 }
 
-/* One that wants to, by chance, or NULL and when the next one will. */
+/* Pick a random ready actor. If none is ready, return NULL and set the next time. */
 static struct host *
 pick(uint64_t *next_ns)
 {
@@ -369,7 +369,7 @@ pick(uint64_t *next_ns)
     return picked;
 }
 
-/* Somebody does something; false when nobody wants to before then, and it is then. */
+/* Run one action. False: no action is due before `until_ns`, and the clock has advanced. */
 static bool
 pass_time(uint64_t until_ns)
 {
@@ -378,7 +378,7 @@ pass_time(uint64_t until_ns)
     const uint64_t threads_ns = sim_threads_due_ns();
     struct host *host;
 
-    clock->now_ns += clock->ahead_ns; /* the supervisor's own doing */
+    clock->now_ns += clock->ahead_ns; /* the supervisor's own work */
     clock->ahead_ns = 0;
     if (next_ns <= clock->now_ns) {
         is_acting = true;
@@ -409,7 +409,7 @@ sim_pass(uint64_t until_ns)
     return pass_time(until_ns);
 }
 
-/* ---- what the supervisor may do ----------------------------------------------------------------- */
+/* ---- the interface for the supervisor -------------------------------------------------------- */
 
 struct actor *
 actor_start(const struct actor_kind *kind, const char *name, const void *given,

@@ -2,19 +2,19 @@
 #define TESTS_SIM_HOST_H
 
 /*
- * host - the other loop that actors run on: all on one thread, in an order of a seed's choice.
+ * host - the simulated loop for actors. All actors run on one thread, and a seed chooses the order.
  *
- * It is what actors/runtime/actor.h, actors/runtime/inbox.c and actors/runtime/mailbox.h promise, without threads and
- * sockets.  The supervisor (cli/knarrd/serve.c) is the program's main line; whenever it waits,
- * one actor after the other has a turn:
+ * The host implements actors/runtime/actor.h, actors/runtime/inbox.c and actors/runtime/mailbox.h
+ * without threads and sockets. The supervisor (cli/knarrd/serve.c) is the main flow of the program.
+ * While the supervisor waits, the actors take turns:
  *
- *     supervisor ──inbox_wait──▶ whose mail has come, or whose time?  one of them, by chance
- *          ▲                               │ some of its messages, settled(), woken()
- *          └──── mail, a signal, a time ◀──┴─ nobody: then time passes
+ *     supervisor ──inbox_wait──▶ pick a random actor with mail or a due timer
+ *          ▲                               │ some messages, settled(), woken()
+ *          └──── mail, a signal, a time ◀──┴─ no actor is ready: time advances
  *
- * As between real mailboxes, what one actor says to another arrives in order and whole; what
- * several say to one is mixed by chance, and each word takes as long as chance says.  A turn
- * during which the disk is slow takes that long, for this actor only.
+ * As with real mailboxes, messages from one actor to another arrive whole and in order. Messages of
+ * several senders mix at random, and each message has a random delay. A slow disk lengthens only
+ * the turn of the actor that uses the disk.
  */
 
 #include "tests/sim/random.h"
@@ -22,29 +22,30 @@
 
 struct sim_host_args {
     struct random *random;
-    uint64_t late_per_mille; /* of the messages: they take up to late_ms */
+    uint64_t late_per_mille; /* messages with a delay of up to late_ms */
     uint64_t late_ms;
-    uint64_t batch_max; /* messages heard in one turn */
+    uint64_t batch_max; /* messages received in one turn */
     bool may_wait;      /* in the middle of a turn, for a worker or an object store */
-    /* Something outside that has its own time: UINT64_MAX for never. */
+    /* The time of the next external event; UINT64_MAX: never. */
     uint64_t (*next_ns)(void);
     void (*act)(void);
     void (*spins)(const char *actor);
-    void (*told)(struct view peer, struct envelope *); /* by the server; keeps it */
+    /* Receives the server's messages, and takes the envelope. */
+    void (*told)(struct view peer, struct envelope *);
 };
 
 void sim_host_use(const struct sim_host_args *);
 
-/* Somebody does something; false when nobody wants to before then, and it is then. */
+/* Run one action. False: no action is due before `until_ns`, and the clock has advanced. */
 bool sim_pass(uint64_t until_ns);
 
-bool sim_is_served(void); /* somebody listens to clients */
-/* False: nobody does. */
+bool sim_is_served(void); /* the server listens to clients */
+/* False: the server does not listen. */
 bool sim_say(struct view peer, const struct message *, struct body *take_body);
-/* As a signal of this kind would find it. */
+/* Simulate a signal to the server. */
 void sim_signal(int signal);
 uint64_t sim_turns(void);
-/* The longest that any mailbox was. */
+/* The maximum length of any mailbox so far. */
 size_t sim_mail_most(void);
 
 #endif

@@ -1,12 +1,12 @@
 /*
- * In place of libcurl (backends/s3/request/http.c): requests to object stores that are simulated.
+ * Replaces libcurl (backends/s3/request/http.c): requests to simulated object stores.
  *
- *     http_begin ──▶ on its way ──▶ carried out ──▶ answered ──▶ ended
+ *     http_begin ──▶ in transit ──▶ executed ──▶ answered ──▶ ended
  *
- * Each takes its own time for that, so they overtake each other.  Where something goes wrong, nobody
- * knows whether a request was carried out, or will be, after others that were begun later: but not
- * more than some seconds after whoever asked has given it up, as s3_task.c believes of a service that
- * cannot be asked for conditions.
+ * Each request has its own timing, so requests overtake each other. After a failure, the sender
+ * does not know whether the request was executed. The request may still be executed after newer
+ * requests, but at most some seconds after the sender gave up. s3_task.c assumes this limit for
+ * services without conditional requests.
  */
 #include "tests/sim/http.h"
 
@@ -37,20 +37,20 @@ struct http {
 
 struct request {
     struct request *prev, *next;
-    struct http *http; /* NULL: nobody waits for its end */
+    struct http *http; /* NULL: the sender no longer waits */
     struct http_call *call;
     struct asked asked;
     struct answer answer;
-    uint64_t done_ns; /* it is carried out; NEVER: it is not, or has been */
+    uint64_t done_ns; /* the time of execution; NEVER: no execution is pending */
     uint64_t ends_ns;
-    uint64_t until_ns; /* who asked waits no longer */
-    const char *flaw;  /* why there is no answer; or NULL */
+    uint64_t until_ns; /* the sender's deadline */
+    const char *flaw;  /* why the answer is missing; or NULL */
     enum cause cause;
 };
 
-static struct request *requests; /* in the order in which they began */
+static struct request *requests; /* oldest first */
 
-/* ---- carried out -------------------------------------------------------------------------------- */
+/* ---- execution ------------------------------------------------------------------------------- */
 
 static struct request *
 next_done(uint64_t until_ns)
@@ -74,7 +74,7 @@ request_free(struct request *request)
     free(request);
 }
 
-/* For people. */
+/* For traces. */
 static const char *
 name_of(const struct request *request)
 {
@@ -121,7 +121,7 @@ requests_end(bool surely)
     }
 }
 
-/* Nobody waits for it any more; but it may be carried out. */
+/* The sender no longer waits, but the request may still be executed. */
 static void
 leave(struct request *request)
 {
@@ -133,7 +133,7 @@ leave(struct request *request)
 
 static void come_late(struct request *);
 
-/* The connection is gone, and with it what of the request was not there yet. */
+/* The connection is lost, together with any part of the request that has not arrived. */
 static void
 give_up(struct request *request)
 {
@@ -147,7 +147,7 @@ give_up(struct request *request)
     leave(request);
 }
 
-/* ---- what may go wrong ---------------------------------------------------------------------------- */
+/* ---- faults ---------------------------------------------------------------------------------- */
 
 static bool
 is_change(const struct request *request)
@@ -155,7 +155,7 @@ is_change(const struct request *request)
     return request->asked.method != HTTP_GET && request->asked.method != HTTP_HEAD;
 }
 
-/* Answered so by something in front of the service. */
+/* A proxy in front of the service gives this answer. */
 static void
 answer_instead(struct request *request, int status, const char *code)
 {
@@ -173,7 +173,7 @@ lose_answer(struct request *request, const char *flaw)
     request->cause = CAUSE_NETWORK;
 }
 
-/* What changes nothing need not come any more. */
+/* Only changes need a late execution. */
 static void
 come_late(struct request *request)
 {
@@ -185,7 +185,7 @@ come_late(struct request *request)
         : NEVER;
 }
 
-/* libcurl repeats what was sent on a connection that the service had let go; or seems to have. */
+/* libcurl repeats a request if the service closed the connection, or seems to have closed it. */
 static void
 send_twice(struct request *request)
 {
@@ -231,7 +231,7 @@ slip(struct request *request, enum slip slip)
     }
 }
 
-/* A bad disk is a bad service here. */
+/* Turn the faults of a disk into faults of the service. */
 static void
 suffer(struct request *request, const struct device *device)
 {
@@ -267,7 +267,7 @@ choose_slip(struct request *request)
     slip(request, chosen);
 }
 
-/* ---- how long it takes ------------------------------------------------------------------------------ */
+/* ---- timing ---------------------------------------------------------------------------------- */
 
 static uint64_t
 way_ns(void)
@@ -277,7 +277,7 @@ way_ns(void)
     return usual_ns / 4 + random_below(&world->random, usual_ns / 2);
 }
 
-/* What takes too long is given up. */
+/* Give up a request that takes too long. */
 static void
 limit(struct request *request)
 {
@@ -316,7 +316,7 @@ plan(struct request *request)
     limit(request);
 }
 
-/* ---- backends/s3/request/http.h ---------------------------------------------------------------------------------- */
+/* ---- backends/s3/request/http.h -------------------------------------------------------------- */
 
 struct http *
 http_new(const struct http_settings *settings)
@@ -381,7 +381,7 @@ http_date(const char *text)
     return strptime(text, DATE_HEADER, &parts) ? (int64_t) timegm(&parts) : -1;
 }
 
-/* As much as there is room for. */
+/* Copy as much of the answer as fits. */
 static enum outcome
 take(const struct request *request, struct report *report)
 {
@@ -414,7 +414,7 @@ tell(struct request *request)
     sim_trace("b%u: %d%s to %s %s", request->asked.place, call->status,
         request->flaw ? " no answer" : "", http_methods[call->method], name_of(request));
     request->ends_ns = NEVER;
-    call->ended(call, outcome, &report); /* it may begin anew, or be gone */
+    call->ended(call, outcome, &report); /* may restart or free the call */
     leave(request);
 }
 
@@ -458,7 +458,7 @@ http_turn(struct http *http)
         tell(next);
 }
 
-/* Only the server of root keys is asked so, and no world has one. */
+/* Only requests to the root key server use this function, and no world has a key server. */
 enum outcome
 http_do(struct http *http, struct http_call *call, struct report *report)
 {

@@ -2,14 +2,15 @@
 #define TESTS_SIM_HTTP_H
 
 /*
- * http - what is on its way to object stores, beyond what backends/s3/request/http.h tells those who ask.
+ * http - control of requests in transit to object stores, beyond the interface of
+ * backends/s3/request/http.h.
  */
 
 #include <stdbool.h>
 
-/* What has been carried out by now, is. */
+/* Execute the requests that are due. */
 void requests_pass(void);
-/* The server has ended: what it had asked for is carried out now or never; all of it `surely` is. */
+/* The server has ended. Execute or drop its pending requests now. `surely`: drop none. */
 void requests_end(bool surely);
 
 #endif

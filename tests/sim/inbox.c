@@ -1,5 +1,5 @@
 /*
- * What the supervisor hears, in place of actors/runtime/inbox.c; and signals.
+ * The supervisor's inbox, which replaces actors/runtime/inbox.c, and signals.
  */
 #include "actors/runtime/actor.h"
 

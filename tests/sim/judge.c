@@ -1,8 +1,8 @@
 /*
- * judge - were the promises kept?
+ * judge - checks whether the server kept its promises.
  *
- * The checker of histories (tests/history/) says so, from what clients were told
- * and what is on the disks at the end.
+ * The checker of histories (tests/history/) compares the answers to clients with the final content
+ * of the disks.
  */
 
 #include "base/memory.h"
@@ -15,11 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { AROUND_BYTES = 1000 }; /* of a file in memory, more than its content at most */
+enum { AROUND_BYTES = 1000 }; /* the maximum overhead of a file in memory */
 
 #define ABOVE "/default/resources/" SIM_TOP
 
-/* One line after the other, as they would be in a file. */
+/* Read the history line by line, as from a file. */
 static struct history *
 read_history(void)
 {
@@ -39,7 +39,7 @@ read_history(void)
     return history;
 }
 
-/* One that does not fit in memory at all is as old as it was when it last did. */
+/* If a file is too large for the memory, the backup keeps the last version that fit. */
 static bool
 is_too_large(const struct found *found)
 {
@@ -48,7 +48,10 @@ is_too_large(const struct found *found)
     return room > 0 && found->size + AROUND_BYTES > room;
 }
 
-/* Of all that there is, what policies want at a place; of some that may lack it, what is there. */
+/*
+ * Expect the files that policies want at a place. If files may be missing, expect only present
+ * files.
+ */
 static void
 expect(struct snapshot *expected, unsigned place, const struct snapshot *everything,
     const struct snapshot *there)
@@ -88,8 +91,8 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
 }
 
 /*
- * Redirected files leave the primary when all else is done, but before files are said to
- * be arranged.  What its disk would not let go stays, and nobody sees it.
+ * Redirected files leave the primary last, but before the migration is reported as complete. A file
+ * that the disk fails to remove stays, but is invisible.
  */
 static void
 compare_all(struct replay *replay, const struct snapshot *everything)
@@ -101,7 +104,7 @@ compare_all(struct replay *replay, const struct snapshot *everything)
             compare(replay, i, everything);
 }
 
-/* The directories above what clients do are as they are on the disk. */
+/* The directories above the clients' files come from the disk. */
 static void
 see_all(struct snapshot *primary)
 {
@@ -165,7 +168,7 @@ judge(void)
     if (world->settings.has_redirected)
         see_all(&primary);
     replay_see_primary(&replay, UINT64_MAX, &primary);
-    if (!replay.may_be_half) /* they may have had the half */
+    if (!replay.may_be_half) /* backups may have had a half-done change */
         see_busy(&replay);
     compare_all(&replay, &primary);
     glances_check(&replay.world, history, &verdict);

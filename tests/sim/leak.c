@@ -8,7 +8,7 @@
 
 enum { MARK_BYTES = 8, SLOTS = 1 << 14 };
 
-/* How each write of the script begins: no other bytes do, except by accident. */
+/* The first bytes of each write of the script. Other data matches only by accident. */
 static struct {
     uint64_t mark;
     size_t deed;

@@ -2,18 +2,18 @@
 #define TESTS_SIM_LEAK_H
 
 /*
- * leak - does anything that clients write reach a disk as it is, where it is to be sealed?
+ * leak - checks that no plain text of clients reaches a disk that must be encrypted.
  *
- * Be it a file, a journal, a catalog or a draft of one of them: each write is looked at.
+ * The check covers every write: to files, journals, catalogs and their temporary files.
  */
 
 #include "base/disk.h"
 #include "base/view.h"
 
-/* In place number `place` these bytes are to be kept; the life ends here if they are not sealed. */
+/* Check bytes that are stored in place number `place`. The life ends if they are not encrypted. */
 void leak_check(unsigned place, const char *path, struct view bytes);
 
-/* The simulated disks, with somebody who looks on. */
+/* The simulated disks, with a check of every write. */
 const struct disk *leak_disk(void);
 
 #endif

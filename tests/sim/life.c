@@ -1,8 +1,8 @@
 /*
- * life - one process of the server, from its start to whatever ends it.
+ * life - one process of the server, from start to end.
  *
- * serve() is what knarrd calls; only the loop below its actors is another one
- * (host.c), and the files, the clock and the random numbers are simulated.
+ * A life calls serve(), like knarrd. Only the loop of the actors is replaced (host.c). Files, the
+ * clock and random numbers are simulated.
  */
 
 #include "base/disk.h"
@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 enum {
-    HANGS_S = 120,   /* in real time: some loop without a turn */
+    HANGS_S = 120,   /* in real time: detects a loop without a turn */
     MAIL_MAX = 1000, /* messages that wait in one mailbox */
 };
 
@@ -45,7 +45,7 @@ life_end(enum end end)
     _exit((int) end);
 }
 
-/* The end that is planned comes before a change of a disk, wherever that is made. */
+/* A planned crash comes before a change of any disk. */
 static void
 at_change(const char *call, const char *path)
 {
@@ -73,9 +73,9 @@ spins(const char *actor)
     life_end(END_BROKEN);
 }
 
-/* ---- what a server has from elsewhere ------------------------------------------------------- */
+/* ---- the server's environment --------------------------------------------------------------- */
 
-/* In place of libcrypto's: ids and nonces are the same each time. */
+/* Replaces libcrypto's function, so ids and nonces are repeatable. */
 int
 RAND_bytes(unsigned char *into, int count)
 {
@@ -90,7 +90,7 @@ RAND_priv_bytes(unsigned char *into, int count)
     return RAND_bytes(into, count);
 }
 
-/* Without the primary there is nothing to serve. */
+/* The server cannot work without the primary. */
 static bool
 may_lose_primary(void)
 {
@@ -100,7 +100,7 @@ may_lose_primary(void)
         (settings_is_in_bucket(settings, 0) && settings->slips && !world->is_calm);
 }
 
-/* ---- the process ------------------------------------------------------------------------------ */
+/* ---- the process ----------------------------------------------------------------------------- */
 
 static struct conf *
 read_conf(void)
@@ -134,7 +134,7 @@ life_run(void)
     enum outcome outcome;
 
     alarm(HANGS_S);
-    stdout = stderr; /* the server's words are part of the trace */
+    stdout = stderr; /* the server's output is part of the trace */
     disk = leak_disk();
     sim_disk_at_change = at_change;
     sim_disk_took = took;

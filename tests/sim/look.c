@@ -22,7 +22,7 @@ print_root(unsigned place, char root[ROOT_BYTES])
         snprintf(root, ROOT_BYTES, "/d%u/copy", place);
 }
 
-/* Nobody's time passes by that; NULL if the first start has not made any. */
+/* Takes no simulated time. NULL if the first start has not created keys. */
 static struct keys *
 read_keys(void)
 {
@@ -58,7 +58,7 @@ read_stored(unsigned place, const char *path, struct bytes *content)
     return is_there;
 }
 
-/* False if there is none, or if it does not open.  Without keys it is as it is stored. */
+/* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
 static bool
 read_file(struct keys *keys, unsigned place, const char *path, struct bytes *content)
 {

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { HOP_NS = 30000 }; /* at most, where nothing is late */
+enum { HOP_NS = 30000 }; /* the maximum delay of a message that is not late */
 
 struct mail {
     struct mail *prev, *next;
@@ -18,7 +18,7 @@ struct mail {
     struct envelope *envelope;
 };
 
-/* From one sender. */
+/* The messages from one sender. */
 struct lane {
     struct lane *next;
     struct mail *mail;
@@ -139,7 +139,7 @@ sim_mailbox_close(struct sim_mailbox *mailbox)
     mailbox->is_closed = true;
 }
 
-/* ---- on the way -------------------------------------------------------------------------- */
+/* ---- in transit -------------------------------------------------------------------------- */
 
 static struct lane *
 lane_of(struct sim_mailbox *mailbox, struct view from)
@@ -168,7 +168,7 @@ pick_arrival_ns(const struct lane *lane)
     return due_ns > lane->last_ns ? due_ns : lane->last_ns;
 }
 
-/* A body without bytes is no frame, and so no body. */
+/* An empty body has no frame, so the message arrives without a body. */
 static struct envelope *
 seal(struct view peer, const struct message *message, struct body *take_body)
 {

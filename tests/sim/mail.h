@@ -2,11 +2,11 @@
 #define TESTS_SIM_MAIL_H
 
 /*
- * mail - simulated mailboxes: words of one sender stay in order, those of several mix.
+ * mail - simulated mailboxes. Messages of one sender stay in order. Messages of several senders
+ * mix.
  *
- * A mailbox is there as soon as somebody writes to its name, as with ZeroMQ's
- * inproc: what comes before its actor has opened it waits.  What comes after it
- * was closed is dropped.
+ * As with ZeroMQ's inproc, the first message to a name creates the mailbox. Messages wait until the
+ * actor opens the mailbox. A closed mailbox drops messages.
  */
 
 #include "tests/sim/random.h"
@@ -23,21 +23,21 @@ struct sim_delay {
 };
 
 void sim_mail_use(struct random *, struct sim_delay);
-void sim_mail_hurry(void); /* what is posted from now on is never late */
+void sim_mail_hurry(void); /* new messages are never late */
 
-/* Of the actor with this name that is, or will be, the latest of its successors. */
+/* The mailbox of the latest actor with this name. The actor may start later. */
 struct sim_mailbox *sim_mailbox(const char *name);
-bool sim_mailbox_open(struct sim_mailbox *); /* false: it has been, and is not closed */
+bool sim_mailbox_open(struct sim_mailbox *); /* false: already open */
 void sim_mailbox_close(struct sim_mailbox *);
 
-/* False: it is closed, or the message is too long.  Takes the body. */
+/* False: the mailbox is closed, or the message is too long. Takes the body. */
 bool sim_post(struct sim_mailbox *, struct view from, bool is_stranger, const struct message *,
     struct body *take_body);
 uint64_t sim_mail_due_ns(const struct sim_mailbox *); /* the next to arrive; UINT64_MAX: none */
-/* One that has arrived, of a sender by chance; or NULL. */
+/* Take an arrived message from a random sender; or NULL. */
 struct envelope *sim_mail_take(struct sim_mailbox *);
-/* Who said it has ended: all of it has arrived. */
+/* The sender has ended: its messages arrive now. */
 void sim_mail_arrive(const char *from);
-size_t sim_mail_most(void); /* the longest that any mailbox was */
+size_t sim_mail_most(void); /* the maximum length of any mailbox so far */
 
 #endif

@@ -1,16 +1,16 @@
 /*
  * knarr-sim - the whole server in simulated worlds (docs/SIMULATION.md).
  *
- *     knarr-sim --seed N [--scenario S] [--trace]    one world; if it fails, it is shrunk
- *               [--chance N] [--deeds LIST]          as a shrunk one is told
- *               [--chances N]                        in so many orders, until one fails
- *     knarr-sim --seeds N [--from N] [--all]         so many, until one fails, or all of them
- *               [--unshrunk]                         it is told as it is
- *     knarr-sim --seconds N [--from N]               as many as come, and at least as many as
- *               [--seeds N]                          that; from a new one if none is given
- *     knarr-sim --file FILE                          those that are in it, one a line
+ *     knarr-sim --seed N [--scenario S] [--trace]    one world; shrink a failure
+ *               [--chance N] [--deeds LIST]          repeat a shrunk failure
+ *               [--chances N]                        in N orders, until a failure
+ *     knarr-sim --seeds N [--from N] [--all]         N worlds, until a failure or --all
+ *               [--unshrunk]                         report a failure without shrinking
+ *     knarr-sim --seconds N [--from N]               for N seconds, and at least --seeds
+ *               [--seeds N]                          worlds; by default from a new seed
+ *     knarr-sim --file FILE                          the worlds in FILE, one per line
  *
- * Exit status: 0 all promises were kept, 1 one was broken, 2 usage.
+ * Exit status: 0 all promises were kept, 1 a promise was broken, 2 usage.
  */
 
 #include "tests/sim/arena.h"
@@ -140,7 +140,7 @@ run_many(struct options *options, struct tally *tally)
     }
 }
 
-/* "3,17,20": all others are left out. */
+/* Keep only the deeds in a list like "3,17,20". */
 static void
 keep_only(struct trial *trial, const char *list)
 {
@@ -233,7 +233,7 @@ main(int argc, char **argv)
         printf("%u lives, %" PRIu64 " turns, at rest after %" PRIu64
                " ms, %zu messages waited at most\n",
             world->lives, world->turns, world->rest_ms, world->mail_most);
-    printf("sum %016" PRIx64 "\n", tally.sum); /* of all that was said, and when */
+    printf("sum %016" PRIx64 "\n", tally.sum); /* of all messages and their times */
     printf("%" PRIu64 " worlds, %" PRIu64 " broken; %.2f simulated hours in %ld s\n", tally.runs,
         tally.failures, tally.simulated_s / 3600, (long) (time(NULL) - began));
     return tally.failures > 0;

@@ -10,7 +10,7 @@
 
 enum {
     NEAR_NS = 20000,
-    AGAIN_NS = 100000000, /* a lost connection is made anew */
+    AGAIN_NS = 100000000, /* the delay before reconnecting */
 };
 
 static struct wire *wires;
@@ -25,7 +25,7 @@ packet_free(struct packet *packet)
     free(packet);
 }
 
-/* Those that are still on their way, or all. */
+/* Drop the packets that are due at or after `from_ns`. */
 static void
 drop_packets(struct wire *wire, int end, uint64_t from_ns)
 {
@@ -54,7 +54,7 @@ arrival_ns(const struct wire *wire, int end)
     return due_ns > wire->last_ns[end] ? due_ns : wire->last_ns[end];
 }
 
-/* In front of a header there may be where it is to go. */
+/* A frame with the destination may precede the header. */
 static void
 trace(const struct wire *wire, int end, const struct packet *packet)
 {
@@ -78,7 +78,7 @@ wire_post(struct wire *wire, int end, struct packet *packet)
 {
     trace(wire, end, packet);
     if (wire->ends_ns != UINT64_MAX || (!wire->end[end] && !*wire->endpoint)) {
-        packet_free(packet); /* nobody is there, and nobody says so */
+        packet_free(packet); /* no receiver, and no error for the sender */
         return;
     }
     packet->peer = wire->peer;
@@ -145,7 +145,7 @@ sim_far_cut(unsigned site)
     }
 }
 
-/* What it said is on its way, and the other end hears behind it that nobody is there. */
+/* Sent packets still arrive. Afterwards, the other end learns that the socket is gone. */
 void
 wires_leave(const struct sim_socket *socket, bool is_told)
 {

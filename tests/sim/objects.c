@@ -119,7 +119,7 @@ mode_of(const struct object *object)
 struct walk {
     struct snapshot *snapshot;
     unsigned place;
-    struct view known; /* how a key begins, up to a slash: those directories were seen */
+    struct view known; /* a key prefix up to a slash, whose directories were seen */
 };
 
 static bool
@@ -129,7 +129,7 @@ is_known(const struct walk *walk, struct view directory)
         memcmp(directory.at, walk->known.at, directory.length) == 0;
 }
 
-/* False if it is the server's own business; or if there is a file, which hides what is below. */
+/* False if the directory is internal to the server, or if a file hides the directory. */
 static bool
 see_directory(struct walk *walk, const struct object *object, struct view directory)
 {
@@ -151,7 +151,7 @@ see_directory(struct walk *walk, const struct object *object, struct view direct
     return is_seen;
 }
 
-/* All that it is in, from the top. */
+/* Visit the object's parent directories, from the top. */
 static bool
 see_directories(struct walk *walk, const struct object *object)
 {

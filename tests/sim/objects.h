@@ -2,8 +2,8 @@
 #define TESTS_SIM_OBJECTS_H
 
 /*
- * objects - what the buckets of object stores have, each of one backup.  It outlives the server,
- * whatever happens to that.
+ * objects - the content of simulated buckets. Each bucket belongs to one backup, and survives any
+ * end of the server.
  *
  *     "copy/default/resources/a"    x-amz-meta-mode: 33188
  */
@@ -13,19 +13,19 @@
 
 #include <stdint.h>
 
-#define OBJECTS_PREFIX "copy" /* of the keys that a backup has */
+#define OBJECTS_PREFIX "copy" /* of a backup's keys */
 
 enum { LABELS_MAX = 12, TAG_BYTES = 48 };
 
-/* A header that it was put with, and comes with. */
+/* A header that is stored and returned with an object. */
 struct label {
     const char *name, *value;
 };
 
 struct object {
-    struct object *prev, *next; /* in the order of their keys */
+    struct object *prev, *next; /* sorted by key */
     const char *key;
-    struct view content; /* nobody writes to it */
+    struct view content; /* read-only */
     char tag[TAG_BYTES];
     struct label labels[LABELS_MAX];
     size_t label_count;
@@ -35,17 +35,17 @@ struct object {
 void objects_new(void);
 struct object *objects_first(unsigned place);
 struct object *objects_find(unsigned place, const char *key); /* or NULL */
-/* One with this key and nothing else, in place of any other. */
+/* Create an empty object. Replaces any object with this key. */
 struct object *objects_make(unsigned place, const char *key);
 void objects_remove(unsigned place, const char *key);
 void object_label(struct object *, const char *name, const char *value);
 const char *object_value(const struct object *, const char *label); /* or NULL */
 
-/* Those in parts that are not there yet (service_uploads.c). */
+/* The unfinished multipart uploads (service_uploads.c). */
 struct upload;
 struct upload **objects_uploads(unsigned place);
 
-/* As sim_disk_snapshot() and sim_disk_read() of a backup on a disk. */
+/* Like sim_disk_snapshot() and sim_disk_read() for a backup on a disk. */
 void objects_snapshot(struct snapshot *, unsigned place);
 bool objects_read(unsigned place, const char *path, struct bytes *content);
 

@@ -16,19 +16,19 @@
 
 enum {
     MS_NS = 1000000,
-    REST_MS = 30000, /* all is done by then, or at least something more */
-    TRIED_MS = 5000, /* and all has been tried */
+    REST_MS = 30000, /* backups must finish or make progress in this time */
+    TRIED_MS = 5000, /* every pending path has been tried after this time */
     OPENED_MS = 1500,
     LEFT_MS = 20000,
-    VISIT_MS = 600000, /* for clients to read everything */
+    VISIT_MS = 600000, /* for clients to read every file */
     ARRANGE_ID = 2,
     PRUNE_ID = 3,
 };
 
-static enum { AWAITING, ARRANGING, VISITING } task; /* VISITING: all backups have everything */
-static uint64_t since_ns;                           /* it began */
-static uint64_t least_pending, moved_ns; /* when backups lacked less than ever since then */
-static uint64_t opened_ns; /* all places that nothing is wrong with are open by then */
+static enum { AWAITING, ARRANGING, VISITING } task; /* VISITING: the backups are complete */
+static uint64_t since_ns;                           /* the start of the task */
+static uint64_t least_pending, moved_ns; /* the fewest pending paths since then, and when */
+static uint64_t opened_ns;               /* every healthy place is open by then */
 static bool is_arranged;
 
 void
@@ -84,13 +84,13 @@ operator_look(void)
 static void
 end_at_rest(void)
 {
-    world->is_at_rest = !world->has_other_conf; /* else it is to start with that */
+    world->is_at_rest = !world->has_other_conf; /* or restart with the new configuration */
     world->has_other_conf = false;
     world_see_caches();
     sim_signal(SIGTERM);
 }
 
-/* What is larger than all that fits in memory comes never. */
+/* A file that is larger than the whole memory backup never arrives. */
 static bool
 lacks_only_large(const struct message_lag *lag, uint64_t waited_ms)
 {
@@ -98,7 +98,7 @@ lacks_only_large(const struct message_lag *lag, uint64_t waited_ms)
         lag->pending == lag->dead && waited_ms > TRIED_MS;
 }
 
-/* For how long nothing has changed for the better. */
+/* The time since the last progress. */
 static uint64_t
 stuck_ms(struct view lags)
 {
@@ -114,8 +114,8 @@ stuck_ms(struct view lags)
 }
 
 /*
- * A store that could not open its place tries that again each second, and only then does what its log
- * says that it has acknowledged.
+ * A store that could not open its place retries every second. Only after opening does the store
+ * apply the acknowledged changes from its log.
  */
 static bool
 may_be_closed(void)
@@ -123,7 +123,7 @@ may_be_closed(void)
     return sim_now_ns() < opened_ns;
 }
 
-/* True if the backup lacks nothing. */
+/* True if the backup is complete. */
 static bool
 hear_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
@@ -145,7 +145,7 @@ hear_lag(const struct message_lag *lag, uint64_t waited_ms)
     return is_at_rest;
 }
 
-/* Some more at rest, which no later write covers. */
+/* Add more rot at rest, which no later write covers. */
 static void
 mend_rot(void)
 {
@@ -157,8 +157,8 @@ mend_rot(void)
 }
 
 /*
- * Writes whose clients have left may still be on their way to an object store, one after the other: so
- * nothing new has to come for as long as one of them may take.
+ * Writes of clients that left may still be in transit to an object store, one after the other. So
+ * wait until no new change has arrived for the maximum duration of one write.
  */
 static bool
 may_come(struct view lags)
@@ -176,7 +176,7 @@ may_come(struct view lags)
         sim_now_ns() - quiet_ns < LEFT_MS * (uint64_t) MS_NS;
 }
 
-/* The old root key goes, and the server may be killed right after. */
+/* Delete the old root key. The server may be killed directly afterwards. */
 static void
 check_arranged(void)
 {
@@ -189,8 +189,8 @@ check_arranged(void)
 }
 
 /*
- * A backup that was away does not hear what was removed meanwhile, so some files are held there.  The
- * operator removes them: then it has to be equal to the primary.
+ * A backup that was away misses the removals of that time, so the backup has held files. The
+ * operator removes these files. Then the backup must equal the primary.
  */
 static bool
 prune(const struct message_lag *lag)
@@ -204,7 +204,7 @@ prune(const struct message_lag *lag)
     sim_say(view_of("op"),
         &(struct message){ .tag = PRUNE, .prune = { .id = PRUNE_ID, .backup = lag->backup } },
         NULL);
-    least_pending = UINT64_MAX; /* the backup has something to do again */
+    least_pending = UINT64_MAX; /* the backup has new work */
     return true;
 }
 
@@ -246,11 +246,11 @@ hear_status(struct envelope *envelope)
         end_at_rest();
 }
 
-/* Once, in the middle of it: the next life goes on with that. */
+/* Kill the server once during the migration. The next life continues the migration. */
 static void
 may_kill(void)
 {
-    struct random ahead = world->random; /* so worlds where it does not come stay as they are */
+    struct random ahead = world->random; /* a copy: worlds without the kill stay unchanged */
 
     if (!world->has_old_key || world->is_interrupted || !random_chance(&ahead, 50))
         return;

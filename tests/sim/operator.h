@@ -2,9 +2,9 @@
 #define TESTS_SIM_OPERATOR_H
 
 /*
- * operator - whoever looks after the server when all deeds are done, until it may stop for good.
+ * operator - manages the server after the last deed, until the final stop.
  *
- *     faults end ──▶ how are the backups? ──they lack nothing──▶ visit ──▶ stop
+ *     faults end ──▶ check the backups ──backups are complete──▶ visit ──▶ stop
  *                          ▲   │ but policies or backups have changed
  *                          └── plan --apply
  */
@@ -12,7 +12,7 @@
 struct envelope;
 
 void operator_begin(void);
-void operator_look(void); /* again and again, from then on */
+void operator_look(void); /* call repeatedly after operator_begin */
 void operator_hear(struct envelope *);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Files of worlds are small, and some are to go to object stores in parts, or on to a worker where they
- * were.  So that is done with smaller ones than a configuration, or the link, would have: the linker leads
- * all who call conf_load() and link_resumes() here.
+ * Files in worlds are small, but must still test multipart uploads and resumed transfers to
+ * workers. So worlds use smaller sizes than a configuration or the link allows. The linker
+ * redirects calls of conf_load() and link_resumes() to this file.
  */
 #include "conf/conf.h"
 #include "tests/sim/world.h"

@@ -1,5 +1,5 @@
 /*
- * In place of the thread that looks at a place (cli/knarrd/patience.c).
+ * Replaces the thread that inspects a place (cli/knarrd/patience.c).
  */
 
 #include "cli/knarrd/patience.h"
@@ -15,8 +15,8 @@ enum { MS_NS = 1000000 };
 
 struct look {
     const struct backend_kind *kind;
-    struct backend_args args;    /* with strings of its own */
-    const struct marker *wanted; /* NULL: it only looks */
+    struct backend_args args;    /* owns its strings */
+    const struct marker *wanted; /* NULL: only inspect */
     bool has_ended, is_given_up;
     struct place place;
     enum outcome outcome;
@@ -34,7 +34,7 @@ look(void *arg)
     self->has_ended = true;
 }
 
-/* Others go on meanwhile.  Nobody frees it: the thread may be in the middle of it for ever. */
+/* Actors continue meanwhile. The result is never freed, because the thread may never finish. */
 static struct look *
 look_beside(const struct look *given, uint64_t patience_ns)
 {

@@ -2,18 +2,18 @@
 #define TESTS_SIM_PIECES_H
 
 /*
- * pieces - what clients write and read, in as many messages as that takes.
+ * pieces - writes and reads of clients, split into as many messages as necessary.
  */
 
 #include "base/bytes.h"
 #include "transport/message.h"
 
-/* A WRITE with the first of `size` bytes, and DATA with the others. */
+/* Send a WRITE with the first of `size` bytes, and DATA messages with the rest. */
 void pieces_write(struct view peer, const struct message *write, uint64_t size);
 
-/* The first bytes of a file; `path` is below viking://resources/. */
+/* Request the first bytes of a file. `path` is below viking://resources/. */
 void pieces_read(struct view peer, uint64_t id, const char *path);
-/* Adds what came to `got`.  False: there is more, and it was asked for. */
+/* Append the received bytes to `got`. False: more bytes remain, and were requested. */
 bool pieces_hear(struct view peer, const char *path, struct envelope *, struct bytes *got);
 
 #endif

@@ -22,12 +22,12 @@ enum { FORKS = false };
 #endif
 
 enum {
-    HEAP_BYTES = 256 << 20, /* of addresses; as much as all servers need is kept as memory */
+    HEAP_BYTES = 256 << 20, /* address space; the pages that servers use stay allocated */
     REGIONS_MAX = 256,
     SIGNAL_STACK_BYTES = 64 << 10,
 };
 
-/* What is writable and this process's alone, but for its stack and its heap. */
+/* The private writable memory of this process, except the stack and the heap. */
 static struct region {
     char *at;
     size_t bytes;
@@ -78,7 +78,7 @@ find_regions(void)
     fclose(maps);
 }
 
-/* Only the end of the heap is free for sure. */
+/* Only the end of the heap is certainly free. */
 static size_t
 heap_used(void)
 {
@@ -110,9 +110,9 @@ restore(size_t heap_bytes)
     memcpy(heap, from, heap_bytes);
 }
 
-/* ---- how it ends ------------------------------------------------------------------------------ */
+/* ---- ending ---------------------------------------------------------------------------------- */
 
-/* In the middle of whatever it does. */
+/* End the simulated process at any point. */
 static noreturn void
 end(int status)
 {
@@ -125,10 +125,10 @@ on_signal(int number)
 {
     if (is_inside)
         end(W_EXITCODE(0, number));
-    signal(number, SIG_DFL); /* and it comes again */
+    signal(number, SIG_DFL); /* the signal then occurs again */
 }
 
-/* In place of libc's. */
+/* Replaces libc's function. */
 void
 _exit(int status)
 {
@@ -151,7 +151,7 @@ catch_signals(void)
         sigaction(numbers[i], &action, NULL);
 }
 
-/* Signals that nobody has heard, and what is open. */
+/* Drop pending signals, and close open descriptors. */
 static void
 drop_rest(int first_fd, const sigset_t *mask)
 {
@@ -166,7 +166,7 @@ drop_rest(int first_fd, const sigset_t *mask)
     close_range((unsigned) first_fd, ~0U, 0);
 }
 
-/* ---- the whole ---------------------------------------------------------------------------------- */
+/* ---- running --------------------------------------------------------------------------------- */
 
 void
 process_open(void)
@@ -175,7 +175,7 @@ process_open(void)
 
     if (FORKS)
         return;
-    /* All of the heap is malloc's from now on, and it asks for no more and gives none back. */
+    /* From now on, malloc owns the whole heap, and neither grows nor shrinks the heap. */
     mallopt(M_MMAP_MAX, 0);
     mallopt(M_TRIM_THRESHOLD, 2 * HEAP_BYTES);
     all = malloc(HEAP_BYTES);

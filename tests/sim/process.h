@@ -2,18 +2,16 @@
 #define TESTS_SIM_PROCESS_H
 
 /*
- * process - each life of the server is a process: when it ends, however it does,
- * nothing of it is left but what is in the arena.
+ * process - each life of the server is a process. Only the arena survives the end of the process.
  *
- * Most of a short process's time is page faults.  So there is no real one: this
- * process's memory is copied, is the server's, and is put back when that ends with
- * _exit() or a signal.  Sanitizers have memory of their own that must not be put
- * back; with them it is a real fork().
+ * A short process spends most of its time in page faults. So the process is emulated: the simulator
+ * saves its memory, runs the server, and restores the memory after _exit() or a signal. The memory
+ * of sanitizers must not be restored, so sanitized builds use a real fork().
  */
 
-void process_open(void); /* once, before anything is allocated */
+void process_open(void); /* once, before any allocation */
 
-/* What waitpid() says of one that does this, and ends. */
+/* Run `life` as a process until the end. Returns the status, like waitpid(). */
 int process_run(void (*life)(void));
 
 #endif

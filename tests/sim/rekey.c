@@ -11,7 +11,7 @@
 #include <signal.h>
 #include <string.h>
 
-/* The power may fail in the middle of it. */
+/* The power may fail during the rotation. */
 void
 rekey_begin(bool restarts)
 {
@@ -44,7 +44,7 @@ remove_old(void)
     sim_disk_at_change = at_change;
 }
 
-/* What a backup has that is not configured now, nobody can open any more. */
+/* The files of a backup that is not configured now can never be decrypted again. */
 void
 rekey_end(void)
 {

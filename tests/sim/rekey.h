@@ -2,17 +2,17 @@
 #define TESTS_SIM_REKEY_H
 
 /*
- * rekey - operators who replace the root key, as docs/OPERATIONS.md has it.
+ * rekey - operators replace the root key, as docs/OPERATIONS.md describes.
  *
- *     key rotate ──▶ a start ──▶ plan --apply ──▶ key audit ──▶ the old one goes ──▶ a start
+ *     key rotate ──▶ a start ──▶ plan --apply ──▶ key audit ──▶ delete the old key ──▶ a start
  */
 
 #include <stdbool.h>
 
-/* While the server runs, which follows with its next start: at once, or whenever that comes. */
+/* Rotate while the server runs. The server uses the new key after the next start, now or later. */
 void rekey_begin(bool restarts);
 
-/* Complains if a file needs the old one; then that is gone. */
+/* Complain if a file needs the old key. Then delete the old key. */
 void rekey_end(void);
 
 #endif

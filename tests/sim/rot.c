@@ -16,7 +16,7 @@
 
 /* ---- damage ---------------------------------------------------------------------------- */
 
-/* Policies may have those that end in SCRIPT_EXCLUDED on backups alone. */
+/* Policies may keep files that end in SCRIPT_EXCLUDED only on backups. */
 static bool
 may_rot(const struct found *found)
 {
@@ -44,7 +44,7 @@ pick_file(unsigned backup, uint64_t chance)
     return picked;
 }
 
-/* The time of the file stays what it was. */
+/* The file's time does not change. */
 static void
 change_bytes(const char *path, bool is_cut)
 {
@@ -100,9 +100,11 @@ rot_strike(unsigned backup, uint64_t chance)
     free(path);
 }
 
-/* ---- what operators see -------------------------------------------------------------------- */
+/* ---- detection and repair ------------------------------------------------------------------ */
 
-/* `plan --apply` mends what a list shows; other bytes, or a seal that is broken, it does not see. */
+/*
+ * `plan --apply` repairs differences in a listing, but misses changed bytes and broken encryption.
+ */
 static bool
 is_to_go(const json_t *path)
 {
@@ -145,7 +147,7 @@ rot_remove(void)
         const char *name = json_string_value(json_object_get(backup, "name"));
         const json_t *paths = json_object_get(backup, "paths");
 
-        for (size_t j = json_array_size(paths); j > 0; j--) { /* what is below comes behind */
+        for (size_t j = json_array_size(paths); j > 0; j--) { /* children follow their parent */
             const json_t *path = json_array_get(paths, j - 1);
 
             if (is_to_go(path))
@@ -166,7 +168,7 @@ rot_check(void)
         const char *name = json_string_value(json_object_get(backup, "name"));
 
         if (settings_forget(&world->settings, (unsigned) (name[1] - '0')))
-            continue; /* only its server knows what it has */
+            continue; /* only the server knows the content */
         if (json_array_size(json_object_get(backup, "paths")) > 0 ||
             json_is_string(json_object_get(backup, "not_compared"))) {
             char *text = json_dumps(backup, 0);

@@ -2,21 +2,21 @@
 #define TESTS_SIM_ROT_H
 
 /*
- * rot - a backup's disk that has said "synced", and holds something else later.
+ * rot - data on a backup's disk changes after a successful sync.
  *
- * It strikes the files of clients, and not those that are on backups alone: of these nobody has
- * another copy.  Operators find it as they would anywhere: `knarr verify --content` names it.
+ * Rot strikes the files of clients, except files that exist only on backups and so have no other
+ * copy. Operators find rot in the usual way, with `knarr verify --content`.
  */
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* One file has other bytes under the same time, is shorter, has another name, or is gone. */
+/* One file gets other bytes with the same time, a shorter size or another name, or disappears. */
 void rot_strike(unsigned backup, uint64_t chance);
 
-/* What has other bytes, or is not to be there, is removed; `plan --apply` does the rest. */
+/* Remove changed and unexpected files. `plan --apply` does the rest. */
 void rot_remove(void);
-/* Complains if `verify` names anything. */
+/* Complain if `verify` reports a difference. */
 void rot_check(void);
 
 #endif

@@ -11,7 +11,7 @@ enum { DEEDS_LEAST = 20, DEEDS_MOST = 260 };
 #define CONF BIT(DEED_CONF)
 #define OPERATIONS (BIT(DEED_RULES) | BIT(DEED_PLACES) | BIT(DEED_ARRANGE) | BIT(DEED_KEY))
 
-/* What may happen at all, in the usual share of the worlds. */
+/* Every kind of event, in the usual share of the worlds. */
 #define ANYTHING                                                                       \
     .faults = ~0U, .has_stores = true, .buckets_per_mille = 40, .slips_per_mille = 50, \
     .workers_per_mille = 200
@@ -41,7 +41,7 @@ scenario_find(const char *name)
     return NULL;
 }
 
-/* By chance some of those that the scenario allows. */
+/* Choose a random subset of the scenario's faults. */
 static unsigned
 choose_faults(struct random *random, const struct scenario *scenario)
 {
@@ -78,7 +78,7 @@ write_fault(struct deed *deed, struct random *random, const struct settings *set
         break;
     case DEED_TURN: deed->amount = PICK(random, 1, 1000, 3600001, 86400000, 315360000001); break;
     case DEED_CONF: deed->amount = random_next(random); break;
-    /* Of the primary's changes all or none: what fails in the middle leaves its directories. */
+    /* All or none of the primary's changes fail: a half-done change leaves its directories. */
     case DEED_DENY: deed->amount = 1000; break;
     case DEED_SLOW: deed->amount = PICK(random, 100000, 5000000, 100000000); break;
     default: deed->amount = PICK(random, 5, 50, 300, 1000); break;
@@ -87,7 +87,7 @@ write_fault(struct deed *deed, struct random *random, const struct settings *set
         deed->amount = 1000;
 }
 
-/* Some files are of a kind that policies know. */
+/* Some files get the extension that policies match. */
 static void
 add_extension(char path[PLAN_PATH_BYTES])
 {
@@ -97,7 +97,7 @@ add_extension(char path[PLAN_PATH_BYTES])
         strcat(path, SCRIPT_EXCLUDED);
 }
 
-/* A world without most kinds of changes has more of what the others do to each other. */
+/* With fewer kinds of changes, the remaining kinds interact more often. */
 static unsigned
 choose_changes(struct random *random)
 {
@@ -109,7 +109,7 @@ choose_changes(struct random *random)
     return chosen;
 }
 
-/* In some worlds a file gets another name as soon as it is written: so logs are rotated. */
+/* In some worlds, a file is renamed directly after a write, as in log rotation. */
 static void
 add_rotations(struct script *self, uint64_t seed, struct plan *plan)
 {
@@ -133,7 +133,7 @@ add_rotations(struct script *self, uint64_t seed, struct plan *plan)
     }
 }
 
-/* In so many worlds where it may happen. */
+/* The share of the eligible worlds that get this kind of deed. */
 static uint64_t
 worlds_per_mille(const struct scenario *scenario, unsigned kind)
 {
@@ -143,8 +143,8 @@ worlds_per_mille(const struct scenario *scenario, unsigned kind)
 }
 
 /*
- * What operators do in some worlds, in place of other deeds.  Each kind has random
- * numbers of its own, so that another one leaves worlds without it as they were.
+ * In some worlds, actions of operators replace other deeds. Each kind has its own random stream. So
+ * a new kind does not change the worlds without this kind.
  */
 static void
 add_operations(struct script *self, uint64_t seed, const struct scenario *scenario)
@@ -170,7 +170,7 @@ add_operations(struct script *self, uint64_t seed, const struct scenario *scenar
     }
 }
 
-/* Around those where something changes: pieces, blocks, parts, seals. */
+/* Pick a size near a threshold of pieces, blocks, parts or encryption. */
 static uint64_t
 pick_large(struct random *random)
 {
@@ -202,7 +202,7 @@ add_large(struct script *self, uint64_t seed)
     }
 }
 
-/* In some worlds the server dies while it begins to follow another configuration. */
+/* In some worlds, the server is killed at the start of a reload. */
 static void
 add_interruptions(struct script *self, uint64_t seed, const struct scenario *scenario)
 {
@@ -243,7 +243,7 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     changes = choose_changes(&random);
     faults = choose_faults(&random, scenario);
     if (self->settings.redirects)
-        faults &= ~CONF; /* who is taken out takes along what it keeps */
+        faults &= ~CONF; /* removing a backup would lose its redirected files */
     fault_per_mille = PICK(&random, 10, 30, 60, 120);
     read_per_mille = PICK(&random, 0, 100, 300);
     hurry = PICK(&random, 1, 5, 100);
@@ -277,7 +277,7 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     add_interruptions(self, seed, scenario);
 }
 
-/* ---- for people ------------------------------------------------------------------------- */
+/* ---- printing --------------------------------------------------------------------------- */
 
 void
 script_print_deed(const struct deed *deed, FILE *out)

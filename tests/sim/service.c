@@ -14,7 +14,7 @@
 
 enum { SKEW_MAX_S = 900 };
 
-/* ---- conditions ------------------------------------------------------------------------------- */
+/* ---- conditions ------------------------------------------------------------------------------ */
 
 /* With or without quotes. */
 static bool
@@ -45,7 +45,7 @@ service_refuses(const struct asked *asked, struct answer *answer)
     return true;
 }
 
-/* ---- one object --------------------------------------------------------------------------------- */
+/* ---- one object ------------------------------------------------------------------------------ */
 
 void
 service_label(struct object *object, const struct asked *asked)
@@ -95,7 +95,7 @@ put(const struct asked *asked, struct answer *answer)
     answer_field(answer, "ETag", "\"%s\"", object->tag);
 }
 
-/* "/b1/copy/a", encoded as in a URL: we have no other characters. */
+/* The source is like "/b1/copy/a". Our keys have no characters that a URL escapes. */
 const struct object *
 service_source(const struct asked *asked, struct answer *answer)
 {
@@ -190,7 +190,7 @@ delete_one(const struct asked *asked, struct answer *answer)
     answer->status = 204;
 }
 
-/* ---- the bucket --------------------------------------------------------------------------------- */
+/* ---- the bucket ------------------------------------------------------------------------------ */
 
 static void
 on_doomed(void *context, const char *path, char *text)
@@ -220,9 +220,9 @@ answer_of_bucket(const struct asked *asked, struct answer *answer)
         service_list(asked, answer);
 }
 
-/* ---- the whole ------------------------------------------------------------------------------------ */
+/* ---- requests -------------------------------------------------------------------------------- */
 
-/* Before its clock, which is right, whatever ours says. */
+/* The age by the service's clock, which is always correct. */
 static int64_t
 age_s(const struct asked *asked, const char *signed_at)
 {

@@ -2,31 +2,31 @@
 #define TESTS_SIM_SERVICE_H
 
 /*
- * service - what object stores answer, as S3 does for all that our backend asks of it.
+ * service - a simulated object store that answers our backend's requests like S3.
  *
  *     PUT /b1/copy/a    If-Match: ...    ──▶ 200    ETag: "..."
  *
- * What was asked in which order, and who gets the answer, is http.c's.
+ * http.c decides the order of requests, and delivers the answers.
  */
 
 #include "backends/s3/request/http.h"
 #include "tests/sim/objects.h"
 
-/* With memory of its own: who asked may have gone. */
+/* A request. Owns its memory, because the sender may be gone. */
 struct asked {
     enum http_method method;
     unsigned place;
-    char *key;      /* NULL: the bucket is meant */
-    char *query;    /* as it came */
-    char **headers; /* "name: value", and NULL behind the last */
+    char *key;      /* NULL: a request for the bucket */
+    char *query;    /* as received */
+    char **headers; /* "name: value"; ends with NULL */
     struct bytes body;
-    uint64_t came_ns; /* since the epoch: then the service looks who asks */
+    uint64_t came_ns; /* since the epoch: the time of authentication */
 };
 
 enum { ANSWER_FIELDS_MAX = LABELS_MAX + 8 };
 
 struct answer {
-    int status; /* 0: there is none yet */
+    int status; /* 0: no answer yet */
     struct field {
         char *name, *value;
     } fields[ANSWER_FIELDS_MAX];
@@ -37,8 +37,7 @@ struct answer {
 void asked_read(struct asked *, const struct http_call *);
 void asked_free(struct asked *);
 const char *asked_header(const struct asked *, const char *name);
-char *asked_value(const struct asked *,
-    const char *name); /* of the query; NULL: it has none; free it */
+char *asked_value(const struct asked *, const char *name); /* of the query; free it; or NULL */
 bool asked_has(const struct asked *, const char *name);
 
 void answer_field(struct answer *, const char *name, const char *format, ...)
@@ -52,17 +51,17 @@ void service_answer(const struct asked *, struct answer *);
 /* service_list.c */
 void service_list(const struct asked *, struct answer *);
 
-/* service_uploads.c: of an object in parts; and of those that are not there yet */
+/* service_uploads.c: multipart uploads, and the list of unfinished uploads */
 void service_uploads(const struct asked *, struct answer *);
 void service_list_uploads(const struct asked *, struct answer *);
 
-/* What the files of the service share. */
-bool service_refuses(const struct asked *, struct answer *); /* what is there is not what it says */
-struct view service_keep(struct view content);               /* a copy that stays */
+/* Shared by the files of the service. */
+bool service_refuses(const struct asked *, struct answer *); /* a condition of the request fails */
+struct view service_keep(struct view content);               /* a permanent copy */
 void service_label(struct object *, const struct asked *);
-/* What is to be copied; NULL, and it is refused, if that is not there, or is another one. */
+/* The source of a copy. If the source is missing or differs, refuse the request and return NULL. */
 const struct object *service_source(const struct asked *, struct answer *);
-/* "bytes=0-99" of the content; false if it has none of them. */
+/* Apply a range like "bytes=0-99". False if the content has no byte in the range. */
 bool range_take(const char *range, struct view *content);
 
 /* "Fri, 24 May 2013 00:00:00 GMT", and "2013-05-24T00:00:00.000Z" in listings. */

@@ -1,10 +1,10 @@
 /*
- * What is in a bucket, page by page, in the order of keys.
+ * Lists a bucket in pages, sorted by key.
  *
- *     prefix=a/  delimiter=/    ──▶  a/  a/b  a/c      and of all that begins with "a/d/" only that
+ *     prefix=a/  delimiter=/    ──▶  a/  a/b  a/c      and only "a/d/" for the keys below a/d/
  *
- * Where a page ends, the next one begins behind a token, which is the last name in it.  Names
- * here have no characters that XML or a URL would have to escape.
+ * The next page starts after a token, which is the last name of the previous page. Names have no
+ * characters that need escapes in XML or URLs.
  */
 #include "tests/sim/service.h"
 #include "tests/sim/world.h"
@@ -14,17 +14,17 @@
 
 enum { BLANK_PER_MILLE = 100 };
 
-#define BEGINNING " " /* no key comes before it */
+#define BEGINNING " " /* sorts before every key */
 
 struct page {
     const char *prefix, *delimiter, *after;
     uint64_t room;
-    char *last; /* name in it */
+    char *last; /* the last name in the page */
     bool has_more;
     struct bytes contents, prefixes;
 };
 
-/* How it is listed: as itself, or as what it has in common with others. */
+/* The listed name: the object's key, or a common prefix. */
 static char *
 name_of(const struct page *page, const struct object *object)
 {
@@ -41,7 +41,7 @@ add_text(struct bytes *bytes, char *take_text)
     free(take_text);
 }
 
-/* Also the marker of a directory that others are in is told by what they have in common. */
+/* The marker of a subdirectory is also listed as a common prefix. */
 static void
 add(struct page *page, const struct object *object, const char *name)
 {
@@ -61,7 +61,7 @@ add(struct page *page, const struct object *object, const char *name)
             name, date, object->tag, object->content.length));
 }
 
-/* True if it belongs to a page behind this one. */
+/* True if the object belongs to a later page. */
 static bool
 visit(struct page *page, const struct object *object)
 {
@@ -98,7 +98,7 @@ tell(const struct page *page, struct answer *answer)
     answer_text(answer, "</ListBucketResult>");
 }
 
-/* Some services have pages with nothing in them, and more behind. */
+/* Some services return empty pages before the last page. */
 static uint64_t
 room_of(const char *wanted)
 {

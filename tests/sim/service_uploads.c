@@ -1,7 +1,7 @@
 /*
- * Objects in parts.
+ * Multipart uploads.
  *
- *     POST a?uploads ──▶ id    PUT a?partNumber=1&uploadId=id ...    POST a?uploadId=id ──▶ a is there
+ *     POST a?uploads ──▶ id    PUT a?partNumber=1&uploadId=id ...    POST a?uploadId=id ──▶ done
  */
 #include "backends/s3/request/s3_sign.h"
 #include "backends/s3/request/xml.h"
@@ -18,7 +18,7 @@
 enum { MD5_BYTES = 16 };
 
 struct part {
-    struct part *prev, *next; /* in the order of their numbers */
+    struct part *prev, *next; /* sorted by number */
     unsigned number;
     struct view content;
     char tag[S3_MD5_BYTES];
@@ -27,7 +27,7 @@ struct part {
 struct upload {
     struct upload *prev, *next;
     const char *key, *id;
-    struct object *labelled; /* what it is to be, but for the content */
+    struct object *labelled; /* the future object, without content */
     struct part *parts;
     uint64_t begun_ns;
 };
@@ -65,7 +65,7 @@ begin(const struct asked *asked, struct answer *answer)
         id);
 }
 
-/* ---- parts -------------------------------------------------------------------------------------- */
+/* ---- parts ----------------------------------------------------------------------------------- */
 
 static int
 by_number(const struct part *a, const struct part *b)
@@ -138,9 +138,9 @@ list_parts(const struct upload *upload, const struct asked *asked, struct answer
     answer_text(answer, "<IsTruncated>%s</IsTruncated></ListPartsResult>", part ? "true" : "false");
 }
 
-/* ---- the whole ------------------------------------------------------------------------------------ */
+/* ---- completion ------------------------------------------------------------------------------ */
 
-/* As it comes, from the parts that the request names. */
+/* The object, assembled from the parts that the request names. */
 struct whole {
     const struct upload *upload;
     unsigned number, count;
@@ -240,7 +240,7 @@ service_uploads(const struct asked *asked, struct answer *answer)
     }
 }
 
-/* All that have no end yet, in one page. */
+/* List the unfinished uploads, in one page. */
 void
 service_list_uploads(const struct asked *asked, struct answer *answer)
 {

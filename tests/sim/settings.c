@@ -5,7 +5,7 @@
 
 enum {
     DRIFT_PPM = 100000,
-    PRIMARY_NS = 20000000, /* at most: all wait for it, one after the other */
+    PRIMARY_NS = 20000000, /* at most: requests wait for the primary in sequence */
     MIB = 1 << 20,
 };
 
@@ -44,7 +44,7 @@ count_backups(const struct settings *s)
     return count;
 }
 
-/* Some backup is there, and no more of them are waited for than there are. */
+/* Ensure at least one backup, and no more required acknowledgements than backups. */
 static void
 make_possible(struct settings *s)
 {
@@ -183,7 +183,7 @@ choose_encryption(struct settings *s, uint64_t seed)
         s->plain = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1;
 }
 
-/* Nobody may redirect files to memory. */
+/* Files must not be redirected to memory. */
 static void
 choose_memory(struct settings *s, uint64_t seed)
 {
@@ -239,7 +239,7 @@ choose_stores(struct settings *s, uint64_t seed)
     choose_service(s, &random);
 }
 
-/* Where backups are in buckets, too, it is the same service. */
+/* The primary uses the same service as the backups in buckets. */
 void
 settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, unsigned slips_most)
 {
@@ -257,7 +257,7 @@ settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, u
         s->slips_per_mille = slips_most;
 }
 
-/* Not where the primary is in a bucket: there 8 MiB may be 2,000 parts, copied one after the other. */
+/* Not with the primary in a bucket: 8 MiB may then be 2,000 parts, copied in sequence. */
 void
 settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
 {
@@ -272,7 +272,7 @@ settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
     random_seed(&random, seed, 'R');
     if (!s->far || !s->large_per_mille)
         return;
-    s->resumed_from = PICK(&random, 200000, MIB, 8 * MIB); /* a smaller one goes in one message */
+    s->resumed_from = PICK(&random, 200000, MIB, 8 * MIB); /* a smaller file fits in one message */
     s->far_rate = PICK(&random, 0, MIB, 4 * MIB);
 }
 
@@ -303,7 +303,7 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
     choose_second_workers(s, seed);
 }
 
-/* In a bucket it would wait for answers, and nobody is there yet to bring them. */
+/* Not with the primary in a bucket: OpenViking would wait for answers before any loop runs. */
 void
 settings_choose_guests(struct settings *s, uint64_t seed, uint64_t per_mille)
 {

@@ -2,7 +2,7 @@
 #define TESTS_SIM_SETTINGS_H
 
 /*
- * settings - the configuration of a world's server, and how its surroundings are.
+ * settings - the configuration and the environment of a world's server.
  */
 
 #include "tests/sim/random.h"
@@ -11,97 +11,97 @@
 
 enum { SCRIPT_BACKUPS_FIRST = 3, SCRIPT_BACKUPS_MAX = 4, SCRIPT_CLIENTS_MAX = 8 };
 
-#define SCRIPT_EXCLUDED ".x" /* the files that policies know */
+#define SCRIPT_EXCLUDED ".x" /* the extension that policies match */
 #define SETTINGS_KEY_FILE "/d0/keys/master.key"
 
-/* What may go wrong with a request to an object store. */
+/* The faults of a request to an object store. */
 enum slip {
-    SLIP_BUSY,      /* it says so, and does nothing */
-    SLIP_CONFUSED,  /* it says so, and it may be done */
-    SLIP_UNREACHED, /* nobody is there */
-    SLIP_UNHEARD,   /* it is done, and the answer is lost */
-    SLIP_LATE,      /* likewise, and it is done after that, behind newer ones */
-    SLIP_TWICE,     /* it was sent twice, and one of them is */
+    SLIP_BUSY,      /* the service answers "busy", and does not execute the request */
+    SLIP_CONFUSED,  /* the service answers "busy", but may execute the request */
+    SLIP_UNREACHED, /* the service is unreachable */
+    SLIP_UNHEARD,   /* executed, but the answer is lost */
+    SLIP_LATE,      /* no answer; executed later, after newer requests */
+    SLIP_TWICE,     /* sent twice; one copy is executed late */
     SLIPS
 };
 
-/* "Only if that is there": a service may do as if nobody had said it. */
+/* How a service treats conditional requests. */
 enum conditions { CONDITIONS_HEEDED, CONDITIONS_REFUSED, CONDITIONS_IGNORED };
 
-/* Each seed tries other settings. */
+/* Each seed has different settings. */
 struct settings {
     unsigned backups, clients;
-    unsigned known_backups; /* those that are not configured now come back with what they had */
-    unsigned left_out;      /* a bit for each backup that was taken out for good */
+    unsigned known_backups; /* backups that are not configured now return with their old content */
+    unsigned left_out;      /* a bit for each permanently removed backup */
     bool is_sync, serves_reads, has_ordered_disks;
     unsigned acks;
-    unsigned excludes;   /* a bit for each backup: it gets no files that end in SCRIPT_EXCLUDED */
-    unsigned redirects;  /* likewise: it keeps them instead of the primary; 0: nobody does */
-    bool has_redirected; /* at some time: who is taken out then takes along what it keeps */
-    bool seals;          /* what is stored, but for backups with a bit in `plain` */
+    unsigned excludes;   /* a bit for each backup that gets no files ending in SCRIPT_EXCLUDED */
+    unsigned redirects;  /* likewise: keeps these files instead of the primary; 0: no backup */
+    bool has_redirected; /* at any time: removing a backup would then lose its files */
+    bool seals;          /* encrypt stored files, except on backups with a bit in `plain` */
     unsigned plain;
-    unsigned in_memory;  /* a bit for each backup that is: empty after a start, and filled again */
-    unsigned far;        /* likewise: a worker has it */
-    bool packs;          /* what is said to workers */
-    uint64_t far_ns;     /* how long that takes, about */
-    uint64_t far_rate;   /* bytes a second that it may take; 0: any */
-    unsigned shared;     /* likewise: a second worker waits to take over its directory */
-    unsigned in_buckets; /* likewise: an object store has it */
-    uint64_t answer_ns;  /* of that, about */
-    unsigned slips;      /* a bit for each kind that happens there */
+    unsigned in_memory;  /* a bit for each backup in memory: empty after a start, then refilled */
+    unsigned far;        /* likewise: on a worker */
+    bool packs;          /* compress the traffic to workers */
+    uint64_t far_ns;     /* the approximate delay to workers */
+    uint64_t far_rate;   /* bytes per second to workers; 0: unlimited */
+    unsigned shared;     /* like `far`: a second worker waits to take over the directory */
+    unsigned in_buckets; /* likewise: in an object store */
+    uint64_t answer_ns;  /* the approximate response time of the object store */
+    unsigned slips;      /* a bit for each enabled kind of slip */
     uint64_t slips_per_mille, page_keys, stall_ms, connections;
-    uint64_t part_bytes; /* larger files go there in parts of this size */
+    uint64_t part_bytes; /* larger files are uploaded in parts of this size */
     enum conditions conditions;
     bool deletes_singly, fills_markers;
-    bool fills_lazily;        /* such a one, with what is written from then on */
-    uint64_t cache_bytes;     /* more do not fit there, and what was used least leaves; 0: all do */
-    unsigned large_per_mille; /* of what is written has about 1 MiB and more */
-    uint64_t segments_from;   /* such a file is sealed in parts */
-    uint64_t resumed_from;    /* and goes on where it was when a worker had been lost */
+    bool fills_lazily;        /* backups in memory get only new writes */
+    uint64_t cache_bytes;     /* their capacity; the least used files are evicted; 0: unlimited */
+    unsigned large_per_mille; /* writes of about 1 MiB and more */
+    uint64_t segments_from;   /* from this size on, a file is encrypted in segments */
+    uint64_t resumed_from;    /* from this size on, a transfer resumes after a lost worker */
     uint64_t body_bytes, checkpoint_ms, window_items, in_flight, flush_delay_ms, flush_items,
         breaker_ms, quarantine_ms, quarantine_after, concurrency;
     uint64_t late_per_mille, late_ms, batch_max;
     int64_t drift_ppm; /* of the wall clock */
     bool has_guests;   /* between two lives OpenViking may run */
-    uint64_t fault_ns; /* each call at a disk that has any fault takes so much longer */
+    uint64_t fault_ns; /* the extra time of each call at a disk with any fault */
 };
 
 void settings_choose(struct settings *, struct random *);
-/* Of the machine and its disks; with random numbers of their own, so that all else is as it is without. */
+/* Choose the machine and its disks. A separate random stream leaves other settings unchanged. */
 void settings_choose_machine(struct settings *, uint64_t seed, uint64_t workers_per_mille);
-/* Likewise: in so many worlds an object store has the primary. */
+/* Likewise: `per_mille` of the worlds have the primary in an object store. */
 void settings_choose_primary(struct settings *, uint64_t seed, uint64_t per_mille,
     unsigned slips_most);
 
-/* Likewise: in so many there are files above 1 MiB, or workers take for large what is not. */
+/* Likewise: `per_mille` of the worlds have files above 1 MiB, or a lower limit for resuming. */
 void settings_choose_sizes(struct settings *, uint64_t seed, uint64_t per_mille);
 
-/* Likewise: in so many OpenViking runs at times. */
+/* Likewise: OpenViking sometimes runs in `per_mille` of the worlds. */
 void settings_choose_guests(struct settings *, uint64_t seed, uint64_t per_mille);
 
-/* What operators change while the server runs, by chance. */
+/* Random changes by operators while the server runs. */
 void settings_change(struct settings *, uint64_t seed);
 void settings_change_policies(struct settings *, uint64_t seed);
-/* A new backup, and perhaps another one goes for good. */
+/* Add a new backup, and perhaps remove a backup permanently. */
 void settings_change_backups(struct settings *, uint64_t seed);
 
 bool settings_has(const struct settings *, unsigned backup);
-/* As the policies say; place 0 is the primary. */
+/* Do the policies want the path at this place? Place 0 is the primary. */
 bool settings_want(const struct settings *, unsigned place, const char *path);
-/* All that is stored there is to be encrypted. */
+/* The place must encrypt every stored file. */
 bool settings_seals(const struct settings *, unsigned place);
-/* It is in the server's memory; and it may lack anything. */
+/* The place is in the server's memory. With settings_may_lack, any file may be missing. */
 bool settings_forget(const struct settings *, unsigned place);
-bool settings_is_far(const struct settings *, unsigned place);    /* a worker has it */
-bool settings_is_shared(const struct settings *, unsigned place); /* a directory, by two workers */
+bool settings_is_far(const struct settings *, unsigned place);    /* on a worker */
+bool settings_is_shared(const struct settings *, unsigned place); /* by two workers */
 bool settings_is_in_bucket(const struct settings *, unsigned place);
-/* Who asks a place may have to wait, and others go on meanwhile. */
+/* A call to a place may have to wait while other actors continue. */
 bool settings_waits(const struct settings *);
 bool settings_may_lack(const struct settings *, unsigned place);
 
 /* settings_conf.c: the server's configuration, as text; free() it. */
 char *settings_conf(const struct settings *);
-/* And where a bucket is. */
+/* The configuration of a backup's bucket. */
 char *settings_bucket_conf(const struct settings *, unsigned backup);
 void settings_print(const struct settings *, FILE *);
 

@@ -90,7 +90,7 @@ backups_conf(const struct settings *s)
     return items;
 }
 
-/* A client may send such a file without being told to go on. */
+/* A client may send a large file without waiting for credit. */
 static char *
 sizes_conf(const struct settings *s)
 {

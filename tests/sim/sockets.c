@@ -19,15 +19,15 @@ struct sim_socket {
     unsigned site;
     char endpoints[ENDPOINTS_MAX][ENDPOINT_BYTES];
     struct packet *writing, *reading;
-    struct wire *target;          /* of what is being written */
-    char mailbox[SIM_NAME_BYTES]; /* it leads to an actor's; or "" */
+    struct wire *target;          /* of the outgoing packet */
+    char mailbox[SIM_NAME_BYTES]; /* the name of the connected actor's mailbox; or "" */
 };
 
 static struct sim_socket *sockets;
 static int numbers;
 static bool has_more;
 
-/* ---- sockets ---------------------------------------------------------------------------------- */
+/* ---- sockets --------------------------------------------------------------------------------- */
 
 static struct sim_socket *
 of(void *socket)
@@ -135,9 +135,9 @@ zsock_connect(zsock_t *self, const char *format, ...)
     return 0;
 }
 
-/* ---- saying ------------------------------------------------------------------------------------ */
+/* ---- sending --------------------------------------------------------------------------------- */
 
-/* How a ROUTER calls its peers. */
+/* Find a peer by its id at a ROUTER. */
 static struct wire *
 find_peer(const struct sim_socket *socket, const zmq_msg_t *name)
 {
@@ -180,7 +180,7 @@ send_frame(struct sim_socket *socket, zmq_msg_t *frame, int flags)
     if (flags & ZMQ_SNDMORE)
         return length;
     socket->writing = NULL;
-    packet->read = socket->type == ZMQ_ROUTER; /* the name was for us */
+    packet->read = socket->type == ZMQ_ROUTER; /* skip the frame with the peer's id */
     if (*socket->mailbox)
         post_mail(socket, packet);
     else
@@ -207,7 +207,7 @@ zmq_send(void *socket, const void *bytes, size_t length, int flags)
     return sent;
 }
 
-/* ---- hearing ----------------------------------------------------------------------------------- */
+/* ---- receiving ------------------------------------------------------------------------------- */
 
 uint64_t
 sim_socket_due_ns(const struct sim_socket *socket)
@@ -244,7 +244,7 @@ zmq_msg_recv(zmq_msg_t *frame, void *from, int flags)
     return (int) zmq_msg_size(frame);
 }
 
-/* Of the last one that was received: nobody asks of others. */
+/* Applies to the last received frame. Callers never ask about other frames. */
 int
 zmq_msg_more(const zmq_msg_t *frame)
 {
@@ -259,7 +259,7 @@ zmq_msg_get(const zmq_msg_t *frame, int property)
     return -1;
 }
 
-/* ---- waiting ------------------------------------------------------------------------------------- */
+/* ---- waiting --------------------------------------------------------------------------------- */
 
 static uint64_t
 until_ns(long timeout_ms)
@@ -311,7 +311,7 @@ sim_wait_fill(struct sim_wait *wait, struct pollfd *fds, int count, int timeout_
     }
 }
 
-/* Other descriptors have nothing, ever. */
+/* Other descriptors are never ready. */
 int
 poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
@@ -329,7 +329,7 @@ poll(struct pollfd *fds, nfds_t count, int timeout_ms)
     return ready;
 }
 
-/* What poll() is where the compiler knows how long the array is. */
+/* The compiler uses this variant of poll() when the length of the array is known. */
 int __poll_chk(struct pollfd *, nfds_t, int timeout_ms, size_t room);
 
 int
@@ -339,7 +339,7 @@ __poll_chk(struct pollfd *fds, nfds_t count, int timeout_ms, size_t room)
     return poll(fds, count, timeout_ms);
 }
 
-/* ---- what else is asked of them -------------------------------------------------------------------- */
+/* ---- other functions ------------------------------------------------------------------------- */
 
 void *
 zsock_resolve(void *self)
@@ -353,7 +353,7 @@ zsock_fd(void *self)
     return FD_FIRST + of(self)->number;
 }
 
-/* Nobody waits for a thread to say that it is there. */
+/* No caller waits for the start signal of a thread. */
 int
 zsock_signal(void *self, byte status)
 {
@@ -375,7 +375,7 @@ SETTING(zsock_set_handshake_ivl)
 SETTING(zsock_set_router_mandatory)
 SETTING(zsock_set_ipv6)
 
-/* ---- ways to actors ------------------------------------------------------------------------------------- */
+/* ---- outlets to actors ----------------------------------------------------------------------- */
 
 void
 outlet_open(struct outlet *outlet, const char *name)

@@ -2,7 +2,8 @@
 #define TESTS_SIM_SOCKETS_H
 
 /*
- * sockets - libzmq's and libczmq's, as far as the way to workers uses them, in a simulated network.
+ * sockets - the sockets of libzmq and libczmq in a simulated network. Only the functions for
+ * connections to workers exist.
  *
  *     handle ── DEALER ──inproc──▶ ROUTER  hub  ROUTER ◀══far══ DEALER ── line ── PAIR ── worker
  */
@@ -13,13 +14,13 @@
 
 struct pollfd;
 
-/* For what poll() would wait for. */
+/* Convert the arguments of poll() to a sim_wait. */
 void sim_wait_fill(struct sim_wait *, struct pollfd *, int count, int timeout_ms);
 
 void sim_socket_pair(zsock_t **one, zsock_t **other);
-uint64_t sim_socket_due_ns(const struct sim_socket *); /* there is something to hear */
+uint64_t sim_socket_due_ns(const struct sim_socket *); /* when a packet can be received */
 
-/* All sockets of the machine are gone; the server hears of that, or not. */
+/* Close every socket of the machine. `is_told`: the server is notified. */
 void sim_far_end(unsigned site, bool is_told);
 
 #endif

@@ -21,12 +21,12 @@ struct sim_thread {
     void (*run)(void *);
     void *arg;
     unsigned site;
-    const struct sim_wait *wait; /* it sleeps; or NULL */
-    uint64_t busy_until_ns;      /* its disk has not answered yet */
+    const struct sim_wait *wait; /* NULL: the thread does not sleep */
+    uint64_t busy_until_ns;      /* the thread waits for its disk */
     bool has_ended;
 };
 
-static ucontext_t between; /* where it is decided whose turn it is */
+static ucontext_t between; /* the context of the scheduler */
 static struct sim_thread *threads, *current;
 static uint64_t frozen_until_ns[SITES_MAX];
 
@@ -42,12 +42,12 @@ struct sim_thread *
 sim_thread_own(void (*run)(void *), void *arg)
 {
     struct sim_thread *thread = memory_new(sizeof *thread);
-    void *stack = memory_resize(NULL, STACK_BYTES); /* of the heap, which ends with the process */
+    void *stack = memory_resize(NULL, STACK_BYTES); /* freed with the process's heap */
 
     thread->run = run;
     thread->arg = arg;
     getcontext(&thread->context);
-    sigfillset(&thread->context.uc_sigmask); /* signals are the supervisor's */
+    sigfillset(&thread->context.uc_sigmask); /* only the supervisor gets signals */
     thread->context.uc_stack.ss_sp = stack;
     thread->context.uc_stack.ss_size = STACK_BYTES;
     makecontext(&thread->context, begin, 0);
@@ -114,7 +114,7 @@ sim_thread_due_ns(const struct sim_thread *thread)
     return later(free_ns, thread->wait ? sim_wait_due_ns(thread->wait) : 0);
 }
 
-/* The supervisor has no stack of its own to leave. */
+/* The supervisor is not a coroutine, and cannot yield. */
 void
 sim_wait(const struct sim_wait *wait)
 {
@@ -184,13 +184,13 @@ sim_site_end(unsigned site)
     }
 }
 
-/* ---- in place of libczmq's ------------------------------------------------------------------- */
+/* ---- replacements for libczmq ---------------------------------------------------------------- */
 
 struct _zactor_t {
     struct sim_thread *thread;
     zactor_fn *run;
     void *arg;
-    zsock_t *ours, *its; /* something there: it is to end */
+    zsock_t *ours, *its; /* a message here ends the thread */
 };
 
 static void

@@ -14,7 +14,7 @@ extern bool sim_traces;
 void sim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void sim_trace_message(const char *from, const char *to, const struct envelope *);
 
-/* Of all that was said in a world, and when: two runs have it in common if they were the same. */
+/* A hash of a world's messages and their times. Identical runs have the same hash. */
 void sim_sum_new(void);
 void sim_sum_add(struct view bytes);
 uint64_t sim_sum(void);

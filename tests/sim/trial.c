@@ -15,13 +15,12 @@
 enum {
     LIVES_MAX = 500,
     BETWEEN_LIVES_MS = 50,
-    AFTER_GIVING_UP_MS =
-        1000,    /* what supervisors wait, so that a bad disk does not fill their log */
-    CHANCES = 3, /* a shorter script is tried in so many orders */
+    AFTER_GIVING_UP_MS = 1000, /* supervisors wait, or a bad disk would fill their log */
+    CHANCES = 3,               /* the number of orders to try for a shorter script */
     SHRINK_S = 40,
 };
 
-/* serve() itself ends a process where an actor hangs, with the same status as at rest. */
+/* If an actor hangs, serve() itself ends the process, with the same status as at rest. */
 static enum end
 end_of(int status)
 {
@@ -42,7 +41,7 @@ live(void)
     return END_BROKEN;
 }
 
-/* Another life follows. */
+/* True if another life follows. */
 static bool
 has_next(enum end end)
 {
@@ -95,7 +94,7 @@ fails_alike(struct trial *trial, const char *rule, time_t until)
     return false;
 }
 
-/* Without `count` deeds from `first` on; false if it needs them. */
+/* Leave out `count` deeds from `first` on. False if the failure needs these deeds. */
 static bool
 leave_out(struct trial *trial, size_t first, size_t count, const char *rule, time_t until)
 {

@@ -2,7 +2,8 @@
 #define TESTS_SIM_TRIAL_H
 
 /*
- * trial - one world from its beginning to the verdict, and the shortest one that fails alike.
+ * trial - runs one world from the start to the verdict, and finds the shortest script with the same
+ * failure.
  */
 
 #include "tests/sim/script.h"
@@ -12,15 +13,18 @@
 
 struct trial {
     uint64_t seed;
-    uint64_t chance; /* another order of everything for the same script; 0: the seed's own */
+    uint64_t chance; /* selects another order of events for the script; 0: the seed's order */
     const struct scenario *scenario;
     bool is_left_out[DEEDS_MAX]; /* of the script */
 };
 
-/* True if all promises were kept; else the world says which one was not. */
+/* True if every promise was kept. Otherwise, the world names the broken promise. */
 bool trial_run(const struct trial *);
 
-/* Leave out what does not matter for the failure of the last run.  The world is then as that ends. */
+/*
+ * Leave out the deeds that the last run's failure does not need. The world then has the final state
+ * of the shrunk run.
+ */
 void trial_shrink(struct trial *);
 
 #endif

@@ -14,7 +14,7 @@ enum { PATH_BYTES = 512, JULIAN_EPOCH_DAYS_TENTHS = 24405875, DAY_MS = 86400000 
 struct file {
     sqlite3_file base;
     int fd;
-    bool has_new_name; /* which is not durable */
+    bool has_new_name; /* the name is not yet durable */
     char path[PATH_BYTES];
 };
 
@@ -100,7 +100,7 @@ file_size(sqlite3_file *base, sqlite3_int64 *size)
     return SQLITE_OK;
 }
 
-/* Nobody else has it: the lock of the workspace sees to that. */
+/* The lock of the workspace already ensures exclusive access. */
 static int
 file_lock(sqlite3_file *base, int level)
 {
@@ -275,7 +275,7 @@ sim_vfs_use(struct random *random)
     };
 
     chance = random;
-    sqlite3_config(SQLITE_CONFIG_SINGLETHREAD); /* a world has one */
+    sqlite3_config(SQLITE_CONFIG_SINGLETHREAD); /* a world has one thread */
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     sqlite3_vfs_register(&vfs, 1);
 }

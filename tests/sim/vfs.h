@@ -2,11 +2,10 @@
 #define TESTS_SIM_VFS_H
 
 /*
- * vfs - SQLite's files are on the simulated disk, too.
+ * vfs - puts SQLite's files on the simulated disk, too.
  *
- * As SQLite's own for Unix: the first sync of a new journal also makes its name
- * durable.  There is no shared memory, which the catalog needs none of, because
- * it has its database for itself.
+ * As in SQLite's Unix VFS, the first sync of a new journal also makes the name durable. The VFS has
+ * no shared memory. The catalog needs none, because it has exclusive access to the database.
  */
 
 #include "tests/sim/random.h"

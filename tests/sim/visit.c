@@ -15,7 +15,7 @@ enum { VISIT_ID = 7, PAGE_ENTRIES = 500 };
 
 static struct snapshot seen;
 static size_t next_file;     /* to be read */
-static struct bytes content; /* of it, so far */
+static struct bytes content; /* of that file, so far */
 static bool is_listed, waits;
 
 static void
@@ -104,7 +104,7 @@ hear_content(struct envelope *envelope)
         world_complain("I5 size", "%s is listed with %zu bytes, and has %zu", found->path,
             (size_t) found->size, content.length);
     if (settings_is_in_bucket(&world->settings, 0))
-        found->mode = (unsigned) envelope_message(envelope)->content.mode; /* no listing has it */
+        found->mode = (unsigned) envelope_message(envelope)->content.mode; /* not in listings */
     hash_print(content.at ? content.at : "", content.length, found->hash);
     next_file++;
     return !ask_file();

@@ -2,16 +2,16 @@
 #define TESTS_SIM_VISIT_H
 
 /*
- * visit - all files as a client sees them, when everything is at rest.
+ * visit - lists and reads all files like a client, when the world is at rest.
  *
- * Where files are kept elsewhere the primary's disk alone does not tell what there is.
+ * With redirected files, the primary's disk alone does not show every file.
  */
 
 #include "transport/message.h"
 
 void visit_begin(void); /* the operator's requests follow */
-/* An answer to them; true once all has been seen, and world->visited has it. */
+/* Handle an answer. True when the visit is complete, and world->visited has the result. */
 bool visit_hear(struct envelope *);
-void visit_again(void); /* the last request, if its answer said so */
+void visit_again(void); /* repeats the last request after RETRY */
 
 #endif

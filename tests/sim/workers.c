@@ -16,13 +16,13 @@ enum { MS_NS = 1000000, AGAIN_MS = 1000, CHANGES_MAX = 12 };
 
 static struct {
     char name[8], place[16];
-    uint64_t changes_left; /* until it ends; 0: nobody has planned that */
-    bool is_cut;           /* then: the power, and not only the program */
-    uint64_t starts_ms;    /* later, after that */
-    zsock_t *ear, *stop;   /* something in `stop` has the program end by itself */
+    uint64_t changes_left; /* until the worker ends; 0: no end is planned */
+    bool is_cut;           /* the end is a power cut, not only a kill */
+    uint64_t starts_ms;    /* the delay before the restart */
+    zsock_t *ear, *stop;   /* a message in `stop` makes the program exit */
 } workers[SITES_MAX];
 
-/* A directory may have a second worker on the same machine, which waits for the first to fail. */
+/* A directory may have a second worker on the same machine, which waits until the first fails. */
 static unsigned
 backup_of(unsigned site)
 {
@@ -35,7 +35,7 @@ has_two(unsigned backup)
     return settings_is_shared(&world->settings, backup);
 }
 
-/* One of two may be told to end. */
+/* One of two workers may be asked to exit. */
 static void
 prepare_to_leave(unsigned site, struct worker_args *args)
 {
@@ -117,7 +117,7 @@ workers_calm(void)
     }
 }
 
-/* One of those that there are; 0: there is none. */
+/* Pick an existing worker; 0: none exists. */
 static unsigned
 pick(uint64_t *chance)
 {

@@ -2,12 +2,12 @@
 #define TESTS_SIM_WORKERS_H
 
 /*
- * workers - programs on machines of their own, each with the disk of one backup.
+ * workers - programs on separate machines, each with the disk of one backup.
  *
- *     server ══ a network that delays, cuts and parts ══ worker ──▶ /d1/copy
+ *     server ══ a network with delays, cuts and partitions ══ worker ──▶ /d1/copy
  *
- * It is the product's knarr-worker but for its main().  Whoever looks after that machine starts it
- * again when it has ended.
+ * A worker is the real knarr-worker, except for main(). The machine restarts a worker that has
+ * ended.
  */
 
 #include <stdint.h>
@@ -15,13 +15,13 @@
 #define WORKERS_ENDPOINT "tcp://127.0.0.1:1935"
 
 void workers_start(void); /* in each life of the server */
-void workers_calm(void);  /* nothing happens to them any more */
+void workers_calm(void);  /* ends the faults of workers */
 
-/* What `chance` says happens to the network of one of them for so long, or to its machine. */
+/* Disturb the network or the machine of a worker for `lasts_ms`. `chance` selects the fault. */
 void workers_disturb_network(uint64_t chance, uint64_t lasts_ms);
 void workers_disturb_machine(uint64_t chance, uint64_t lasts_ms);
 
-/* A disk is about to be changed: the machine whose turn it is may end here, and then this does not return. */
+/* Call before a change of a disk. Does not return if the current machine crashes here. */
 void workers_change(void);
 
 #endif

@@ -103,7 +103,10 @@ see(unsigned place, struct snapshot *kept)
     world_keep(kept, &seen);
 }
 
-/* Of redirected files the disk shows only what stands for them; so then only the beginning counts. */
+/*
+ * The disk has only placeholders for redirected files. So with redirects, only the first start
+ * counts.
+ */
 void
 world_see(void)
 {
@@ -112,10 +115,12 @@ world_see(void)
 }
 
 /*
- * Nobody's time passes by that.  Where policies keep files from backups, more acknowledge a
- * directory than have all that is in it; so then they are seen only while they are busy.  So are
- * they where some are in memory: those have nothing left when a life has ended; and where some are in
- * buckets, as a life may end in the middle of a rename there.
+ * Takes no simulated time. In three cases, snapshots are taken only while the backups are busy:
+ *
+ * - Policies keep files from backups. More backups then acknowledge a directory than have its whole
+ *   content.
+ * - Backups in memory are empty after a life.
+ * - With backups in buckets, a life may end in the middle of a rename.
  */
 void
 world_see_backups(bool is_busy)

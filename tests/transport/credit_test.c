@@ -6,13 +6,13 @@ enum { PIECE = 16 << 10, PIECES = 1 << 16 };
 
 static const uint64_t ms = 1000000, second = 1000 * ms;
 
-/* A link, and what is on it, in the order in which it is taken. */
+/* A link and its pieces in transit, in the order of arrival. */
 struct way {
     struct credit credit;
     uint64_t rate, trip_ns, now_ns, idle_ns;
     uint64_t taken_ns[PIECES];
     size_t sent, taken;
-    uint64_t longest_ns; /* that a piece had to wait for those before it */
+    uint64_t longest_ns; /* the longest wait of a piece for earlier pieces */
 };
 
 static struct way way;
@@ -38,7 +38,7 @@ way_send(void)
     check(way.sent - way.taken < PIECES);
 }
 
-/* Somebody always has more to send; how much of the link that uses. */
+/* The sender always has more data. Returns the used share of the link. */
 static double
 way_use(uint64_t for_ns)
 {
@@ -60,7 +60,7 @@ static const double trips_ms[] = { 0.2, 1, 10, 100, 300 };
 
 #define EACH(i, table) (size_t i = 0; i < sizeof(table) / sizeof *(table); i++)
 
-/* Where more than the most would have to be on its way, that is. */
+/* Except where a full link needs more than CREDIT_MOST bytes in transit. */
 static void
 the_link_is_full_however_long_and_wide_it_is(void)
 {

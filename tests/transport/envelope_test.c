@@ -1,4 +1,4 @@
-/* Messages on sockets: who sent them, and how many frames they have. */
+/* Messages on sockets: the sender and the number of frames. */
 
 #include "tests/check.h"
 #include "transport/message.h"
@@ -58,7 +58,7 @@ a_message_comes_with_its_peer_and_its_body(void)
     body_init(&body);
     body_copy(&body, view_of("bytes"));
     check(message_send(client, view_of(""), &ping, &body));
-    check(body_view(&body).length == 0); /* taken */
+    check(body_view(&body).length == 0); /* message_send took the body */
     check(message_receive(server, true, &envelope) == 1);
     check(envelope_message(envelope)->tag == PING && envelope_message(envelope)->ping.id == 7);
     check(view_is(envelope_peer(envelope), "peer"));
@@ -96,7 +96,7 @@ an_answer_to_nobody_is_dropped_with_its_body(void)
     body_copy(&body, view_of("bytes"));
     check(!message_send(server, view_of("stranger"), &ping, &body));
     check(errno == EHOSTUNREACH && body_view(&body).length == 0);
-    check(message_send(client, view_of(""), &ping, NULL)); /* the sockets go on */
+    check(message_send(client, view_of(""), &ping, NULL)); /* the sockets still work */
     end();
 }
 
@@ -160,7 +160,7 @@ other_numbers_of_frames_are_dropped_whole(void)
         check(message_send(client, view_of(""), &ping, NULL));
         if (message_receive(server, true, &envelope) != -1 || envelope)
             fprintf(stderr, "%s\n", rows[i].why), exit(1);
-        check(message_receive(server, true, &envelope) == 1); /* the next is not harmed */
+        check(message_receive(server, true, &envelope) == 1); /* the next message is intact */
         envelope_close(&envelope);
         check(message_receive(server, true, &envelope) == 0);
     }
@@ -181,7 +181,7 @@ an_empty_body_is_no_body(void)
     end();
 }
 
-/* Without a peer in front: what actors say to each other. */
+/* Messages between actors have no peer frame. */
 static void
 within_there_is_no_peer(void)
 {

@@ -5,7 +5,7 @@
 
 #include <zmq.h>
 
-/* Two ends, and what connects them for now. */
+/* Two ends of a link, and their current connection. */
 struct end {
     struct link link;
     void *socket;
@@ -32,7 +32,7 @@ connect_ends(void)
     check(zmq_connect(ends[1].socket, "inproc://link") == 0);
 }
 
-/* What is on its way is lost. */
+/* Messages in transit are lost. */
 static void
 cut(void)
 {
@@ -66,7 +66,7 @@ end(void)
     zmq_ctx_term(context);
 }
 
-/* Its body tells which one it is. */
+/* The body contains the number of the message. */
 static void
 say(struct end *from)
 {
@@ -89,7 +89,7 @@ hear(struct end *at)
         return false;
     check(parcel.session == 7);
     if (!parcel.has_header) {
-        link_hear(&at->link, &parcel); /* it tells how far the other one has heard */
+        link_hear(&at->link, &parcel); /* acknowledges the messages that the peer has received */
     } else if (link_hear(&at->link, &parcel) == ARRIVED) {
         snprintf(text, sizeof text, "%llu", (unsigned long long) at->next++);
         check(view_is(body_view(&parcel.body), text) && parcel.channel == 3);
@@ -196,7 +196,7 @@ no_more_is_sent_than_may_be(void)
     check(hear(&ends[1]) && !hear(&ends[1]));
     check(link_pump(&ends[0].link, ends[0].socket, NULL) > 1000);
     check(link_beat(&ends[0].link, ends[0].socket, NULL) &&
-        hear(&ends[1])); /* it is there all the same */
+        hear(&ends[1])); /* a heartbeat still arrives */
     ends[0].link.rate = 0;
     check(link_pump(&ends[0].link, ends[0].socket, NULL) == -1);
     check(hear(&ends[1]) && ends[1].next == 3);
@@ -216,7 +216,7 @@ send_packed(struct view bytes, struct squeeze *squeeze)
     body_clear(&body);
 }
 
-/* A megabyte of nothing is a few bytes, and more than a header may have. */
+/* A megabyte of zeros compresses to a few bytes, but exceeds the limit for a header. */
 static void
 what_would_unpack_to_too_much_is_refused(void)
 {
@@ -239,7 +239,10 @@ what_would_unpack_to_too_much_is_refused(void)
     }
 }
 
-/* What does not get smaller is not tried each time; whatever comes, it is what was sent. */
+/*
+ * Compression is not tried each time for incompressible data. The received data always equals the
+ * sent data.
+ */
 static void
 what_is_compressed_already_goes_as_it_is(void)
 {

@@ -1,4 +1,4 @@
-/* Every message of the table there and back, and what is none of them. */
+/* A round trip for every message of the table, and invalid messages. */
 
 #include "tests/check.h"
 #include "tests/transport/support/every.h"
@@ -42,7 +42,7 @@ messages_behind_each_other_are_told_apart(void)
     check(bytes.length == 0 && !message_next(&bytes, &back));
 }
 
-/* In a block of exactly that size, so that a read past its end is seen. */
+/* Use a block of exactly `length` bytes, so a read past the end is detected. */
 static bool
 is_message(const char *bytes, size_t length)
 {
@@ -115,7 +115,7 @@ a_header_has_64_kib_and_no_more(void)
     static char text[HEADER_BYTES_MAX];
     struct message message = { .tag = FATAL };
 
-    /* An array of two, the tag, a text with three bytes in front. */
+    /* The overhead: an array of two, the tag, and three bytes before the text. */
     message.fatal.reason = (struct view){ text, HEADER_BYTES_MAX - 1 - 6 - 3 };
     check(message_pack(&message, packed, HEADER_BYTES_MAX) == HEADER_BYTES_MAX);
     check(is_message(packed, HEADER_BYTES_MAX));
@@ -125,7 +125,7 @@ a_header_has_64_kib_and_no_more(void)
     check(!is_message(packed, HEADER_BYTES_MAX + 1));
 }
 
-/* ---- what is none -------------------------------------------------------------------------- */
+/* ---- invalid messages ------------------------------------------------------------------------ */
 
 #define ROW(why, bytes)               \
     {                                 \
@@ -232,7 +232,7 @@ static void
 what_is_no_message_is_refused(void)
 {
     check(is_message("\x92\xa4PING\x01", 7));
-    check(is_message("\x92\xd9\x04PING\x01", 8)); /* wider than need be, and well */
+    check(is_message("\x92\xd9\x04PING\x01", 8)); /* wider than necessary, but valid */
     check(is_message("\xdc\x00\x02\xa4PING\xcf\0\0\0\0\0\0\0\1", 17));
     check(is_message("\x96\xa7"
                      "FLUSHED\x00\x00\x02\xa4none\xa0",
@@ -242,7 +242,7 @@ what_is_no_message_is_refused(void)
             fprintf(stderr, "taken for a message: %s\n", junk[i].why), exit(1);
 }
 
-/* So that a worker and a server of different versions can tell each other. */
+/* A worker and a server of different versions must be able to report their versions. */
 static void
 only_a_greeting_between_versions_may_have_fields_more(void)
 {
@@ -250,7 +250,7 @@ only_a_greeting_between_versions_may_have_fields_more(void)
         struct message message = every_message(tag, 1);
         const size_t length = message_pack(&message, packed, HEADER_BYTES_MAX - 1);
 
-        if (every_fields(tag) >= 14) /* then the array begins with more than one byte */
+        if (every_fields(tag) >= 14) /* the array header would need more than one byte */
             continue;
         packed[0]++;
         packed[length] = 1;
@@ -283,7 +283,7 @@ every_message_has_a_name_a_speaker_and_a_hearer(void)
     check(strcmp(message_hearer(MESSAGE_TAGS), "?") == 0);
 }
 
-/* A new row's seed is written with KNARR_SEEDS=1 in the environment. */
+/* To write the seed of a new row, set KNARR_SEEDS=1 in the environment. */
 static void
 every_message_has_a_seed_for_the_fuzzer(void)
 {

@@ -2,13 +2,12 @@
 #define TESTS_ACTORS_SUPPORT_CATALOG_PLACE_H
 
 /*
- * catalog_place - a catalog in a directory of its own, for one test after the
- * other.
+ * catalog_place - a catalog in its own directory, for one test at a time.
  */
 
 #include "actors/catalog/catalog.h"
 
-extern char catalog_directory[64], catalog_file[80]; /* the catalog's */
+extern char catalog_directory[64], catalog_file[80]; /* the catalog's paths */
 extern struct catalog *catalog;
 extern struct report catalog_report;
 

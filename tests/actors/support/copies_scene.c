@@ -16,7 +16,7 @@ static struct conf *conf;
 static struct actor *router;
 static zsock_t *mouth, *client;
 
-/* ---- a router, and those around it ------------------------------------------------------------------ */
+/* ---- a router and its peers ------------------------------------------------------------------ */
 
 static void
 configure(void)
@@ -136,7 +136,7 @@ scene_end(void)
     check(system(command) == 0);
 }
 
-/* ---- a read, step by step ------------------------------------------------------------------------------ */
+/* ---- a read, step by step -------------------------------------------------------------------- */
 
 struct message_route
 read_with(struct message_read read, struct message_routed routed)

@@ -14,9 +14,9 @@ static struct conf *conf;
 struct inbox *to_supervisor, *to_router, *to_primary, *to_backup;
 struct loan journal_loan = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 static struct actor *journal;
-static struct envelope *told[TOLD_MAX]; /* by the one before */
+static struct envelope *told[TOLD_MAX]; /* from the previous journal */
 static size_t told_count;
-static zsock_t *mouth; /* what is said into it, the journal hears */
+static zsock_t *mouth; /* sends to the journal */
 struct envelope *journal_heard;
 
 static const struct message *
@@ -118,7 +118,7 @@ await_serving(void)
     check(journal_hear(to_primary)->tag == FLUSH); /* the checkpoint that ends recovery */
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
     check(journal_hear(to_primary)->tag ==
-        APPLY); /* stages that nobody promised go, before new ones come */
+        APPLY); /* uncommitted stages are removed before new stages come */
     journal_say((struct message){ .tag = APPLIED,
         .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
     check(journal_hear(to_supervisor)->tag == SERVING);

@@ -2,8 +2,8 @@
 #define TESTS_ACTORS_SUPPORT_JOURNAL_PLACE_H
 
 /*
- * journal_place - a journal in a directory, with one backup or others, and the mailboxes
- * of all whom it speaks to: the test speaks for them.
+ * journal_place - a journal in a directory, with one or more backups, and the mailboxes of its
+ * peers. The test acts as these peers.
  */
 
 #include "actors/journal/journal.h"
@@ -11,25 +11,25 @@
 enum { JOURNAL_CONCURRENCY = 3 };
 
 extern char journal_place[64];
-/* Of the next to start, as in ov.conf. */
+/* Policies for the next journal, as in ov.conf. */
 extern const char *journal_redirects, *journal_excludes;
 extern struct loan journal_loan;
 extern struct inbox *to_supervisor, *to_router, *to_primary, *to_backup;
-extern struct envelope *journal_heard; /* the last */
+extern struct envelope *journal_heard; /* the last received message */
 
 void journal_begin(void);
 void journal_begin_with(const struct journal_backup *, unsigned count, unsigned concurrency);
-void journal_start(void); /* once more, on what is there */
+void journal_start(void); /* start again on the existing files */
 void journal_start_with(const struct journal_backup *, unsigned count, unsigned concurrency);
-void journal_open(void);    /* the same, but it still recovers */
-void journal_succeed(void); /* another one takes over, as at a reload */
+void journal_open(void);    /* likewise, but return during recovery */
+void journal_succeed(void); /* a new journal takes over, as at a reload */
 void journal_stop(void);
-void journal_end(void);                /* and all that is there goes */
-void journal_run(const char *command); /* in its directory */
+void journal_end(void);                /* also removes the directory */
+void journal_run(const char *command); /* in the journal's directory */
 
-/* But for REACH, which comes when it will. */
+/* Skips REACH, which can arrive at any time. */
 const struct message *journal_hear(struct inbox *);
-const struct message *journal_hear_soon(struct inbox *); /* NULL: nothing comes */
+const struct message *journal_hear_soon(struct inbox *); /* NULL: no message */
 void journal_say(struct message);
 void journal_say_with(struct message, struct body *take_body);
 void journal_flushed(uint64_t ticket);

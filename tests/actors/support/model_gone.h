@@ -2,7 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_MODEL_GONE_H
 
 /*
- * model_gone - what a backup may not show any more, and what it may not lose.
+ * model_gone - the files that a backup must no longer show, and the files that it must not lose.
  */
 
 #include "tests/actors/support/model_place.h"
@@ -10,21 +10,21 @@
 struct model_gone;
 
 /*
- * The files at and below a path that is removed.  No two changes of a model
- * write the same bytes, so none of them comes to stand at its path again.
+ * Record the files at and below a removed path. No two changes of a model write the same bytes, so
+ * a removed file never reappears at its path.
  */
 struct model_gone *model_gone_note(struct backend *primary, const char *path);
 void model_gone_check(const struct model_gone *, struct backend *backup);
 void model_gone_free(struct model_gone **);
 
-/* The files that both have, with the same bytes; unless they are excluded, they stay. */
+/* Record the files with equal bytes in both places. These files must stay unless excluded. */
 struct model_paths *model_note_same(struct backend *primary, struct backend *backup);
 void model_check_kept(struct backend *primary, struct backend *backup, const struct model_paths *);
 
-/* The backup has all that the primary has, but for what is excluded, and nothing else. */
+/* The backup has exactly the primary's files, except for excluded files. */
 void model_check_equal(struct backend *primary, struct backend *backup);
 
-/* What the primary has at and below the path the backup has, too. */
+/* The backup has all the primary's files at and below the path. */
 void model_check_all_there(struct backend *primary, struct backend *backup, const char *path);
 
 #endif

@@ -232,7 +232,7 @@ model_close_something(struct backend *primary)
     snprintf(model_closed, sizeof model_closed, "%s", model_draw(2) ? path : "");
 }
 
-/* ---- a backup beside its primary ------------------------------------------------- */
+/* ---- a backup and its primary ---------------------------------------------------------------- */
 
 bool
 model_is_same(struct backend *primary, struct backend *backup, const char *path)
@@ -283,7 +283,7 @@ model_check_fresh(struct ledger *ledger, struct backend *primary, struct backend
     model_paths_free(paths);
 }
 
-/* The path is gone on the primary: it goes if a change removed it, and directories above it are made. */
+/* The primary lacks the path. Remove the path if a change removed it; create missing parents. */
 static enum outcome
 absent(struct backend *primary, struct backend *backup, const char *path, uint64_t seq,
     bool removes, enum cause *cause)

@@ -2,8 +2,8 @@
 #define TESTS_ACTORS_SUPPORT_MODEL_PLACE_H
 
 /*
- * model_place - the places of a model, in memory: a change and a look at once,
- * and a backup compared with its primary or made as that is.
+ * model_place - the places of a model, in memory. Changes and lookups are synchronous. A backup can
+ * be compared with its primary, or made equal to the primary.
  */
 
 #include "actors/backup/ledger.h"
@@ -11,9 +11,9 @@
 #include "conf/policy.h"
 #include "tests/actors/support/model_change.h"
 
-enum { MODEL_BYTES = 16 }; /* of a file, at most */
+enum { MODEL_BYTES = 16 }; /* the maximum file size */
 
-/* Every path of a tree, directories before what is in them. */
+/* Every path of a tree. A directory comes before its content. */
 struct model_paths {
     char *at[4096];
     size_t count;
@@ -27,39 +27,39 @@ void model_close(struct backend **);
 enum outcome model_apply(struct backend *, struct change, const void *bytes, enum cause *cause);
 bool model_look(struct backend *, const char *path, struct entry *);
 size_t model_content(struct backend *, const char *path, char into[MODEL_BYTES]);
-/* Adds what is below the path. */
+/* Add the paths below `path`. */
 void model_collect(struct backend *, const char *path, struct model_paths *);
 void model_paths_free(struct model_paths *);
-/* What a primary has and a backup shall have: all but files that `model_excludes` takes. */
+/* A backup should have all the primary's files, except for files that match `model_excludes`. */
 extern const struct policies *model_excludes;        /* or NULL */
 void model_exclude_some(struct policies **excludes); /* by name, and by size */
 bool model_wants(struct backend *primary, const char *path, struct entry *);
 void model_keep_wanted(struct backend *primary, struct model_paths *);
-/* Nothing above the path is a file. */
+/* No parent of the path is a file. */
 bool model_parents_fit(struct backend *, const char *path);
 
-/* The path is a file in both, with the same bytes. */
+/* The path is a file with equal bytes in both places. */
 bool model_is_same(struct backend *primary, struct backend *backup, const char *path);
 void model_check_same(struct backend *primary, struct backend *backup, const struct model_paths *);
 
-/* Files that the backup does not lack, as its ledger says, are the primary's. */
+/* Files that are not pending in the ledger must equal the primary's files. */
 void model_check_fresh(struct ledger *, struct backend *primary, struct backend *backup);
 
-/* The path as the primary has it by now; gone there, it goes here. */
+/* Copy the current state of the path from the primary, including a removal. */
 enum outcome model_path_by_state(struct backend *primary, struct backend *backup, const char *path,
     uint64_t seq, bool removes, enum cause *cause);
-/* What the primary has not, at and below the path. */
+/* Prune the paths that the primary lacks, at and below `path`. */
 enum outcome model_prune(struct backend *primary, struct backend *backup, const char *path,
     uint64_t seq, bool removes, enum cause *cause,
     void (*passed)(void *context, uint64_t seq, const char *path, bool is_directory),
     void *context);
 
-/* Nobody may look there on the primary, or below it; empty: there is no such place. */
+/* A path on the primary that is unreadable, including its content. Empty: no path is closed. */
 extern char model_closed[MODEL_PATH_BYTES];
 bool model_is_closed(struct view path);
-void model_close_something(struct backend *primary); /* or nothing, half of the time */
+void model_close_something(struct backend *primary); /* has no effect half of the time */
 
-/* A page of the walk that the ledger wants, if it does. */
+/* Deliver a page of the walk, if the ledger wants a page. */
 void model_walk(struct ledger *, struct backend *primary);
 
 #endif

@@ -13,7 +13,7 @@ enum { PATIENCE_MS = 60000 };
 char reader_place[64];
 struct actor *the_reader;
 struct inbox *router_inbox, *journal_inbox;
-zsock_t *reader_mouth; /* what is said into it, the reader hears */
+zsock_t *reader_mouth; /* sends to the reader */
 struct report reader_report;
 struct envelope *heard;
 
@@ -98,7 +98,7 @@ end_reader(void)
     run_in_place("rm -rf '%s'%s", "");
 }
 
-/* ---- asking ------------------------------------------------------------------------------ */
+/* ---- requests -------------------------------------------------------------------------------- */
 
 void
 tell_reader(const struct message *message)
@@ -171,7 +171,7 @@ gather(const char *name_format, struct view name)
     snprintf(gathered + used, sizeof gathered - used, name_format, VIEW(name));
 }
 
-/* Every message in the body, as one text; how many there were. */
+/* Gather every message in the body as text. Returns the number of messages. */
 uint64_t
 gather_body(void)
 {
@@ -199,7 +199,7 @@ gather_body(void)
     return count;
 }
 
-/* All pages, each of at most `limit`. */
+/* Read all pages, with at most `limit` items per page. */
 const char *
 all_pages(struct message_seek what, uint64_t limit)
 {

@@ -2,8 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_READER_PLACE_H
 
 /*
- * reader_place - a reader over a directory with some files, and the mailboxes
- * of those it answers.
+ * reader_place - a reader over a directory with some files, and the mailboxes for its answers.
  */
 
 #include "actors/reader/reader.h"
@@ -13,14 +12,14 @@
 extern char reader_place[64];
 extern struct actor *the_reader;
 extern struct inbox *router_inbox, *journal_inbox;
-extern zsock_t *reader_mouth; /* what is said into it, the reader hears */
+extern zsock_t *reader_mouth; /* sends to the reader */
 extern struct report reader_report;
-extern struct envelope *heard; /* the last one */
+extern struct envelope *heard; /* the last received message */
 
 void make_file(const char *path, const void *bytes, size_t length);
 void make_text(const char *path, const char *text);
 void make_tree(void);
-/* A shell command, with the place and one more text. */
+/* Run a shell command. `format` gets the place and `what` as arguments. */
 void run_in_place(const char *format, const char *what);
 
 void begin_reader_with(const struct backend_kind *);
@@ -38,11 +37,11 @@ struct message_seek bytes(const char *path, uint64_t offset, uint64_t length);
 
 extern char gathered[1 << 20];
 
-/* Add every message in the body, as text, to what is gathered; how many there were. */
+/* Append every message in the body to the gathered text. Returns the number of messages. */
 uint64_t gather_body(void);
-/* All pages, each of at most `limit`. */
+/* Read all pages, with at most `limit` items per page. */
 const char *all_pages(struct message_seek, uint64_t limit);
-/* The same in pages of any size. */
+/* The result is `expected` with any page size. */
 bool gives(struct message_seek, const char *expected);
 bool is_refused(struct message_seek, enum cause);
 

@@ -251,7 +251,7 @@ const struct message_answer *
 client_answer(void *client)
 {
     while (client_hear(client)->tag == GO)
-        ; /* of an upload that is under way */
+        ; /* skip the GOs of a running upload */
     check(envelope_message(heard)->tag == ANSWER);
     return &envelope_message(heard)->answer;
 }

@@ -1,7 +1,7 @@
 #ifndef TESTS_ACTORS_SUPPORT_STILL_CLOCK_H
 #define TESTS_ACTORS_SUPPORT_STILL_CLOCK_H
 
-/* still_clock - both clocks stand, and go on only when told. */
+/* still_clock - both clocks stop, and advance only on request. */
 
 #include <stdint.h>
 

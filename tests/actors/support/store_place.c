@@ -20,7 +20,7 @@ static char directory[64], flaky_place[256], control[96];
 static struct inbox *journal, *reader;
 static zsock_t *mouth;
 
-/* ---- a store, and what is said to it ----------------------------------------------------- */
+/* ---- a store and its input ------------------------------------------------------------------- */
 
 void
 order(const char *lines)
@@ -141,9 +141,9 @@ prune(uint64_t attempt, const char *path)
         "");
 }
 
-/* ---- what it answers ------------------------------------------------------------------------ */
+/* ---- answers --------------------------------------------------------------------------------- */
 
-/* But for whether the place can be opened, which comes when it will. */
+/* Skips REACHED, which can arrive at any time. */
 static void
 hear(int patience_ms)
 {

@@ -20,7 +20,7 @@ now_ns(void)
 
 static const struct clock_source own_clock = { now_ns, now_ns };
 
-/* ---- backends/s3/request/http.h ------------------------------------------------------------------------ */
+/* ---- backends/s3/request/http.h -------------------------------------------------------------- */
 
 static void
 take_body(struct http_call *call, struct view body)
@@ -74,7 +74,7 @@ http_date(const char *text)
     return strtoll(text, NULL, 10);
 }
 
-/* ---- who asks --------------------------------------------------------------------------------- */
+/* ---- the client ------------------------------------------------------------------------------ */
 
 static const struct backend_kind *
 kind(void)

@@ -2,34 +2,35 @@
 #define TESTS_BACKENDS_ANSWERS_H
 
 /*
- * answers - a service that answers what a test says, and the time.  It is in place of backends/s3/request/http.c.
+ * answers - a fake service with responses from the test, and a fake clock. Replaces
+ * backends/s3/request/http.c.
  *
- *     answers.to = f;                       f(call) is what the service says to that
+ *     answers.to = f;                       f(call) is the response to the call
  *     store = answers_open(bucket);
- *     answers_do(store, change, "x");       until it has ended
+ *     answers_do(store, change, "x");       returns when the change has ended
  */
 
 #include "backends/backend.h"
 #include "backends/s3/request/http.h"
 
-/* What is NULL is not in the answer. */
+/* The response omits NULL fields. */
 struct said {
-    int status; /* 0: there is none: the connection is lost */
+    int status; /* 0: no response, the connection is lost */
     const char *tag, *type, *body;
     const char *date; /* in seconds since the epoch */
 };
 
 struct answers {
     struct said (*to)(const struct http_call *);
-    struct said last; /* what http_header() looks at */
-    unsigned asked;   /* how often */
+    struct said last; /* read by http_header() */
+    unsigned asked;   /* the number of requests */
     uint64_t now_ms;
-    struct report report; /* of what ended last */
+    struct report report; /* of the last finished request */
 };
 
 extern struct answers answers;
 
-void answers_keep_time(void); /* as whoever opens a store does */
+void answers_keep_time(void); /* answers_open also does this */
 struct backend *answers_open(struct bucket *take);
 void answers_close(struct backend **);
 void answers_turns(struct backend *, uint64_t ms);

@@ -3,7 +3,7 @@
 
 #include "base/bucket.h"
 
-/* One at `server`, "http://...", as far as all tests want the same. */
+/* A bucket at `server`, "http://...", with the settings that all tests share. */
 struct bucket *bucket_at(const char *server, const char *prefix, const char *access_key,
     const char *secret_key);
 

@@ -2,17 +2,17 @@
 #define TESTS_BACKENDS_SUPPORT_CALLS_H
 
 /*
- * calls - backends/s3/request/http.h without a network: what was asked waits here.
+ * calls - backends/s3/request/http.h without a network: requests wait in a list.
  *
- * Whoever stands in for a service answers it: it has http_turn(), http_header() and http_date().
+ * A fake service answers the requests and defines http_turn(), http_header() and http_date().
  */
 
 #include "backends/s3/request/http.h"
 
 struct http {
-    struct http_call *calls; /* each names the next one in of_http */
+    struct http_call *calls; /* a list, linked through of_http */
 };
 
-struct http_call *calls_take(struct http *); /* one that waits, or NULL */
+struct http_call *calls_take(struct http *); /* a waiting call, or NULL */
 
 #endif

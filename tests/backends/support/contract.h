@@ -2,13 +2,13 @@
 #define TESTS_BACKENDS_CONTRACT_H
 
 /*
- * contract - every sentence of backends/backend.h as a test that each kind of
- * backend passes unchanged.  A test program names its subject, then
+ * contract - every sentence of backends/backend.h as a test. Every kind of backend passes the tests
+ * unchanged. A test program defines its subject, and then writes
  *
  *     #define SENTENCE(name, sentence) static void name(void) { contract_##name(&subject); }
  *     #include "tests/backends/support/contract.def"
  *
- * and once more for the rows of its table.
+ * A second include makes the rows of the test table.
  */
 
 #include "tests/backends/support/scene.h"

@@ -1,8 +1,8 @@
 #include "tests/backends/support/contract.h"
 
 /*
- * The contract once more, as simply as it can be said: every path of three
- * names and three levels has a state, and a change is what it does to states.
+ * The simplest model of the contract. Every path of three names and three levels has a state, and a
+ * change is a function on these states.
  */
 enum { PATHS = 3 + 9 + 27, STEPS = 2000 };
 enum state { NOTHING, DIRECTORY, FILE_THERE };
@@ -75,7 +75,7 @@ item_at(const char *path)
     return NULL;
 }
 
-/* The path that `item` has after `from` was renamed to `to`, or NULL if it is too deep. */
+/* The path of `item` after a rename of `from` to `to`, or NULL if the path is too deep. */
 static struct item *
 item_moved(const struct item *item, const struct item *from, const struct item *to)
 {
@@ -194,7 +194,7 @@ draw(uint64_t *seed, uint32_t below)
 void
 contract_changes_repeat(const struct subject *subject)
 {
-    static const uint32_t modes[] = { 0755, 0711, 0777, 0700 }; /* all let their owner in */
+    static const uint32_t modes[] = { 0755, 0711, 0777, 0700 }; /* the owner has access */
     const char *const told = getenv("KNARR_TEST_STEPS");
     const int steps = told ? atoi(told) : subject->steps ? subject->steps : STEPS;
     struct scene scene;

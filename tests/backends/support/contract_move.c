@@ -140,7 +140,7 @@ contract_rename_into_itself(const struct subject *subject)
     check(scene.report.cause == CAUSE_INVALID_ARGUMENT);
     check(move(&scene, "/a/b/f", "/a/b/f/g") == REFUSED);
     check(is_file(&scene, "/a/b/f", "text"));
-    check(move(&scene, "/a", "/ab") == DONE); /* a longer name is not below */
+    check(move(&scene, "/a", "/ab") == DONE); /* "/ab" is not below "/a" */
     check(is_file(&scene, "/ab/b/f", "text"));
     scene_end(&scene);
 }

@@ -57,7 +57,7 @@ folder_count(const char *path)
 
     check(stream);
     while ((entry = readdir(stream)) != NULL)
-        count += strcmp(entry->d_name, ".knarr-keeps") != 0; /* each local place has that */
+        count += strcmp(entry->d_name, ".knarr-keeps") != 0; /* exists in every local place */
     closedir(stream);
     return count;
 }

@@ -24,7 +24,7 @@ now_ns(void)
 
 static const struct clock_source own_clock = { now_ns, now_ns };
 
-/* The service's clock, which ours knows nothing of. */
+/* The service's clock, independent of our clock. */
 static int64_t
 there_s(void)
 {
@@ -34,7 +34,7 @@ there_s(void)
 /* ---- the service --------------------------------------------------------------------------- */
 
 static struct {
-    uint64_t due_ms; /* 0: there is nothing */
+    uint64_t due_ms; /* 0: no pending request */
     char file;
 } pending;
 
@@ -48,7 +48,7 @@ late_pass(uint64_t ms)
     pending.due_ms = 0;
 }
 
-/* True if nobody hears of it for now. */
+/* Returns true if the response is lost; the change then happens later. */
 static bool
 change_file(char content)
 {
@@ -86,14 +86,14 @@ part_of(const struct http_call *call)
     return (unsigned) atoi(strstr(call->url, "partNumber=") + strlen("partNumber="));
 }
 
-/* True if nobody hears of it; so it is with the end of each upload. */
+/* Returns true if the response is lost. The response to the end of an upload is always lost. */
 static bool
 answer_upload(struct http_call *call)
 {
     const char *xml = "<CopyPartResult><ETag>\"p\"</ETag></CopyPartResult>";
     bool is_lost = false;
 
-    if (call->method == HTTP_DELETE) { /* as Swift does it */
+    if (call->method == HTTP_DELETE) { /* like Swift */
         late.file = late.upload.is_complete ? 0 : late.file;
         late.upload.is_open = false;
     } else if (call->method == HTTP_POST && strstr(call->url, "uploads")) {
@@ -123,7 +123,7 @@ answer_upload(struct http_call *call)
     return is_lost;
 }
 
-/* Onto itself. */
+/* Copy the file onto itself. */
 static char
 copy_file(struct http_call *call)
 {
@@ -148,7 +148,7 @@ list(struct http_call *call)
     bytes_add(&call->answer, view_of("<IsTruncated>false</IsTruncated></ListBucketResult>"));
 }
 
-/* True if nobody hears of it. */
+/* Returns true if the response is lost. */
 static bool
 remove_inside(void)
 {
@@ -158,7 +158,7 @@ remove_inside(void)
     return false;
 }
 
-/* Likewise; and who loses it can say that it came late. */
+/* Returns true if the response is lost. The test can then simulate the late execution. */
 static bool
 put_marker(void)
 {
@@ -176,7 +176,7 @@ remove_batch(struct http_call *call)
     bytes_add(&call->answer, view_of("<DeleteResult></DeleteResult>"));
 }
 
-/* There are no others to be read: notes, and what says that a directory was moved. */
+/* No further object exists: no notes, and no object that marks a directory as moved. */
 static void
 refuse_missing(struct http_call *call)
 {
@@ -217,7 +217,7 @@ answer(struct http_call *call, struct report *report)
     return report_set(report, RETRY, CAUSE_NETWORK, "connection reset");
 }
 
-/* ---- backends/s3/request/http.h ------------------------------------------------------------------------ */
+/* ---- backends/s3/request/http.h -------------------------------------------------------------- */
 
 void
 http_turn(struct http *http)
@@ -276,7 +276,7 @@ http_date(const char *text)
     return strcmp(text, "then") == 0 ? late.upload.done_s : there_s();
 }
 
-/* ---- the handles ------------------------------------------------------------------------------ */
+/* ---- the handles ----------------------------------------------------------------------------- */
 
 struct backend *
 late_open(bool is_primary)

@@ -2,13 +2,14 @@
 #define TESTS_BACKENDS_LATE_H
 
 /*
- * late - a service that carries requests out late, and the time.  It is in place of backends/s3/request/http.c, has one file,
- * "/a", and perhaps an object in a directory of that name; and it heeds no conditions, as some do.
+ * late - a fake service that executes requests late, and a fake clock. Replaces
+ * backends/s3/request/http.c. The service has one file, "/a", and perhaps one object in a directory
+ * of the same name. Like some real services, the fake ignores conditions.
  *
  *     struct backend *store = late_open(false);
  *     late.loses_next = true;
- *     late_make(store, '1');         a request without an answer, and then its repeat
- *     late_pass(LONG_MS);             the first one is carried out, too
+ *     late_make(store, '1');         a request without a response, and then the retry
+ *     late_pass(LONG_MS);            the first request is executed, too
  *     check(late.file == '1');
  */
 
@@ -21,27 +22,26 @@ enum {
     COPY_MS = 100000, /* of a large file */
     LONG_MS = 60000,
     LARGE_BYTES = 1 << 30,
-    PART_BYTES = 32 << 20 /* where parts are held; else a part has a byte */
+    PART_BYTES = 32 << 20 /* with holds_parts; otherwise a part has one byte */
 };
 
 struct late {
     const struct backend_kind *kind;
     uint64_t now_ms;
 
-    char file; /* its content; 0: there is none */
-    const char
-        *inside; /* the one object in the directory "/a", or "", its marker; NULL: there is none */
-    uint64_t hidden_ms; /* until then it cannot be removed */
+    char file;          /* the content; 0: no file */
+    const char *inside; /* the only object in directory "/a"; "": the marker; NULL: no object */
+    uint64_t hidden_ms; /* `inside` cannot be removed before this time */
     bool is_large, is_copied_in_parts;
-    bool loses_next, goes_down; /* after that */
-    bool holds_parts;           /* takes them, and says nothing */
+    bool loses_next, goes_down; /* goes down after the lost response */
+    bool holds_parts;           /* accepts parts, but sends no response */
 
-    /* To the file; what it is told to be, it is when that is complete. */
+    /* An upload to the file. The file gets these attributes when the upload completes. */
     struct {
         bool is_open, is_complete;
         char mode[32], mtime[32], part_bytes[32];
-        int64_t done_s;                                /* when it was complete */
-        char tags[4][S3_TAG_BYTES], tag[S3_TAG_BYTES]; /* of parts that were sent, and of all */
+        int64_t done_s;                                /* the time of completion */
+        char tags[4][S3_TAG_BYTES], tag[S3_TAG_BYTES]; /* of the sent parts; of the whole */
         unsigned parts;
     } upload;
 };
@@ -52,10 +52,10 @@ void late_pass(uint64_t ms);
 struct backend *late_open(bool is_primary);
 void late_turns(struct backend *, uint64_t ms);
 
-/* A change of the file, or of what its path says, to its end. */
+/* Run a change to its end. The change is for the file, unless the change has a path. */
 enum outcome late_try(struct backend *, struct change, const char *content);
-void late_do(struct backend *, struct change, const char *content); /* it must be done */
-/* The file has this content, or is gone; as far as this handle can tell. */
+void late_do(struct backend *, struct change, const char *content); /* must succeed */
+/* Write the content or remove the file, as far as this handle can know. */
 void late_make(struct backend *, char content);
 void late_ended(struct change *, enum outcome, const struct report *);
 

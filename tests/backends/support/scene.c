@@ -40,7 +40,7 @@ scene_open(struct scene *scene, bool is_reader)
     return backend;
 }
 
-/* Let a backend that does not end at once do its work. */
+/* Run an asynchronous backend until the request ends. */
 static void
 turn_until(struct scene *scene, const int *endings)
 {
@@ -175,7 +175,7 @@ set_mode(struct scene *scene, const char *path, uint32_t mode)
     return change(scene, (struct change){ .kind = CHMOD, .path = path, .mode = mode });
 }
 
-/* A request other than a change, and how it ended. */
+/* The result of a request that is not a change. */
 struct ending {
     int endings;
     enum outcome outcome;

@@ -2,10 +2,10 @@
 #define TESTS_BACKENDS_SCENE_H
 
 /*
- * scene - a backend at an empty place, and short words for what tests do to it.
+ * scene - a backend at an empty place, and short functions for the requests of tests.
  *
- * Each word waits until its request has ended, checks that it ends exactly
- * once, and leaves the report of the last one in the scene.
+ * Each function waits for the end of its request and checks that the request ends exactly once. The
+ * scene keeps the last report.
  */
 
 #include "backends/backend.h"
@@ -13,17 +13,17 @@
 
 struct scene;
 
-/* Which backend the tests are about. */
+/* The backend under test. */
 struct subject {
     const char *kind;
-    char *(*place_new)(void); /* a place where nothing is yet; on the heap */
+    char *(*place_new)(void); /* an empty place; the name is on the heap */
     void (*place_remove)(const char *place);
-    const struct backend_kind *wrapper;      /* NULL, or what the kind is wrapped in */
-    void (*begun)(struct scene *);           /* NULL, or what is to be there before */
+    const struct backend_kind *wrapper;      /* NULL, or the wrapper around the kind */
+    void (*begun)(struct scene *);           /* NULL, or creates the initial state */
     const struct sealed_args *sealed;        /* of the wrapper, or NULL */
-    void (*complete)(struct backend_args *); /* NULL, or what else is needed to open it */
-    int steps;         /* of the random sequence; 0: as many as are quick where no network is */
-    size_t path_bytes; /* the longest path that it takes; 0: PATH_BYTES_MAX */
+    void (*complete)(struct backend_args *); /* NULL, or adds further arguments for open */
+    int steps;         /* of the random sequence; 0: a default that is quick without a network */
+    size_t path_bytes; /* the longest supported path; 0: PATH_BYTES_MAX */
 };
 
 static inline size_t
@@ -43,7 +43,7 @@ struct scene {
     size_t got;         /* by the last read */
 };
 
-/* Of the place; the entry of a lookup there knows. */
+/* Does the place store modes? Uses the entry of the last lookup. */
 static inline bool
 keeps_mode(const struct scene *scene)
 {
@@ -54,7 +54,7 @@ void scene_begin(struct scene *, const struct subject *);
 void scene_end(struct scene *);
 struct backend *scene_open(struct scene *, bool is_reader); /* another handle */
 
-/* A change under way, and how it ended. */
+/* A change in progress, and its result. */
 struct act {
     struct change change;
     struct scene *scene;
@@ -89,7 +89,9 @@ bool is_nothing(struct scene *, const char *path);
 bool is_directory(struct scene *, const char *path);
 bool is_file(struct scene *, const char *path, const char *text);
 
-/* The names behind `after`, each followed by '|', page by page; free it. */
+/*
+ * List the names after `after`, page by page. Each name ends with '|'. The caller frees the result.
+ */
 char *names_after(struct scene *, const char *path, const char *after, size_t limit);
 bool names_are(struct scene *, const char *path, const char *expected);
 enum outcome list_page(struct scene *, const char *path, const char *after, size_t limit,

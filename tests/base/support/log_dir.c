@@ -86,8 +86,8 @@ log_dir_fill(char *into, uint64_t seq, size_t length)
 }
 
 /*
- * A third of it as header, the rest as body.  The body is kept until the next
- * record of this length class comes around; 4096 of them are enough here.
+ * A third of the data is the header, and the rest is the body. The body stays valid until a later
+ * record reuses its slot; 4096 slots are enough here.
  */
 enum outcome
 log_dir_append(struct wal *wal, uint64_t seq, size_t length, struct report *report)
@@ -153,7 +153,7 @@ log_dir_kill(struct wal **wal)
 {
     const struct disk *const before = disk;
 
-    fault_plan("do=EIO"); /* the clean stop's mark does not reach the file */
+    fault_plan("do=EIO"); /* the mark of a clean stop does not reach the file */
     wal_close(wal);
     fault_plan(NULL);
     disk = before;

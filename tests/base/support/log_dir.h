@@ -2,8 +2,7 @@
 #define TESTS_BASE_SUPPORT_LOG_DIR_H
 
 /*
- * log_dir - an empty directory for a log, and what was found in it as a list
- * that can be compared.
+ * log_dir - an empty directory for a log, and a list of the records found, for comparisons.
  */
 
 #include "base/wal.h"
@@ -14,7 +13,7 @@
 
 enum { KEPT_MAX = 1 << 16, TEXT_MAX = 96 };
 
-/* One record as it was read, its data shortened to a checksum when long. */
+/* A record as read from the log. Long data is reduced to a checksum. */
 struct kept {
     uint8_t type;
     uint64_t seq;
@@ -31,27 +30,27 @@ struct log_dir {
     size_t count;
     struct wal_found found;
     struct report report;
-    uint32_t epoch; /* of the last open; goes up by itself */
+    uint32_t epoch; /* of the last open; increases automatically */
     uint64_t segment_bytes;
     bool is_careless;
 };
 
-/* In memory (/dev/shm) where there is some. */
+/* In memory (/dev/shm) if available. */
 void log_dir_make(struct log_dir *, uint64_t segment_bytes);
 void log_dir_drop(struct log_dir *);
 
 enum outcome log_dir_open(struct log_dir *, struct wal **);
 
-/* The record number `seq` of a made-up history: its data follows from seq and length alone. */
+/* The data of test record `seq`. The data depends only on seq and length. */
 void log_dir_fill(char *into, uint64_t seq, size_t length);
 enum outcome log_dir_append(struct wal *, uint64_t seq, size_t length, struct report *);
-/* As it would be read, if it is what log_dir_append gave. */
+/* True if the record equals the record that log_dir_append wrote. */
 bool log_dir_is(const struct kept *, uint64_t seq, size_t length);
 
-/* The whole file; free() it. */
+/* The whole file. The caller frees the result. */
 char *log_dir_read(struct log_dir *, uint64_t segment, size_t *length);
 void log_dir_write(struct log_dir *, uint64_t segment, const char *bytes, size_t length);
-/* Leave the log as kill -9 would: nothing is said to the files any more. */
+/* Close the log like kill -9: no further write reaches the files. */
 void log_dir_kill(struct wal **);
 
 #endif

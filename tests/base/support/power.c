@@ -24,7 +24,7 @@ struct names {
     size_t count;
 };
 
-/* `to` is what `file` is called from now on; an empty one: `from` is gone. */
+/* `to` is the new name of `file`. If `to` is empty, `from` is removed. */
 struct change {
     char from[NAME_BYTES], to[NAME_BYTES];
     int file;
@@ -55,7 +55,7 @@ fail(int error)
     return -1;
 }
 
-/* Counts a call that changes something; the last one may still get through. */
+/* Count a call that changes the disk. The last call may still succeed. */
 static bool
 is_cut(void)
 {
@@ -226,7 +226,7 @@ power_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
-/* The cut decides what of it was there already. */
+/* The power cut decides which blocks were already written. */
 static int
 power_writeout(int fd, off_t offset, off_t bytes, bool waits)
 {
@@ -376,7 +376,7 @@ power_restart_process(void)
         power.fds[i] = -1;
 }
 
-/* How much of what was not synced is left differs from cut to cut: none, some, all. */
+/* The share of unsynced data that survives differs from cut to cut: none, some, all. */
 static void
 cut_file(struct file *file, uint64_t luck)
 {

@@ -42,7 +42,7 @@ world_is_directory(const struct world *world, int node)
     return S_ISDIR(world->nodes[node].mode);
 }
 
-/* False where a directory stands that this change says nothing of. */
+/* False if the spot has a directory that is not part of this change. */
 static bool
 clear(struct world *world, const struct spot *spot, const struct pending *p)
 {
@@ -183,7 +183,7 @@ sim_back(const struct sim *saved)
     sim = *saved;
 }
 
-/* ---- looks ------------------------------------------------------------------------ */
+/* ---- hashes of the visible state ------------------------------------------------------------- */
 
 static uint64_t
 look_of_file(const struct node *node)
@@ -200,7 +200,7 @@ look_of_file(const struct node *node)
     return look;
 }
 
-/* A sum, because names are in no order. */
+/* A sum, because names have no order. */
 static uint64_t
 look_of(int node)
 {

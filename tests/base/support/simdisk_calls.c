@@ -25,7 +25,7 @@ node_of(int fd)
     return sim.fds[fd - FD_FIRST];
 }
 
-/* The directory of the last part, and that part: "." for what has none. */
+/* Find the last component of the path and its directory. A path without components gives ".". */
 static int
 walk(int dir, const char *path, struct spot *last)
 {
@@ -150,7 +150,7 @@ set_size(int node, size_t size)
         sim_change((struct pending){ .kind = IS_SIZE, .node = node, .size = size });
 }
 
-/* What is written as it was is no change: zeros over zeros, a commit over itself. */
+/* A write of identical bytes is no change: zeros over zeros, or a commit over itself. */
 static void
 write_block(int node, size_t block, size_t start, const char *from, size_t bytes)
 {
@@ -218,7 +218,7 @@ sim_allocate(int fd, off_t offset, off_t bytes)
     return 0;
 }
 
-/* The subsets of what was not synced have it both ways. */
+/* The subsets of unsynced changes cover both results: written and not written. */
 static int
 sim_writeout(int fd, off_t offset, off_t bytes, bool waits)
 {
@@ -378,7 +378,7 @@ sim_utimens(int fd, const struct timespec times[2])
     return 0;
 }
 
-/* Names never change their slot, so one that is removed meanwhile hides no other. */
+/* Names never change their slot, so a removal during a listing hides no other name. */
 static int
 sim_list(int dir, void **stream, const char **name, unsigned char *type)
 {

@@ -2,10 +2,10 @@
 #define TESTS_BASE_SUPPORT_SIMDISK_INTERNAL_H
 
 /*
- * simdisk_internal - what the two files of the simulated disk share.
+ * simdisk_internal - shared declarations of the two files of the simulated disk.
  *
- *     simdisk.c        what is seen, what is sure, and the changes between
- *     simdisk_calls.c  the system calls that make them
+ *     simdisk.c        the visible state, the durable state, and the pending changes
+ *     simdisk_calls.c  the system calls that make the changes
  */
 
 #include "tests/base/support/simdisk.h"
@@ -25,11 +25,11 @@ enum {
     NONE = -1,
 };
 
-/* Bytes behind its size are zeros, and a block without bytes is. */
+/* Bytes after `size` are zeros. A NULL block is also zeros. */
 struct node {
     mode_t mode;
     size_t size;
-    uint64_t changed; /* counts; stands for its times */
+    uint64_t changed; /* a counter that replaces the file times */
     const char *blocks[BLOCKS];
 };
 
@@ -44,7 +44,7 @@ struct world {
     struct name names[NAMES];
 };
 
-/* Where a name is or shall be; without text: nowhere. */
+/* The current or future location of a name. Empty text: no location. */
 struct spot {
     int dir;
     char text[NAME_BYTES];
@@ -57,7 +57,7 @@ struct pending {
     const char *bytes;
     mode_t mode;
     struct spot from, to;
-    int replaced; /* what stood at `to` then, or NONE */
+    int replaced; /* the previous node at `to`, or NONE */
 };
 
 struct sim {
@@ -71,13 +71,13 @@ struct sim {
 };
 
 extern struct sim sim;
-extern char sim_arena[ARENA_BLOCKS][BLOCK]; /* a block is written once; both worlds point to it */
+extern char sim_arena[ARENA_BLOCKS][BLOCK]; /* blocks are written once; both worlds share them */
 
 struct name *world_find(struct world *, int dir, const char *text);
 bool world_is_directory(const struct world *, int node);
 
 void sim_change(struct pending);
-/* What is pending of this node is on the disk; NONE: of all.  0. */
+/* Make the pending changes of `node` durable; NONE means all nodes. Returns 0. */
 int sim_make_sure(int node, bool has_mode);
 
 #endif

@@ -2,11 +2,10 @@
 #define TESTS_CLIENT_SUPPORT_FAKE_H
 
 /*
- * fake - a server that says what a test wants it to say.
+ * fake - a server whose messages a test controls.
  *
- * It listens on a socket file of its own, in a thread of its own, returns the
- * greeting, answers PINGs, and gives every other message to the test's `hear`,
- * which runs in that thread.
+ * The server has its own socket file and its own thread. The server answers the greeting and PINGs,
+ * and passes every other message to the test's `hear`, which runs in the server's thread.
  */
 
 #include "transport/message.h"
@@ -18,12 +17,12 @@ struct fake {
     /* Set before fake_start. */
     void (*hear)(struct fake *, const struct message *, struct view body);
     uint64_t chunk_bytes, credit_bytes; /* of the WELCOME; 0: 64 KiB and 256 KiB */
-    bool is_mute;                       /* returns no greeting and answers no PING */
-    bool hears_greeting;                /* gives that to `hear`, too */
-    bool hears_pings;                   /* and these, when they are answered */
+    bool is_mute;                       /* answers no greeting and no PING */
+    bool hears_greeting;                /* also passes the greeting to `hear` */
+    bool hears_pings;                   /* also passes answered PINGs to `hear` */
     void *data;
 
-    /* The test may look at these while it waits for nothing. */
+    /* The test may read these fields while no request is pending. */
     char directory[32], endpoint[64];
     atomic_uint heard; /* messages given to `hear` */
     atomic_uint pings;
@@ -36,19 +35,19 @@ struct fake {
 };
 
 void fake_start(struct fake *);
-/* The same place again, after fake_stop. */
+/* Start again at the same endpoint, after fake_stop. */
 void fake_start_again(struct fake *);
 void fake_stop(struct fake *);
 void fake_end(struct fake *); /* stop, and remove the socket file */
 
-/* For `hear`: to the client that was heard last. */
+/* For `hear`: send to the client of the last message. */
 void fake_say(struct fake *, const struct message *, struct view body);
 void fake_say_frames(struct fake *, struct view header, struct view body);
 void fake_answer(struct fake *, uint64_t id, enum outcome, enum cause, const char *reason);
-/* Hang up, as a server that is killed does; nothing is heard any more. */
+/* Close the connection like a killed server, and receive no more messages. */
 void fake_hang_up(struct fake *);
 
-/* Messages packed one behind the other. */
+/* Messages packed in sequence. */
 struct packed {
     char bytes[65536];
     size_t length;

@@ -11,7 +11,7 @@ struct parsed
 parse_bytes(struct view text)
 {
     struct parsed parsed;
-    /* Exactly as long as it is, so that a sanitizer sees a byte read too many. */
+    /* Allocate the exact length, so that a sanitizer detects a read past the end. */
     char *copy = malloc(text.length ? text.length : 1);
 
     check(copy);

@@ -2,7 +2,7 @@
 #define TESTS_CONF_PARSED_H
 
 /*
- * parsed - one configuration, parsed, with what there was to say about it.
+ * parsed - a parsed configuration and its problems.
  */
 
 #include "base/view.h"
@@ -18,11 +18,13 @@ struct parsed parse_text(const char *json);
 struct parsed parse_bytes(struct view);
 void parsed_free(struct parsed *);
 
-/* A new directory below /tmp to work in, and back out of it. */
+/* Enter and leave a new working directory below /tmp. */
 void enter_new_directory(void);
 void leave_directory(void);
 
-/* Ends the test unless the problems are exactly these "LINE: PATH: TEXT"s; TEXT from its start. */
+/*
+ * End the test unless the problems are exactly `wanted`: "LINE: PATH: TEXT". TEXT may be a prefix.
+ */
 void expect_problems(const struct parsed *, const char *const *wanted);
 
 /* tests/conf/data/NAME, on the heap. */

@@ -1,37 +1,35 @@
 /*
- * history_check - were the promises kept?
+ * history_check - checks that the server kept its guarantees.
  *
  *     history_check [--counters FILE] HISTORY [PRIMARY [BACKUP...]]
  *
- * Replays a history (tests/history/history.h) in the order of its seqs beside
- * every snapshot the history names, and at its end beside PRIMARY and BACKUPs,
- * which are snapshots or directories and must be at rest and equal.  Prints one
- * line for each broken promise (tests/history/verdict.h) and one with the
- * counts; exits 1 if there was any, 2 if it could not read something.
+ * Replays a history (tests/history/history.h) in seq order, and compares the state with every
+ * snapshot that the history names. The final state is compared with PRIMARY and the BACKUPs, which
+ * are snapshots or directories and must be idle and equal. Prints one line per violation
+ * (tests/history/verdict.h) and one line with the counts. Exits with 1 after a violation, and with
+ * 2 if an input is unreadable.
  *
- * What it proves, and what not:
- *  - All that was answered with a seq happened, in the order of the seqs; that
- *    order agrees with real time; the result is exact, byte by byte.
- *  - What had no answer may have happened anywhere between its beginning and
- *    the end of its server.  Each path then has a set of possible values, and
- *    what is seen must be one of them.  A value remembers which unanswered
- *    operations it takes for granted, so one that is half there (a rename with
- *    both names or neither, a tree half removed) is found when what was seen
- *    leaves no doubt on each of two paths.  Contradictions that need more than
- *    two paths at once, or more than ASSUMPTIONS_MAX unanswered operations on one
- *    path since the last snapshot, can be missed; false alarms cannot arise from it.
- *  - An operation without an answer may be taken to act twice on a path if
- *    something else wrote there in between; that can hide an error, not invent one.
- *  - Refusals are not judged, but for reads: that "not found" was right.
- *  - A read is shown what the path had when it began, or later: a change that was
- *    answered before, or that another read was shown before, is in it.  What had
- *    no answer may have been there or not.
- *  - A backup that is not at rest is judged path by path: it shows a version
- *    the primary had, never an older one than before.  A version may be shown
- *    by chance as another one with the same content.
- *  - Modes and times of files are compared between primary and backup only (modes)
- *    or not at all (times).
- *  - A snapshot must be taken while no client has anything under way.
+ * Scope and limits of the check:
+ *  - Every operation that was answered with a seq happened, in seq order. The order agrees with
+ *    real time. The result is exact, byte by byte.
+ *  - An unanswered operation may have happened at any time between its begin and the end of its
+ *    server. Each path then has a set of possible values, and the observed value must be in the
+ *    set. A value records its assumptions about unanswered operations. So the checker finds a
+ *    half-applied operation (a rename with both names or neither, a half-removed tree) if the
+ *    observations of two paths are unambiguous. The checker can miss contradictions that need more
+ *    than two paths at once, or more than ASSUMPTIONS_MAX unanswered operations on one path since
+ *    the last snapshot. These limits cause no false alarms.
+ *  - The checker may apply an unanswered operation twice to a path if a different operation wrote
+ *    the path in between. This can hide an error, but cannot cause a false alarm.
+ *  - Refusals are not checked, except that "not found" must be correct for a read.
+ *  - A read returns the state of the path at the begin of the read, or a later state. The result
+ *    contains every change that was answered earlier, or that an earlier read returned. An
+ *    unanswered change may be present or absent.
+ *  - A backup that is not idle is checked path by path. The backup must show a version that the
+ *    primary had, and never an older version than before. The checker may confuse two versions with
+ *    the same content.
+ *  - File modes are compared only between primary and backup. File times are not compared.
+ *  - A snapshot must be taken while no client has an operation in progress.
  */
 
 #include "base/memory.h"
@@ -59,7 +57,7 @@ load(struct snapshot *into, const char *from, const char *beside)
     return is_good;
 }
 
-/* Backups that were seen at the same time count together. */
+/* Snapshots of backups with the same time are checked together. */
 static size_t
 sightings_together(const struct history *history, size_t from)
 {

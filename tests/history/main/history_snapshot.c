@@ -1,9 +1,9 @@
 /*
- * history_snapshot - write down what directories hold (tests/history/snapshot.h).
+ * history_snapshot - record the contents of directories (tests/history/snapshot.h).
  *
  *     history_snapshot DIRECTORY FILE [DIRECTORY FILE...]
  *
- * A directory that does not exist is empty.
+ * A missing directory counts as empty.
  */
 
 #include "tests/history/snapshot.h"

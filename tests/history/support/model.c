@@ -23,7 +23,7 @@ model_open(struct model *self)
     check(self->root >= 0);
 }
 
-/* Where a path is in the real tree. */
+/* The location of a path in the real tree. */
 static char *
 place_of(const struct model *self, const char *path)
 {
@@ -69,7 +69,7 @@ model_see(const struct model *self, struct snapshot *into)
     free(place);
 }
 
-/* 'f', 'd', or 0 for nothing. */
+/* 'f', 'd', or 0 if absent. */
 static char
 kind_at(const char *place)
 {
@@ -80,7 +80,7 @@ kind_at(const char *place)
     return S_ISDIR(status.st_mode) ? 'd' : 'f';
 }
 
-/* Either all directories above are made, or none. */
+/* Create all parent directories, or none. */
 static bool
 make_parents(const struct model *self, const char *path)
 {

@@ -2,8 +2,7 @@
 #define TESTS_HISTORY_SUPPORT_MODEL_H
 
 /*
- * model - a server that is right by being simple: a directory, one operation
- * after the other.
+ * model - a server that is simple enough to be correct: a directory, and one operation at a time.
  */
 
 #include "tests/stories/workload/plan.h"
@@ -15,7 +14,7 @@ struct model {
 void model_open(struct model *); /* in a new temporary directory */
 void model_close(struct model *);
 
-/* Returns whether it was done; else nothing was. */
+/* Returns true on success. A failed operation has no effect. */
 bool model_apply(struct model *, const struct step *, uint64_t id);
 
 struct snapshot;

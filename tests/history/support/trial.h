@@ -2,12 +2,11 @@
 #define TESTS_HISTORY_SUPPORT_TRIAL_H
 
 /*
- * trial - a history written by hand, snapshots written by hand, and what the
- * checker says of them.
+ * trial - a handwritten history, handwritten snapshots, and the checker's verdict.
  *
  *     trial_begin(); client(...)*; primary_holds(...)*; trial_sees...; trial_counts(RULE)
  *
- * Times are small numbers; one trial at a time.
+ * Times are small numbers. Only one trial runs at a time.
  */
 
 #include "tests/history/replay.h"
@@ -29,7 +28,7 @@ trial_begin(void)
     trial.verdict = (struct verdict){ 0 };
 }
 
-/* A line of the history, as history.h tells it. */
+/* Add a line to the history, in the format of history.h. */
 static inline void
 says(const char *line)
 {
@@ -62,7 +61,7 @@ hold_directory(struct snapshot *snapshot, const char *path)
     snapshot_sort(snapshot);
 }
 
-/* A file as operation `id` wrote it. */
+/* Add a file with the payload of operation `id`. */
 static inline void
 hold_payload(struct snapshot *snapshot, const char *path, uint64_t id, size_t length)
 {
@@ -113,7 +112,7 @@ trial_end(void)
     history_free(&trial.history);
 }
 
-/* The usual: one history, and the primary at its end. Returns how often `rule` was broken. */
+/* The usual case: a history and the final primary. Returns the number of violations of `rule`. */
 static inline size_t
 trial_judge(enum rule rule)
 {
@@ -123,7 +122,7 @@ trial_judge(enum rule rule)
     return trial.verdict.counts[rule];
 }
 
-/* Nothing at all is wrong. */
+/* True if no rule is violated. */
 static inline bool
 trial_is_well(void)
 {

@@ -8,10 +8,10 @@
 #include <utlist.h>
 
 enum {
-    QUEUE_MS = 100,         /* the longest wait for a turn, */
-    QUEUE_BYTES = 64 << 10, /* unless the rate is so low that this much takes longer */
+    QUEUE_MS = 100,         /* the longest wait in the queue, */
+    QUEUE_BYTES = 64 << 10, /* or the time to send these bytes, if longer */
     HELD_BYTES = 128 << 20, /* a second of 1 Gbit/s */
-    OVERTAKEN_MS = 10,      /* at most, how much longer the way is of what is overtaken */
+    OVERTAKEN_MS = 10,      /* the maximum extra delay of a reordered packet */
     NS_PER_MS = 1000 * 1000,
 };
 
@@ -21,7 +21,7 @@ link_init(struct link *self, unsigned seed)
     *self = (struct link){ .chance = { 0, (unsigned short) seed, (unsigned short) (seed >> 16) } };
 }
 
-/* What is on its way keeps its time, and may be overtaken by what takes the new, shorter way. */
+/* Packets in transit keep their due time. New packets with a shorter delay may arrive first. */
 void
 link_change(struct link *self, const struct conditions *conditions)
 {
@@ -49,7 +49,7 @@ sending_ns(const struct link *self, size_t size)
     return rate_mbit > 0 ? (uint64_t) ((double) size * 8 * 1000 / rate_mbit) : 0;
 }
 
-/* False if too many wait already. */
+/* False if the queue is full. */
 static bool
 take_turn(struct link *self, size_t size, uint64_t now_ns)
 {
@@ -64,7 +64,7 @@ take_turn(struct link *self, size_t size, uint64_t now_ns)
     return true;
 }
 
-/* Nearly always the last one: so the search begins there. */
+/* A new packet is nearly always due last, so the search starts at the end. */
 static void
 hold(struct link *self, const void *bytes, size_t size, uint64_t due_ns)
 {
@@ -84,7 +84,7 @@ void
 link_enter(struct link *self, const void *bytes, size_t size, uint64_t now_ns)
 {
     const struct conditions *conditions = &self->conditions;
-    /* All is drawn for each, so that one condition does not change what another does. */
+    /* Draw every random number for every packet, to keep the conditions independent. */
     const bool is_lost = erand48(self->chance) < conditions->loss;
     const bool is_double = erand48(self->chance) < conditions->duplicate;
     const bool is_overtaken = erand48(self->chance) < conditions->reorder;

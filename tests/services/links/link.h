@@ -2,14 +2,14 @@
 #define TESTS_SERVICES_LINKS_LINK_H
 
 /*
- * link - one direction between two regions.  What enters leaves later, twice, out of order, or
- * never, as its conditions say.
+ * link - one direction between two regions. The conditions delay, duplicate, reorder or drop
+ * packets.
  *
- *     link_enter ──▶ waits for its turn at the rate ──▶ travels ──▶ link_leave
- *         └── lost, cut off, or no room
+ *     link_enter ──▶ waits in the queue (rate limit) ──▶ travels ──▶ link_leave
+ *         └── lost, cut off, or queue full
  *
- * Each link has a chance of its own: the same packets meet the same fate with the same seed,
- * whatever other links carry.
+ * Each link has its own random generator. With the same seed, the same packets get the same
+ * treatment, regardless of the traffic on other links.
  */
 
 #include <stdbool.h>
@@ -17,13 +17,13 @@
 #include <stdint.h>
 
 struct conditions {
-    bool is_cut;      /* nothing enters, and what was on its way is gone */
-    double delay_ms;  /* there, not back */
-    double jitter_ms; /* up to so much more or less; the order stays */
-    double loss;      /* of all packets, the share that is lost, */
-    double reorder;   /* that is overtaken by others, */
-    double duplicate; /* that arrives twice */
-    double rate_mbit; /* in a second; 0: as fast as it can */
+    bool is_cut;      /* drops new packets and packets in transit */
+    double delay_ms;  /* one way */
+    double jitter_ms; /* the delay varies by up to this time; the order stays */
+    double loss;      /* the share of lost packets */
+    double reorder;   /* the share of overtaken packets */
+    double duplicate; /* the share of packets that arrive twice */
+    double rate_mbit; /* per second; 0: unlimited */
 };
 
 struct packet {
@@ -35,19 +35,19 @@ struct packet {
 
 struct link { /* private; begin with link_init */
     struct conditions conditions;
-    struct packet *packets; /* the next to leave first */
+    struct packet *packets; /* sorted by due time */
     size_t held_bytes;
-    uint64_t idle_ns;   /* when all that has entered will have had its turn */
-    uint64_t newest_ns; /* when the last one leaves that keeps the order */
+    uint64_t idle_ns;   /* when the last queued packet has been sent */
+    uint64_t newest_ns; /* the due time of the last in-order packet */
     unsigned short chance[3];
 };
 
 void link_init(struct link *, unsigned seed);
 void link_change(struct link *, const struct conditions *);
-bool link_is_by_chance(const struct link *); /* what becomes of one packet, and not of the next */
+bool link_is_by_chance(const struct link *); /* conditions affect packets at random */
 
 void link_enter(struct link *, const void *bytes, size_t size, uint64_t now_ns);
-struct packet *link_leave(struct link *, uint64_t now_ns); /* to be freed; NULL: none is due */
-uint64_t link_due_ns(const struct link *);                 /* UINT64_MAX: it is empty */
+struct packet *link_leave(struct link *, uint64_t now_ns); /* free the packet; NULL: none is due */
+uint64_t link_due_ns(const struct link *);                 /* UINT64_MAX: the link is empty */
 
 #endif

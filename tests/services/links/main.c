@@ -1,16 +1,17 @@
 /*
- * links - regions, and links between each two of them, until its standard input ends.
+ * links - runs regions, with a link between every pair, until standard input ends.
  *
  *     links REGIONS SEED
  *
- * regions.py starts it, and has words for people.  The first answer is "ok", the process id, and
- * the descriptor of each region's namespace.  Then each line says how one link is from now on, in
- * one direction, and is answered with "ok":
+ * regions.py starts this program and provides a readable interface. The first answer is "ok", the
+ * process id, and the descriptor of each region's namespace. Then each input line sets the
+ * conditions of one link, in one direction. The answer is "ok".
  *
  *     FROM TO CUT DELAY_MS JITTER_MS LOSS REORDER DUPLICATE RATE_MBIT
  *
- * When the input ends, so does all that lives in a region.  This program is nobody's child: who
- * kills a test with all its children, as ctest does when time is up, leaves it to clear up.
+ * When the input ends, the program kills all processes in the regions. The program detaches from
+ * its parent. So it can still clean up when a test is killed with all children, as by ctest after a
+ * timeout.
  */
 
 #include "base/clock.h"
@@ -25,16 +26,16 @@
 #include <unistd.h>
 
 enum {
-    PACKET_BYTES = 66000, /* the largest, and what the device puts before it */
-    AT_ONCE = 64,         /* packets from one region before it is another's turn */
+    PACKET_BYTES = 66000, /* the largest packet, plus the device's header */
+    AT_ONCE = 64,         /* packets from one region before the next region's turn */
     KEPT_BYTES = 64 << 20,
 };
 
-static struct region regions[REGIONS_MAX + 1]; /* from 1 on, as their addresses */
+static struct region regions[REGIONS_MAX + 1]; /* numbered from 1, like the addresses */
 static struct link links[REGIONS_MAX + 1][REGIONS_MAX + 1];
 static size_t count;
 
-/* Packets that are joined would also be lost together. */
+/* Joined packets would be lost together. */
 static void
 join_packets(size_t from)
 {
@@ -77,7 +78,7 @@ take_from(size_t from, size_t most)
     }
 }
 
-/* False at the end.  Who asks waits for the answer, so no second line hides in the buffer. */
+/* False at the end of input. The sender waits for the answer, so no second line is buffered. */
 static bool
 obey(void)
 {
@@ -93,14 +94,14 @@ obey(void)
         from < 1 || from > count || to < 1 || to > count)
         errx(1, "not a link: %s", line);
     told.is_cut = is_cut;
-    take_from(from, REGION_PACKETS); /* what was sent before meets the old conditions */
+    take_from(from, REGION_PACKETS); /* earlier packets get the old conditions */
     link_change(&links[from][to], &told);
     join_packets(from);
     puts("ok");
     return true;
 }
 
-/* When the next one is due. */
+/* Returns the time when the next packet is due. */
 static uint64_t
 give_what_is_due(void)
 {
@@ -157,7 +158,7 @@ main(int argc, char **argv)
     if (daemon(1, 1) != 0)
         err(1, "cannot leave its parent");
     setlinebuf(stdout);
-    mallopt(M_TRIM_THRESHOLD, KEPT_BYTES); /* else each burst asks the kernel for its memory anew */
+    mallopt(M_TRIM_THRESHOLD, KEPT_BYTES); /* or each burst requests memory from the kernel again */
     open_regions((unsigned) strtoul(argv[2], NULL, 10));
     carry();
     for (size_t i = 1; i <= count; i++)

@@ -16,16 +16,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* These make do with what those above define, not the other way round. */
+/* These headers must come last: they adapt to the definitions of the headers above. */
 #include <linux/if_tun.h>
 #include <linux/ipv6.h>
 #include <linux/virtio_net.h>
 
-/* The first bytes of all addresses; the last one is the region's number. */
+/* The first bytes of all addresses. The last byte is the region's number. */
 static const uint8_t network4[4] = { 192, 0, 2 };
 static const uint8_t network6[16] = { 0x20, 0x01, 0x0d, 0xb8 };
 
-enum { /* where in a packet */
+enum { /* offsets in a packet */
     DEVICE_BYTES = sizeof(struct virtio_net_hdr),
     TARGET4 = DEVICE_BYTES + 16,
     TARGET6 = DEVICE_BYTES + 24,
@@ -75,7 +75,7 @@ set_address6(const char *device, size_t number)
     own.sin6_addr.s6_addr[15] = (uint8_t) number;
     request.ifr6_addr = own.sin6_addr;
     set(socket6, SIOCSIFADDR, &request, "the IPv6 address");
-    /* The kernel lets nobody use it until it has thought about it. */
+    /* The address is unusable until the kernel has checked it. */
     while (bind(socket6, (const struct sockaddr *) &own, sizeof own) != 0) {
         if (errno != EADDRNOTAVAIL)
             err(1, "cannot use the IPv6 address of a region");
@@ -140,7 +140,7 @@ region_take(const struct region *self, void *packet, size_t room)
 void
 region_give(const struct region *self, const void *packet, size_t size)
 {
-    /* What is refused is lost, as a network may. */
+    /* A refused packet is lost, as in a real network. */
     const ssize_t given = write(self->device, packet, size);
 
     (void) given;
@@ -176,7 +176,7 @@ lives_in(const char *process, const struct stat *namespace)
         its.st_ino == namespace->st_ino;
 }
 
-/* How many there were. */
+/* Returns the number of killed processes. */
 static size_t
 kill_inhabitants(const struct stat *namespace)
 {

@@ -1,6 +1,6 @@
 /*
- * redo_place - do what opening a backup after a crash does (actors/store/intake.h),
- * and nothing else: no server sends it what it lacks.
+ * redo_place - runs only the recovery of a backup after a crash (actors/store/intake.h). No server
+ * sends the missing changes.
  *
  *     redo_place DIRECTORY...
  */

@@ -1,11 +1,10 @@
 /*
- * watch - a thread beside knarrd that writes down what its memory backups hold,
- * since no client can see that.
+ * watch - a thread in knarrd that records the content of memory backups, which no client can see.
  *
- *     KNARR_WATCH = FIFO       each line written to it: PLACE SNAPSHOT DONE
+ *     KNARR_WATCH = FIFO       each input line: PLACE SNAPSHOT DONE
  *
- * The store called PLACE is opened through a handle of our own, its snapshot
- * (tests/history/snapshot.h) written, and then the file DONE made.
+ * The thread opens the store PLACE with a separate handle, writes the snapshot
+ * (tests/history/snapshot.h), and then creates the file DONE.
  */
 
 #include "backends/backend.h"
@@ -27,7 +26,7 @@ struct walk {
 };
 
 struct page {
-    struct listing listing; /* first */
+    struct listing listing; /* must be first */
     const struct walk *walk;
     char last[256];
 };
@@ -94,7 +93,7 @@ walk_directory(const struct walk *self, const char *path)
     } while (page.listing.has_more);
 }
 
-/* Each directory adds what is in it behind all that is known so far. */
+/* Each directory appends its entries to the snapshot, so the loop also visits these entries. */
 static void
 walk_all(const struct walk *self)
 {
@@ -134,7 +133,7 @@ watch(void *fifo)
     char line[LINE_BYTES], *place, *file, *done, *rest;
 
     for (;;) {
-        FILE *orders = fopen(fifo, "re"); /* waits for somebody to write */
+        FILE *orders = fopen(fifo, "re"); /* waits for a writer */
 
         while (orders && fgets(line, sizeof line, orders)) {
             place = strtok_r(line, " \n", &rest);
@@ -150,7 +149,7 @@ watch(void *fifo)
     }
 }
 
-/* Before main(); signals are for the others. */
+/* Runs before main(). Only the other threads receive signals. */
 __attribute__((constructor)) static void
 watch_begin(void)
 {

@@ -10,9 +10,9 @@ enum { GREP_LIMIT = 20 };
 
 struct aside {
     struct knarr *knarr;
-    const char *root, *uri; /* of everything, and of one file or directory */
+    const char *root, *uri; /* the root, and one file or directory */
     uint64_t got, size;     /* of a read */
-    const char *wrong;      /* what was wrong with the answer */
+    const char *wrong;      /* the defect of the answer */
 };
 
 static bool
@@ -128,7 +128,7 @@ ask_retry(struct aside *self, struct knarr_result *result)
 static void (*const asides[])(struct aside *, struct knarr_result *) = { ask_whole, ask_whole,
     ask_range, ask_stat, ask_list, ask_tree, ask_glob, ask_grep, ask_status, ask_retry };
 
-/* What a client may be told because of what the others do. */
+/* The results that concurrent changes of other clients can cause. */
 static bool
 may_end_so(const struct knarr_result *result)
 {

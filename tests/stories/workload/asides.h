@@ -2,15 +2,18 @@
 #define TESTS_STORIES_WORKLOAD_ASIDES_H
 
 /*
- * asides - what clients ask between their changes: reads, lists, searches, the
- * status, retries.  A history holds no answers to them; what is judged at once
- * is that they are whole, and refused only for what other clients do meanwhile.
+ * asides - requests of clients between their changes: reads, lists, searches, the status, retries.
+ * The history does not record the answers. They are checked immediately: an answer must be
+ * complete, and only concurrent changes of other clients may cause a refusal.
  */
 
 #include "client/knarr.h"
 #include "tests/stories/workload/plan.h"
 
-/* One of them, by chance, below `uri`.  False, with a sentence on stderr, if it is wrong. */
+/*
+ * Send a random request below `uri`. For a wrong answer, print a message to stderr and return
+ * false.
+ */
 bool aside_ask(struct knarr *, struct plan *, const char *uri);
 
 #endif

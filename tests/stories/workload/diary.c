@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A history that cannot be written proves nothing. */
+/* An incomplete history is useless. */
 static void
 put_line(const struct diary *self, const char *line, int length)
 {

@@ -2,8 +2,8 @@
 #define TESTS_STORIES_WORKLOAD_DIARY_H
 
 /*
- * diary - writes the history: each line with one system call to a file opened
- * for appending, so many threads and programs can share it.
+ * diary - writes the history. Each line is one system call on a file in append mode, so many
+ * threads and programs can share the file.
  */
 
 #include "client/knarr.h"
@@ -11,7 +11,7 @@
 
 struct diary {
     int fd;
-    const char *prefix; /* of paths, as the backends know them: "/default/resources" */
+    const char *prefix; /* of paths in the backends: "/default/resources" */
 };
 
 void diary_begin(const struct diary *, uint64_t id, unsigned client, const struct step *);

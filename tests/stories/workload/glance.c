@@ -25,7 +25,7 @@ gather(void *context, const void *bytes, size_t length, uint64_t size)
     return true;
 }
 
-/* What it asks for, and of which file: often of the one that it has just changed. */
+/* Pick the consistency and the file, often the file that the client has just changed. */
 static struct knarr_need
 pick(struct plan *plan, const struct step *last, uint64_t seq, char path[PLAN_PATH_BYTES])
 {

@@ -2,15 +2,15 @@
 #define TESTS_STORIES_WORKLOAD_GLANCE_H
 
 /*
- * glance - a client reads a file as a whole and writes down what it was shown.
+ * glance - a client reads a whole file and records the result.
  *
- * Now and then it asks the primary, or takes any backup's word, if only the last
- * change that it made itself is in it.
+ * Sometimes the client asks for the primary, or accepts any backup that has the client's own last
+ * change.
  */
 
 #include "tests/stories/workload/diary.h"
 
-/* Below `uri`; `last` is that change and `seq` its number, or 0. */
+/* Read below `uri`. `last` is the client's last change, and `seq` is its number, or 0. */
 void glance_take(struct knarr *, struct plan *, const struct diary *, const char *uri,
     const struct step *last, uint64_t seq);
 

@@ -1,6 +1,6 @@
 /*
- * workload - many clients that get into each other's way, and write down what
- * they asked for and what they were told (tests/history/history.h).
+ * workload - many clients make conflicting changes, and record their requests and the answers
+ * (tests/history/history.h).
  *
  *     workload --endpoint E --history FILE [--threads N] [--count N] [--seconds S]
  *              [--seed N] [--run N] [--acks K] [--large N] [--tops N] [--asides N]
@@ -8,16 +8,16 @@
  *              [--root NAME] [--timeout MS] [--stay] [--synced] [--rest MS]
  *              [--server-key KEY --public-key KEY --secret-key KEY]
  *
- * --count is per thread.  --run makes the numbers of operations unique among
- * several runs that share a history.  A request that the server no longer
- * answered stays without an end.  Then the client gives up, or with --stay waits
- * until the server is there again.  With --synced each line of the history is on
- * its disk before the next step is taken.  With --rest each client waits so long
- * before each step.  With --asides of a hundred steps so many are no change but a
- * question (asides.h), and each change wishes for as many acks as chance says.
- * With --reads so many of a hundred are reads, which are written down and judged
- * (glance.h).  Exits 0 when all was done, 3 when the server was lost without
- * --stay, 4 when a question got a wrong answer.
+ * --count is per thread. --run makes the numbers of operations unique among several runs that share
+ * a history. An unanswered request has no end in the history. The client then gives up, or with
+ * --stay waits until the server returns.
+ *
+ * --synced makes each line of the history durable before the next step. --rest is a client's pause
+ * before each step. --asides is the percentage of steps that are queries instead of changes
+ * (asides.h). With --asides, each change asks for a random number of acks. --reads is the
+ * percentage of reads, which are recorded and checked (glance.h).
+ *
+ * Exit status: 0 done, 3 the server was lost without --stay, 4 a query got a wrong answer.
  */
 
 #include "base/clock.h"
@@ -36,7 +36,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { THREADS_MAX = 256, REST_MS = 20, ACKS = 3 /* wished for at random: fewer */ };
+enum { THREADS_MAX = 256, REST_MS = 20, ACKS = 3 /* random acks are below this */ };
 
 struct options {
     const char *endpoint, *history, *root, *server_key, *public_key, *secret_key;
@@ -53,7 +53,7 @@ struct client {
     struct plan plan;
     struct knarr *knarr;
     uint64_t steps;
-    struct step last; /* that was acknowledged, and its seq */
+    struct step last; /* the last acknowledged step, and its seq */
     uint64_t seq;
     bool was_left, was_told_wrong;
 };
@@ -134,7 +134,7 @@ ask(struct client *self, const struct step *step, uint64_t id, struct knarr_resu
     free(to);
 }
 
-/* Our own side gives these causes when no answer came; the server may, too. */
+/* The client reports these causes when no answer arrives. The server may also report them. */
 static bool
 has_answer(const struct knarr_result *result)
 {
@@ -151,7 +151,7 @@ rest(uint64_t ms)
     nanosleep(&a_while, NULL);
 }
 
-/* False when it is no longer worth trying. */
+/* False when further attempts are useless. */
 static bool
 find_server(struct client *self, uint64_t until_ns)
 {
@@ -207,7 +207,7 @@ take_step(struct client *self)
         self->last = step;
         self->seq = result.seq;
     }
-    /* A server whose disk is gone refuses fast: each refusal is one more fate that nobody knows. */
+    /* A server without its disk refuses quickly, and each refusal adds an unknown outcome. */
     if (result.outcome == KNARR_RETRY && strcmp(result.cause, "io") == 0)
         rest(REST_MS);
     knarr_result_clear(&result);

@@ -30,7 +30,7 @@ top(struct plan *self)
 static void
 pick_directory(struct plan *self, char *path, bool is_deep)
 {
-    /* Not as arguments: compilers differ in which one is drawn first. */
+    /* Not as arguments: the order of evaluation differs between compilers. */
     const unsigned sub = is_deep ? number(self, SUBS) : 0, first = top(self);
 
     if (is_deep)
@@ -111,7 +111,7 @@ plan_next(struct plan *self, struct step *step)
     plan_file(self, step->path);
     step->size = step->kind == OP_TRUNCATE ? plan_chance(self, 6 * KIB) : pick_size(self);
     if (step->kind == OP_WRITE_AT) {
-        step->size++; /* of nothing, an offset alone would make a file longer or not */
+        step->size++; /* an empty write at an offset may or may not extend the file */
         step->offset = plan_chance(self, 8 * KIB);
     }
     if (step->kind == OP_REMOVE)

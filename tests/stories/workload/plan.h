@@ -2,11 +2,10 @@
 #define TESTS_STORIES_WORKLOAD_PLAN_H
 
 /*
- * plan - what a client does next, by chance but from a seed.
+ * plan - chooses a client's next step at random, from a seed.
  *
- * All clients share few paths, two directories deep, so that they meet: files
- * in /tN and /tN/sN.  Only directories of the same depth take each other's
- * name, so no path grows without bound.
+ * To cause conflicts, clients share a few paths, two directories deep: files in /tN and /tN/sN. A
+ * rename of a directory keeps the depth, so no path grows without bound.
  */
 
 #include "tests/history/history.h"
@@ -23,8 +22,8 @@ enum { PLAN_PATH_BYTES = 64 };
 
 struct step {
     enum op_kind kind;
-    bool is_chmod; /* instead; modes are not part of a history */
-    bool streams;  /* a put whose size is not told beforehand */
+    bool is_chmod; /* replaces `kind`; modes are not part of a history */
+    bool streams;  /* a put whose size is not announced */
     uint64_t size, offset;
     unsigned mode;
     char path[PLAN_PATH_BYTES], to[PLAN_PATH_BYTES];
@@ -32,9 +31,9 @@ struct step {
 
 void plan_next(struct plan *, struct step *);
 void plan_file(struct plan *, char path[PLAN_PATH_BYTES]);
-uint64_t plan_chance(struct plan *, uint64_t below); /* a number below that */
+uint64_t plan_chance(struct plan *, uint64_t below); /* a random number under `below` */
 
-/* The TO of a history: where a rename goes, below `prefix`; an offset; or "-". */
+/* The TO field of a history: a rename's target below `prefix`, an offset, or "-". */
 enum { PLAN_TO_BYTES = 320 };
 const char *step_to(const struct step *, const char *prefix, char to[PLAN_TO_BYTES]);
 

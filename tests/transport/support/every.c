@@ -2,7 +2,7 @@
 
 static char letters[1024];
 
-/* A number of its own for each field. */
+/* A different number for each field. */
 static uint64_t
 mix(uint64_t *number)
 {
@@ -13,7 +13,7 @@ mix(uint64_t *number)
     return x ^ x >> 31;
 }
 
-/* Every width there is on the wire, and both its ends. */
+/* The smallest and largest value of every integer width on the wire. */
 static void
 fill_U64(field_U64 *value, uint64_t *number)
 {

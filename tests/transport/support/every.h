@@ -2,10 +2,10 @@
 #define TESTS_TRANSPORT_SUPPORT_EVERY_H
 
 /*
- * every - a message of each row of the table, its fields filled in by a number.
+ * every - a message for each row of the table, with fields generated from a number.
  *
- * From the same number come the same fields: small, large and extreme ones,
- * texts of every length a header encodes differently.
+ * Equal numbers give equal fields: small, large and extreme values, and texts of every length that
+ * a header encodes differently.
  */
 
 #include "transport/message.h"
