@@ -26,6 +26,7 @@ GROUPS = {  # files, and the limit
     'conf': (['conf/**/*'], 5),
     'gateway': (['gateway/**/*'], 11),
     'transport': (['transport/**/*'], 7),
+    'tests': (['tests/**/*'], 9),
 }
 
 CODE = ('.c', '.h', '.def')
