@@ -87,7 +87,7 @@ def down(place):
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "Down", "5 bytes")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
         has(text(tab, "#hour-begin"), "min ago")
-        has(text(tab, "#backup-rows tr:nth-child(1)"), "usb", "Up to date", "GB")
+        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "Up to date", "GB")
         names(tab)
         place.say("control", "")
         click(tab, "#retry")
@@ -115,7 +115,8 @@ def files(place):
         shows(tab, "#delete", "Delete " + EVIL)
         click(tab, "#delete [value=delete]")
         shows(tab, "#files-note", "This folder is empty")
-        same((place.on_primary(), tab.title), ([], "Everything is everywhere · knarr"))
+        same(place.on_primary(), [])
+        until(lambda: tab.title == "Everything is everywhere · knarr", "the title has the next status")
 
 
 def key(place):
