@@ -258,8 +258,12 @@ def a_stop_that_cannot_write_a_log_says_so(place):
 
 
 def what_is_lacked_is_known_without_our_own_files(place):
-    control = place.say("control", "change fail retry io")
+    control = place.say("control", "")
     place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
+    place.start()
+    place.in_sync()  # without a catalog, only a backup with a marker is used
+    same(place.stop(), 0)
+    place.say("control", "change fail retry io")
     for how in (signal.SIGTERM, signal.SIGKILL):
         place.start()
         place.write("viking://resources/%d/a.txt" % how, "a")

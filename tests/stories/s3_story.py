@@ -693,7 +693,8 @@ def is_over(asked):
 
 
 def asked(place, proxy, command):
-    """"2 HEAD, PUT", and "-" if nothing was asked; without the lease of the primary, which is renewed every 5 s."""
+    """"2 HEAD, PUT", and "-" if nothing was asked.  Without the requests that come by the clock:
+    the lease of the primary, the markers, and the primary's highest change."""
     proxy.count()
     place.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     place.in_sync()
@@ -702,7 +703,7 @@ def asked(place, proxy, command):
         time.sleep(0.5)
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
-        if ".knarr-lease" in request:
+        if ".knarr-lease" in request or ".knarr-place" in request:
             continue
         counts["LIST" if "list-type" in request else request.split()[0]] += times
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"
