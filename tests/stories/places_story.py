@@ -464,8 +464,9 @@ def newer_in_a_mirror(place):
     place.start()
     until(lambda: "is newer than on the primary, and stays" in place.said(), "the long name fails")
     same(content_of(place.path("b/default/resources", "n" * 250)), b"two")
-    place.write(ROOT + "n" * 250, "three", "--wait")
-    place.in_sync()
+    place.write(ROOT + "n" * 250, "three")
+    # A probe of the old version may fail after the write.  `sync wait` would then end at once.
+    until(lambda: place.status("b")["state"] == "idle", "the write replaces the newer file")
     aside = held(place, "b")
     same([content_of(place.path("b/default/resources", uri[len(ROOT):])) for uri in aside], [large + b"2", b"newer"])
     has(place.said(), "version_set_aside backup=b", aside[1][len(ROOT):])
