@@ -119,7 +119,8 @@ what_is_stored_is_sealed_and_seen_plain(void)
         struct bytes found;
 
         scene_begin(&scene, &subject);
-        act_begin(&act, &scene, (struct change){ .kind = PUT, .path = "/d/f", .size = size });
+        act_begin(&act, &scene,
+            (struct change){ .kind = PUT, .path = "/d/f", .size = size, .mode = 0600 });
         for (size_t at = 0; at < rows[i].length; at += 400000)
             act_write(&act, bytes + at,
                 rows[i].length - at < 400000 ? rows[i].length - at : 400000);
@@ -258,6 +259,7 @@ copy(struct scene *from, struct scene *to, const char *path, const char *to_path
         (struct change){ .kind = PUT,
             .path = to_path,
             .size = copying.reading.got,
+            .mode = 0600,
             .is_sealed = true,
             .owner = path });
     act_write(&act, bytes, copying.reading.got);
@@ -325,7 +327,11 @@ a_file_may_be_for_another_path(void)
 
     scene_begin(&scene, &subject);
     act_begin(&act, &scene,
-        (struct change){ .kind = PUT, .path = "/.knarr-stage/1", .size = 1, .owner = "/a/f" });
+        (struct change){ .kind = PUT,
+            .path = "/.knarr-stage/1",
+            .size = 1,
+            .mode = 0600,
+            .owner = "/a/f" });
     act_write(&act, "x", 1);
     check(act_wait(&act) == DONE);
     check(read_at(&scene, "/.knarr-stage/1", 0, &byte, 1, 0) == REFUSED);

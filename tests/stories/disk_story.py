@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 
-from support import PATIENCE_SECONDS, backup, has, main, same, tree, until
+from support import PATIENCE_SECONDS, backup, has, main, needs_root, same, tree, until
 
 MIB = 1 << 20
 
@@ -17,6 +17,7 @@ class Mounted:
     """A small file system at a directory of the place, as long as it is needed."""
 
     def __init__(self, place, name, size):
+        needs_root()
         self.path = place.path(name)
         self.place = place
         os.makedirs(self.path)

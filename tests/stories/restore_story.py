@@ -18,7 +18,7 @@ from redirect_story import ZIP, away, extensions, redirecting, seen
 from remote_story import FAR, Worker
 from s3_story import store
 from services import Ceph
-from support import END_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
+from support import END_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
 
 ROOT = "viking://resources/"
 SECRET = "nobody may read this on the disk"
@@ -107,6 +107,7 @@ def catalog_lost(place):
 
 def by_root(place):
     """The server runs as another user, who owns the files afterwards."""
+    needs_root()
     two(place)
     fill(place)
     for catalog in False, True:
@@ -284,11 +285,12 @@ def pruned(place):
     same(place.stop(), 0)
     same(json.loads(place.knarr("prune", "b", "--json")), listed)
     has(place.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
+    owner = str(os.geteuid() or 65534)  # root prunes for another user
     for directory in "data", "b":
-        subprocess.run(["chown", "-R", "65534:65534", place.path(directory)], check=True)
+        subprocess.run(["chown", "-R", owner, place.path(directory)], check=True)
     has(place.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
     same(tree(place.path("b")), whole)
-    same(subprocess.run(["find", place.path("data"), place.path("b"), "!", "-user", "65534"], capture_output=True,
+    same(subprocess.run(["find", place.path("data"), place.path("b"), "!", "-user", owner], capture_output=True,
                         check=True).stdout, b"")
     has(place.knarr("prune", "b"), "'b' has no file that the primary does not have")
     only_the_backup_has(place, "x")

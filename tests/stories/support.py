@@ -37,6 +37,15 @@ def flaky(name, place, control):
     return {"name": name, "backend": "flaky", "flaky": {"place": "local:%s?%s" % (place, control)}}
 
 
+class LeftOut(Exception):
+    """This machine or this user cannot tell the story."""
+
+
+def needs_root():
+    if os.geteuid() != 0:
+        raise LeftOut("needs root")
+
+
 def until(condition, what, seconds=PATIENCE_SECONDS):
     """What the condition gives as soon as it gives something true."""
     end = time.monotonic() + seconds
@@ -338,6 +347,9 @@ def tell(programs, sentence, story):
     try:
         story(place)
         print("ok", sentence, flush=True)
+        return True
+    except LeftOut as reason:
+        print("left out (%s): %s" % (reason, sentence), flush=True)
         return True
     except Exception as failure:  # the others are told all the same
         print("NOT SO", sentence, flush=True)

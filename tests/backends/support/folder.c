@@ -41,9 +41,21 @@ remove_one(const char *path, const struct stat *found, int type, struct FTW *whe
     return remove(path);
 }
 
+/* Only root can empty a directory without write permission. */
+static int
+open_directory(const char *path, const struct stat *found, int type, struct FTW *where)
+{
+    (void) type;
+    (void) where;
+    if (S_ISDIR(found->st_mode))
+        chmod(path, 0700);
+    return 0;
+}
+
 void
 folder_remove(const char *path)
 {
+    nftw(path, open_directory, 16, FTW_PHYS);
     nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     check(access(path, F_OK) != 0);
 }
