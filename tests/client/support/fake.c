@@ -54,9 +54,6 @@ fake_answer(struct fake *self, uint64_t id, enum outcome outcome, enum cause cau
 void
 fake_hang_up(struct fake *self)
 {
-    int none = 0;
-
-    zmq_setsockopt(self->socket, ZMQ_LINGER, &none, sizeof none);
     zmq_close(self->socket);
     self->socket = NULL;
 }
@@ -119,12 +116,17 @@ serve(void *context)
     return NULL;
 }
 
+/*
+ * A listener copies the linger time at the bind. With the default, which is infinite, libzmq may
+ * wait for ever to deliver messages to a client that has disconnected.
+ */
 void
 fake_start_again(struct fake *self)
 {
     self->is_over = false;
     self->context = zmq_ctx_new();
     self->socket = zmq_socket(self->context, ZMQ_ROUTER);
+    check(zmq_setsockopt(self->socket, ZMQ_LINGER, &(int){ 0 }, sizeof(int)) == 0);
     check(zmq_bind(self->socket, self->endpoint) == 0);
     check(pthread_create(&self->thread, NULL, serve, self) == 0);
 }
