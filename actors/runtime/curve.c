@@ -8,6 +8,8 @@
 
 #include <fcntl.h>
 
+#define ZAP_ENDPOINT "inproc://zeromq.zap.01"
+
 /* czmq returns this text for a certificate without a secret key. */
 static const char no_secret[] = "0000000000000000000000000000000000000000";
 
@@ -161,7 +163,7 @@ porter_main(zsock_t *pipe, void *arg)
     zsock_t *door = zsock_new(ZMQ_REP);
     zhashx_t *rosters = zhashx_new();
     zpoller_t *poller = zpoller_new(pipe, door, NULL);
-    const int port = zsock_bind(door, "inproc://zeromq.zap.01");
+    const int port = zsock_bind(door, ZAP_ENDPOINT);
 
     (void) arg;
     assert(port == 0);
@@ -171,6 +173,7 @@ porter_main(zsock_t *pipe, void *arg)
         answer(door, rosters);
     zpoller_destroy(&poller);
     zhashx_destroy(&rosters);
+    zsock_unbind(door, ZAP_ENDPOINT); /* libzmq closes sockets asynchronously */
     zsock_destroy(&door);
 }
 

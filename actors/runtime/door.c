@@ -8,6 +8,7 @@
 #include <czmq.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -170,13 +171,14 @@ thread_main(void *arg)
 struct door *
 door_open(void *socket, size_t connections_max)
 {
+    static atomic_uint opened; /* the name of the last monitor may still be in use */
     struct door *self = memory_new(sizeof *self);
     char endpoint[ENDPOINT_BYTES];
     int failed;
 
     self->socket = socket;
     self->most = connections_max;
-    snprintf(endpoint, sizeof endpoint, "inproc://knarr-door/%p", (void *) self);
+    snprintf(endpoint, sizeof endpoint, "inproc://knarr-door/%u", opened++);
     failed = zmq_socket_monitor(socket, endpoint,
         ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_MONITOR_STOPPED);
     assert(!failed);

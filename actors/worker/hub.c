@@ -141,6 +141,7 @@ hub_close(struct hub **hub)
     zactor_destroy(&self->thread);
     door_close(&self->door);
     zsock_destroy(&self->workers);
+    zsock_unbind(self->handles, HUB_ENDPOINT); /* libzmq closes sockets asynchronously */
     zsock_destroy(&self->handles);
     zactor_destroy(&self->guard);
     keys_end(self);

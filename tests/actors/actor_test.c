@@ -2,6 +2,7 @@
 
 #include "actors/runtime/actor.h"
 
+#include "actors/runtime/door.h"
 #include "base/clock.h"
 #include "tests/check.h"
 
@@ -373,10 +374,10 @@ chatter(void *arg)
     struct message ping = { .tag = PING };
     void *socket = zmq_socket(arg, ZMQ_DEALER);
 
+    zmq_setsockopt(socket, ZMQ_LINGER, &(int){ 0 }, sizeof(int));
     zmq_connect(socket, own_endpoint());
     while (!closed)
         message_send(socket, view_of(""), &ping, NULL);
-    zmq_setsockopt(socket, ZMQ_LINGER, &(int){ 0 }, sizeof(int));
     zmq_close(socket);
     return NULL;
 }
@@ -451,7 +452,21 @@ when_all_stop_the_last_words_are_no_news(void)
     actors_stop_by(UINT64_MAX);
 }
 
+/* libzmq frees the name of a monitor some time after the close. */
+static void
+a_door_opens_right_after_a_close(void)
+{
+    for (int i = 0; i < 2000; i++) {
+        zsock_t *socket = zsock_new(ZMQ_ROUTER);
+        struct door *door = door_open(zsock_resolve(socket), CONNECTIONS_MAX);
+
+        door_close(&door);
+        zsock_destroy(&socket);
+    }
+}
+
 static const struct test tests[] = {
+    { "a door opens right after a close", a_door_opens_right_after_a_close },
     { "one that cannot open says why", one_that_cannot_open_says_why },
     { "a name is taken once", a_name_is_taken_once },
     { "an endpoint that cannot be bound is a reason",
