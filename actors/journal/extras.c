@@ -99,6 +99,20 @@ on_extra(void *arg, struct envelope *envelope)
     free(path);
 }
 
+/* The store of a backup that has the file reports the file as an EXTRA. */
+void
+on_unfound(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    char *path = view_dup(envelope_message(envelope)->unfound.path);
+
+    if (is_recorded(self, path) && !is_changing(self, path))
+        for (unsigned b = 0; b < self->backup_count; b++)
+            if (self->backups[b].receives && !catalog_is_held(self->catalog, self->ids[b], path))
+                journal_owe(self, b, PUT, path, 0);
+    free(path);
+}
+
 struct telling {
     char *at;
     size_t length;

@@ -404,6 +404,7 @@ static const struct handler handlers[] = {
     { LOCATE, on_locate },
     { RECALL, on_recall },
     { MEND, on_mend },
+    { UNFOUND, on_unfound },
 };
 
 const struct actor_kind journal_actor = {

@@ -383,6 +383,7 @@ void on_passed(void *, struct envelope *);
 
 /* extras.c */
 void on_extra(void *, struct envelope *);
+void on_unfound(void *, struct envelope *);
 /* Pack the backup's held files below the path, each with a NUL. False: too many files. */
 bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
 void extras_survey(struct journal *, const struct message_survey *);
