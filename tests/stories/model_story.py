@@ -158,8 +158,10 @@ class Lane:
         def judge(answer, answered, body):
             if cause:
                 same((answer, answered[2]), ("ANSWER", cause))
+            elif answered[2]:  # a busy server ends a page early
+                assert self.told(body).items() <= found.items(), "%s is no part of %s" % (self.told(body), found)
             else:
-                same((self.told(body), answered[2]), (found, 0))
+                same(self.told(body), found)
         return "LIST", (self.uri(path), "", 10000, 0, 1), b"", judge
 
     def told(self, body):
@@ -232,13 +234,15 @@ def begin_trouble(place, chance):
 
 def found_in(clients, lane):
     """The tree as the server tells it, content and all."""
-    knarr, entries = clients.knarr, {}
-    knarr.ask("LIST", lane.uri(""), "", 10000, 0, 1)
-    try:
-        body = knarr.hear("PAGE")[2]
-    except RuntimeError as failure:
-        assert "not_found" in str(failure), failure
-        return {}
+    knarr, entries, body, after, has_more = clients.knarr, {}, b"", "", True
+    while has_more:
+        knarr.ask("LIST", lane.uri(""), after, 10000, 0, 1)
+        try:
+            _, (_, _, has_more, after), page = knarr.hear("PAGE")
+        except RuntimeError as failure:
+            assert "not_found" in str(failure), failure
+            return {}
+        body += page
     for path, (mode, size, is_directory) in lane.told(body).items():
         content = None if is_directory else b""
         while content is not None and len(content) < size:
