@@ -85,8 +85,8 @@ on_ping(void *arg, struct envelope *envelope)
 {
     struct subject *self = arg;
 
-    heard_strangers++;
     host_welcome(self->host, envelope);
+    heard_strangers++;
     host_reply(self->host, envelope_peer(envelope),
         &(struct message){ .tag = ANSWER, .answer = { .id = envelope_message(envelope)->ping.id } },
         NULL);

@@ -1,7 +1,7 @@
 /* The order in which the router asks copies for a file, and the handling of their answers. */
 
-#include "base/clock.h"
 #include "tests/actors/support/copies_scene.h"
+#include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
 enum { LATE_MS = 500, REST_MS = 250 };
@@ -40,29 +40,26 @@ who_may_not_answer_is_not_asked(void)
 }
 
 static void
+last_answers(void)
+{
+    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
+    check(client_gets("last", "last"));
+}
+
+static void
 who_failed_is_left_alone_for_a_while(void)
 {
-    uint64_t failed_ms;
-
     scene_begin();
     read_from_all();
     fails(FIRST);
-    failed_ms = clock_ms();
-    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
-    check(client_gets("last", "last"));
-    for (;;) {
-        struct envelope *consult;
-
-        read_from_all();
-        consult = inbox_wait(scene_replicas[FIRST], -1, 10);
-        if (consult) {
-            check(clock_ms() >= failed_ms + REST_MS);
-            envelope_close(&consult);
-            break;
-        }
-        reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
-        check(client_gets("last", "last"));
-    }
+    last_answers();
+    still_clock_pass_ms(REST_MS - 1);
+    read_from_all();
+    last_answers();
+    still_clock_pass_ms(1);
+    read_from_all();
+    reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");
+    check(client_gets("first", "first"));
     scene_end();
 }
 
@@ -70,19 +67,18 @@ who_failed_is_left_alone_for_a_while(void)
 static void
 who_is_late_is_left_alone_until_it_has_answered(void)
 {
-    uint64_t began_ms, late;
+    uint64_t late;
 
     scene_begin();
-    began_ms = clock_ms();
     read_from_all();
     late = asked(FIRST);
-    reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
-    check(client_gets("last", "last") && clock_ms() >= began_ms + LATE_MS);
-    while (clock_ms() < began_ms + 2 * (LATE_MS + REST_MS)) {
-        read_from_all();
-        reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
-        check(client_gets("last", "last"));
-    }
+    still_clock_pass_ms(LATE_MS - 1);
+    check(!inbox_wait(scene_replicas[LAST], -1, LATE_MS));
+    still_clock_pass_ms(1);
+    last_answers();
+    still_clock_pass_ms(10 * REST_MS);
+    read_from_all();
+    last_answers();
     reply(late, FIRST, DONE, CAUSE_NONE, "late");
     read_from_all();
     reply(asked(FIRST), FIRST, DONE, CAUSE_NONE, "first");

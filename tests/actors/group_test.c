@@ -10,6 +10,8 @@
 enum { TRIES_MS = 2500 /* the journal retries each second */, PUT_BYTES = 60000, PUTS_MAX = 100 };
 
 static char content[PUT_BYTES];
+/* A FLUSH that came while the journal was filled. An answer would free a segment. */
+static struct envelope *kept_flush;
 
 static void
 commit(uint64_t request, enum change_kind kind, const char *path)
@@ -29,7 +31,9 @@ commit(uint64_t request, enum change_kind kind, const char *path)
 static uint64_t
 hear_apply(void)
 {
-    check(journal_hear(to_primary)->tag == APPLY);
+    if (journal_hear(to_primary)->tag == FLUSH) /* a checkpoint may begin at any time */
+        journal_hear(to_primary);
+    check(envelope_message(journal_heard)->tag == APPLY);
     return envelope_message(journal_heard)->apply.attempt;
 }
 
@@ -63,15 +67,17 @@ is_promised(void)
         if (!heard)
             continue;
         is_applied = !is_answered && envelope_message(heard)->tag == APPLY;
+        if (!is_answered && !is_applied) {
+            check(!kept_flush && envelope_message(heard)->tag == FLUSH);
+            kept_flush = heard;
+            continue;
+        }
         if (is_answered)
             check(envelope_message(heard)->committed.cause == CAUSE_NO_SPACE);
-        else if (is_applied)
-            say_applied(envelope_message(heard)->apply.attempt, DONE, CAUSE_NONE);
         else
-            journal_flushed(envelope_message(heard)->flush.ticket);
+            say_applied(envelope_message(heard)->apply.attempt, DONE, CAUSE_NONE);
         envelope_close(&heard);
-        if (is_answered || is_applied)
-            return is_applied;
+        return is_applied;
     }
 }
 
@@ -81,6 +87,7 @@ fill_journal(void)
 {
     uint64_t request = 100;
 
+    envelope_close(&kept_flush);
     fault_plan("call=allocate do=ENOSPC");
     for (commit(request, PUT, "/f"); is_promised(); commit(++request, PUT, "/f")) {
         check(hear_answer(request) == CAUSE_NONE);
@@ -133,16 +140,34 @@ what_the_primary_refused_is_told_when_that_is_durable(void)
     journal_end();
 }
 
+/* A checkpoint that began before the FINISH may not be the last checkpoint. */
+static void
+flush_until_finished(void)
+{
+    struct envelope *heard;
+
+    while (!(heard = inbox_wait(to_supervisor, -1, 1))) {
+        heard = inbox_wait(to_primary, -1, 1);
+        if (heard)
+            journal_flushed(envelope_message(heard)->flush.ticket);
+        envelope_close(&heard);
+    }
+    check(envelope_message(heard)->tag == FINISHED);
+    envelope_close(&heard);
+}
+
 /* Otherwise, the path would stay locked forever: the next journal does not know the change. */
 static void
 a_reload_waits_until_what_was_refused_is_told(void)
 {
     begin_with_an_untold_refusal();
     journal_say((struct message){ .tag = FINISH, .finish = { .pause = 1 } });
-    check(journal_hear(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
+    if (!kept_flush)
+        check(journal_hear(to_primary)->tag == FLUSH);
+    journal_flushed(envelope_message(kept_flush ? kept_flush : journal_heard)->flush.ticket);
+    envelope_close(&kept_flush);
     make_room();
-    check(journal_hear(to_supervisor)->tag == FINISHED);
+    flush_until_finished();
     envelope_close(&journal_heard);
     journal_heard = inbox_wait(to_router, -1, 0);
     check(journal_heard && envelope_message(journal_heard)->committed.request == 1);

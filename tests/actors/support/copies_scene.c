@@ -2,6 +2,7 @@
 
 #include "actors/router/router.h"
 #include "base/memory.h"
+#include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
 #include <czmq.h>
@@ -99,6 +100,7 @@ scene_begin(void)
     };
     struct report report = { CAUSE_NONE, "" };
 
+    still_clock_begin();
     strcpy(scene_place, "/tmp/knarr-copies-XXXXXX");
     check(mkdtemp(scene_place));
     configure();

@@ -3,7 +3,7 @@
 
 /*
  * copies_scene - a router with one client. The test acts as the journal and as the replicas of
- * three backups that serve reads.
+ * three backups that serve reads. The clock stands still (still_clock.h).
  *
  *     scene_begin();
  *     read_from_all();

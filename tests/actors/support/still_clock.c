@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 
-static uint64_t now_ns = UINT64_C(1000000000000);
+static _Atomic uint64_t now_ns = UINT64_C(1000000000000);
 
 static uint64_t
 still_now(void)
