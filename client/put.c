@@ -11,9 +11,10 @@
  * disk or a refused path. The upload then stops.
  */
 
-#include "client/change.h"
+#include "client/put.h"
 
 #include "base/memory.h"
+#include "client/change.h"
 
 #include <inttypes.h>
 
@@ -35,6 +36,8 @@ struct put {
     uint64_t sent;
     uint64_t credit; /* bytes that may be sent now */
     bool has_begun, is_complete;
+    int got; /* of put_look: the results of message_receive */
+    struct envelope *received;
 };
 
 static size_t
@@ -167,6 +170,17 @@ on_answer(struct put *self, struct envelope *envelope)
     return change_ended(self->session, envelope, &self->ending);
 }
 
+static enum outcome
+on_message(struct put *self, struct envelope **envelope)
+{
+    const struct message *message = envelope_message(*envelope);
+    const enum outcome outcome =
+        message->tag == GO ? on_go(self, message->go.credit) : on_answer(self, *envelope);
+
+    envelope_close(envelope);
+    return outcome;
+}
+
 /* Receive a message from the server. Wait only if nothing can be sent. */
 static enum outcome
 listen(struct put *self)
@@ -178,13 +192,7 @@ listen(struct put *self)
     enum outcome outcome = may_send ? session_peek(self->session, span, &envelope, report)
                                     : session_hear(self->session, span, &envelope, report);
 
-    if (outcome != DONE || !envelope)
-        return outcome;
-    outcome = envelope_message(envelope)->tag == GO
-        ? on_go(self, envelope_message(envelope)->go.credit)
-        : on_answer(self, envelope);
-    envelope_close(&envelope);
-    return outcome;
+    return outcome == DONE && envelope ? on_message(self, &envelope) : outcome;
 }
 
 /* The server then deletes the incomplete upload. */
@@ -256,4 +264,72 @@ knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t le
     struct view rest = { bytes, length };
 
     return knarr_put(session, uri, length, more_of_view, &rest, wished, result);
+}
+
+/* ---- in steps ---------------------------------------------------------------------------- */
+
+struct put *
+put_begin(struct knarr *session, const char *uri, struct view content,
+    const struct knarr_wish *wished)
+{
+    const struct put self = {
+        .session = session,
+        .uri = uri,
+        .wish = wish_of(wished),
+        .id = session_id(session),
+        .size = content.length,
+        .is_complete = true,
+    };
+    const struct message message = first_message(&self);
+    struct body body;
+    bool is_sent;
+
+    if (content.length > least(session->chunk_bytes, session->credit_bytes))
+        return NULL;
+    body_copy(&body, content);
+    is_sent = session_try(session, &message, &body);
+    body_clear(&body);
+    return is_sent ? memory_copy(&self, sizeof self) : NULL;
+}
+
+enum put_state
+put_look(struct put *self)
+{
+    if (self->got == 0)
+        self->got = message_receive(self->session->socket, false, &self->received);
+    if (self->got == 0)
+        return PUT_SENT;
+    return self->got > 0 && session_is_answer(envelope_message(self->received), self->id)
+        ? PUT_ANSWERED
+        : PUT_DISTURBED;
+}
+
+int
+put_descriptor(const struct put *self)
+{
+    int fd = -1;
+    size_t size = sizeof fd;
+
+    zmq_getsockopt(self->session->socket, ZMQ_FD, &fd, &size);
+    return fd;
+}
+
+enum knarr_outcome
+put_end(struct put **put, struct knarr_result *result)
+{
+    struct put *self = *put;
+    enum outcome outcome;
+
+    result_init(result);
+    self->ending.result = result;
+    outcome = session_hear_after(self->session, (struct span){ self->id, self->id }, self->got,
+        &self->received, &self->ending.report);
+    if (outcome == DONE)
+        outcome = on_message(self, &self->received);
+    while (outcome == DONE && !self->ending.is_told)
+        outcome = listen(self);
+    result_end(&self->ending, outcome);
+    free(self);
+    *put = NULL;
+    return result->outcome;
 }

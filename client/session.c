@@ -255,6 +255,17 @@ session_say(struct knarr *self, const struct message *message, struct body *take
     return outcome;
 }
 
+bool
+session_try(struct knarr *self, const struct message *message, const struct body *body)
+{
+    if (self->socket)
+        session_look(self);
+    if (!self->socket || self->is_lost || offer(self, message, body) != 0)
+        return false;
+    remember(self, message, body);
+    return true;
+}
+
 /* The number of the answered request; 0: none. */
 static uint64_t
 request_of(const struct message *message)
@@ -325,6 +336,12 @@ is_forgotten(const struct message *message)
         view_is(message->answer.reason, not_greeted);
 }
 
+bool
+session_is_answer(const struct message *message, uint64_t id)
+{
+    return message->tag == ANSWER && message->answer.id == id && !is_forgotten(message);
+}
+
 /*
  * Sort a received message. Keep an expected answer, accept the answer to a PING as a sign of life,
  * and ignore answers to earlier requests.
@@ -384,8 +401,14 @@ enum outcome
 session_hear(struct knarr *self, struct span span, struct envelope **envelope,
     struct report *report)
 {
+    return session_hear_after(self, span, message_await(self->socket, envelope), envelope, report);
+}
+
+enum outcome
+session_hear_after(struct knarr *self, struct span span, int got, struct envelope **envelope,
+    struct report *report)
+{
     struct silence silence = { .since_ms = clock_ms() };
-    int got = message_await(self->socket, envelope);
 
     for (;; got = message_receive(self->socket, false, envelope)) {
         enum outcome outcome = DONE;

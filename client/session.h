@@ -62,10 +62,20 @@ uint64_t session_id(struct knarr *);
 enum outcome session_say(struct knarr *, const struct message *, struct body *take_body,
     struct report *);
 
+/* Like session_say, but never waits or connects. False: nothing was sent. */
+bool session_try(struct knarr *, const struct message *, const struct body *);
+
 /* Wait for the next message for a request in the span. */
 enum outcome session_hear(struct knarr *, struct span, struct envelope **, struct report *);
 
-/* The same without waiting: DONE and NULL without a message. */
+/* The same after a message_receive by the caller: `got` and `*envelope` are its results. */
+enum outcome session_hear_after(struct knarr *, struct span, int got, struct envelope **,
+    struct report *);
+
+/* True: the message ends the request, and session_hear_after returns the message without a wait. */
+bool session_is_answer(const struct message *, uint64_t id);
+
+/* Like session_hear without waiting: DONE and NULL without a message. */
 enum outcome session_peek(struct knarr *, struct span, struct envelope **, struct report *);
 
 /* Close the session after a protocol error of the server. `what` describes the error. */

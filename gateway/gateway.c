@@ -2,9 +2,8 @@
 
 #include "base/clock.h"
 #include "base/disk.h"
-#include "base/log.h"
 #include "base/memory.h"
-#include "gateway/http/exchange.h"
+#include "gateway/http/loop.h"
 #include "gateway/pack/kept.h"
 #include "gateway/server/own_keys.h"
 #include "gateway/server/plain.h"
@@ -13,36 +12,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
-    HTTP_THREADS = 2,
     JOB_THREADS = 512,
     CONNECTIONS_MAX = 12000,
-    IDLE_SECONDS = 120,
-    HEADER_BYTES = 32 << 10, /* for each connection: the headers, and a part of a body */
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
     BUFFER_BYTES = 1 << 20,
     BUFFER_BYTES_LEAST = 64 << 10,
     BUFFERED_BYTES = 256 << 20, /* of all requests; above, each request gets less */
     LOOK_AGAIN_MS = 5,
 };
-
-static void
-log_library(void *context, const char *format, va_list args)
-{
-    char text[512];
-
-    (void) context;
-    vsnprintf(text, sizeof text, format, args);
-    text[strcspn(text, "\n")] = '\0';
-    LOG(DEBUG, "http_library", "text=%s", log_quote(text));
-}
-
-/* ---- start and end ----------------------------------------------------------------------- */
 
 static char *
 make_uploads(const struct conf *conf)
@@ -71,7 +53,7 @@ gateway_start(struct gateway *self, const struct conf *conf, int listener, struc
 {
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
-    *self = (struct gateway){ .conf = conf, .root = -1 };
+    *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
     listener_url(listener, self->url);
     if (own_keys_load(conf, &identity, report) != DONE)
         return REFUSED;
@@ -82,19 +64,13 @@ gateway_start(struct gateway *self, const struct conf *conf, int listener, struc
     self->root = plain_root(conf);
     self->watch = watch_start(conf, &identity, self->jobs);
     peer_start(conf, listener);
-    self->daemon = MHD_start_daemon(MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME |
-            MHD_USE_ERROR_LOG,
-        0, NULL, NULL, exchange_continue, self, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
-        MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, self,
-        MHD_OPTION_NOTIFY_COMPLETED, exchange_end, self, MHD_OPTION_NOTIFY_CONNECTION, peer_note,
-        self, MHD_OPTION_THREAD_POOL_SIZE, (unsigned) HTTP_THREADS, MHD_OPTION_CONNECTION_LIMIT,
-        connections_max(), MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) HEADER_BYTES, MHD_OPTION_END);
-    if (self->daemon) {
-        staging_recover(self);
-        return DONE;
+    for (size_t i = 0; i < HTTP_THREADS; i++) {
+        self->loops[i] = loop_start(self, listener, connections_max() / HTTP_THREADS);
+        if (!self->loops[i])
+            return report_errno(report, errno, "cannot serve HTTP at %s", self->url);
     }
-    return report_errno(report, errno, "cannot serve HTTP at %s", self->url);
+    staging_recover(self);
+    return DONE;
 }
 
 size_t
@@ -106,10 +82,9 @@ gateway_buffer_bytes(const struct gateway *self)
 void
 gateway_leave(struct gateway *self)
 {
-    const int listener = MHD_quiesce_daemon(self->daemon);
-
-    if (listener >= 0)
-        close(listener);
+    for (size_t i = 0; i < HTTP_THREADS; i++)
+        loop_leave(self->loops[i]);
+    close(self->listener);
 }
 
 bool

@@ -9,7 +9,8 @@
  *                       never block            may block
  *
  * While a job works for a connection, the connection is suspended.  So a slow client occupies no
- * job thread, and a slow disk no HTTP thread.
+ * job thread, and a slow disk no HTTP thread.  Cached files and small writes need no job
+ * (gateway/server/plain.h, gateway/quick.h).
  */
 
 #include "base/listener.h"
@@ -20,6 +21,8 @@
 
 #include <stdatomic.h>
 
+enum { HTTP_THREADS = 2 };
+
 struct gateway {
     const struct conf *conf;
     struct jobs *jobs;
@@ -29,10 +32,11 @@ struct gateway {
     struct kept *kept;   /* gateway/pack/kept.h */
     int root;            /* the primary's directory, or -1: gateway/server/plain.h */
     char url[LISTENER_URL_BYTES];
-    struct MHD_Daemon *daemon;
-    atomic_size_t requests; /* under way */
-    atomic_size_t waits;    /* requests that wait for backups */
-    atomic_size_t buffered; /* bytes of content in memory, of all requests */
+    int listener;
+    struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
+    atomic_size_t requests;           /* under way */
+    atomic_size_t waits;              /* requests that wait for backups */
+    atomic_size_t buffered;           /* bytes of content in memory, of all requests */
 };
 
 /*

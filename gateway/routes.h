@@ -13,8 +13,8 @@ enum {              /* flags of a row */
     INLINE = 4,     /* the HTTP thread answers: the handler must not block, and has no session */
     NO_SESSION = 8, /* a job that may block, but needs no server */
     /*
-     * The HTTP thread calls the handler first, without a session.  The handler must not block then,
-     * and may give no answer.  In that case, a job calls the handler again.
+     * If the body is small, the HTTP thread calls the handler first, without a session.  The handler
+     * must not block then.  Without an answer or a quick_write(), a job calls the handler again.
      */
     QUICK = 16,
 };

@@ -8,6 +8,7 @@
 #include "gateway/api/summary.h"
 #include "gateway/api/system.h"
 #include "gateway/patience.h"
+#include "gateway/quick.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
 
@@ -192,6 +193,27 @@ answer_written(struct request *request, const char *uri, size_t length,
     answer_result(request, result);
 }
 
+static size_t
+content_length(const struct request *request)
+{
+    return json_string_length(json_object_get(request->json, "content"));
+}
+
+static void
+end_write(struct request *request, const char *uri, struct knarr_result *result)
+{
+    struct patience patience;
+
+    if (result->outcome != KNARR_DONE) {
+        answer_failure(request, result, uri);
+        return;
+    }
+    knarr_result_clear(result);
+    if (patience_read(request, &patience) &&
+        (!patience.waits || patience_wait(request, &patience, result->seq, uri)))
+        answer_written(request, uri, content_length(request), &patience);
+}
+
 void
 content_write(struct request *request)
 {
@@ -199,20 +221,16 @@ content_write(struct request *request)
     struct knarr_result result;
     struct patience patience;
     const char *uri, *content;
-    uint64_t seq;
-    size_t length;
 
     if (!request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
         !read_mode(request, &wish.how) || !request_has_no_tags(request) ||
         !patience_read(request, &patience))
         return;
-    length = json_string_length(json_object_get(request->json, "content"));
-    if (knarr_write(request->knarr, uri, content, length, &wish, &result) != KNARR_DONE) {
-        answer_failure(request, &result, uri);
-        return;
+    if (request->knarr) {
+        knarr_write(request->knarr, uri, content, content_length(request), &wish, &result);
+        end_write(request, uri, &result);
+    } else if (!patience.waits) {
+        quick_write(request, uri, (struct view){ content, content_length(request) }, &wish,
+            end_write);
     }
-    seq = result.seq;
-    knarr_result_clear(&result);
-    if (!patience.waits || patience_wait(request, &patience, seq, uri))
-        answer_written(request, uri, length, &patience);
 }

@@ -12,10 +12,9 @@
 
 enum {
     JSON_BYTES_MAX = 32 << 20,
-    JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
+    JSON_WEIGHT_MAX = 4 << 20,  /* more than ten times the largest batch */
+    QUICK_BYTES_MAX = 16 << 10, /* of a body that the HTTP thread handles */
 };
-
-#define EXCHANGE_OF(job_) ((struct exchange *) ((char *) (job_) -offsetof(struct exchange, job)))
 
 /* ---- creation and end ---------------------------------------------------------------------- */
 
@@ -27,6 +26,7 @@ exchange_begin(void *gateway, const char *target, struct MHD_Connection *connect
 
     atomic_fetch_add(&((struct gateway *) gateway)->requests, 1);
     self->connection = connection;
+    self->loop = loop_own();
     self->users = 1;
     self->began_ns = clock_ns();
     self->request.gateway = gateway;
@@ -150,6 +150,13 @@ read_json(struct request *request)
     return false;
 }
 
+/* False: the error is answered. */
+static bool
+has_parameters(struct exchange *self)
+{
+    return !(self->route->flags & JSON_BODY) || self->request.json || read_json(&self->request);
+}
+
 static void
 handle(void *context)
 {
@@ -169,10 +176,21 @@ run_handler(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    if (!(self->route->flags & JSON_BODY) || read_json(&self->request))
+    if (has_parameters(self))
         exchange_act(self, handle, self);
     self->is_answered = true;
-    MHD_resume_connection(self->connection);
+    loop_resume(self->loop, self->connection);
+}
+
+void
+exchange_go_on(struct exchange *self)
+{
+    self->is_answered = self->answer.status != 0;
+    self->job.run = run_handler;
+    if (self->is_answered)
+        loop_resume(self->loop, self->connection);
+    else
+        jobs_add(self->request.gateway->jobs, &self->job);
 }
 
 static void
@@ -181,7 +199,7 @@ run_identity(struct job *job)
     struct exchange *self = EXCHANGE_OF(job);
 
     identity_look(&self->request);
-    MHD_resume_connection(self->connection);
+    loop_resume(self->loop, self->connection);
 }
 
 static void
@@ -196,7 +214,7 @@ run_store(struct job *job)
         answer_error(&self->request, report.cause, NULL, "%s", report.text);
         self->is_answered = true;
     }
-    MHD_resume_connection(self->connection);
+    loop_resume(self->loop, self->connection);
 }
 
 static bool
@@ -365,13 +383,16 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         handle(self);
         return respond(self);
     }
-    if (self->route->flags & QUICK) {
-        if (access_admits(&self->request))
+    if (self->route->flags & QUICK && upload_size(&self->request.upload) <= QUICK_BYTES_MAX) {
+        if (has_parameters(self) && access_admits(&self->request))
             self->route->handle(&self->request);
         if (self->answer.status != 0)
             return respond(self);
         answer_forget(&self->request);
     }
-    sleep_for(self, run_handler);
+    if (self->quick)
+        MHD_suspend_connection(self->connection);
+    else
+        sleep_for(self, run_handler);
     return MHD_YES;
 }

@@ -14,6 +14,7 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
+#include "gateway/http/loop.h"
 #include "gateway/http/target.h"
 #include "gateway/routes.h"
 
@@ -21,6 +22,7 @@
 #include <stdatomic.h>
 
 struct feed;
+struct quick;
 
 struct answer {
     int status; /* 0: no answer yet */
@@ -36,10 +38,12 @@ struct answer {
 struct exchange {
     struct request request;
     struct MHD_Connection *connection;
+    struct loop *loop;
     struct target target;
     char *rest;
     const struct route *route;
     struct job job;
+    struct quick *quick; /* a write under way, or NULL: loop.c */
     struct answer answer;
     bool has_begun;   /* the headers are checked */
     bool is_answered; /* by the handler */
@@ -47,6 +51,8 @@ struct exchange {
     uint64_t began_ns;
     atomic_uint users;
 };
+
+#define EXCHANGE_OF(job_) ((struct exchange *) ((char *) (job_) -offsetof(struct exchange, job)))
 
 /* ---- exchange.c: callbacks of libmicrohttpd --------------------------------------------- */
 
@@ -57,6 +63,8 @@ void exchange_end(void *gateway, struct MHD_Connection *, void **exchange,
     enum MHD_RequestTerminationCode);
 
 void exchange_drop(struct exchange *); /* one user less; the last user frees the exchange */
+/* After a quick write: sends the answer.  Without an answer, a job calls the handler. */
+void exchange_go_on(struct exchange *);
 /*
  * Calls `act` with a session in request->knarr, if the route needs a session.  False: no session is
  * available, and the error is answered.

@@ -49,6 +49,7 @@ work(void *context)
 {
     struct jobs *self = context;
 
+    pthread_setname_np(pthread_self(), "job");
     pthread_mutex_lock(&self->mutex);
     for (;;) {
         struct job *job = next_job(self);

@@ -117,7 +117,7 @@ run_fill(struct job *job)
     self->is_filling = false;
     is_left = self->is_left;
     if (self->is_awaited)
-        MHD_resume_connection(self->exchange->connection);
+        loop_resume(self->exchange->loop, self->exchange->connection);
     self->is_awaited = false;
     pthread_mutex_unlock(&self->mutex);
     if (is_left)

@@ -18,16 +18,19 @@ plain_root(const struct conf *conf)
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
-/* Fails if a directory of the path is not cached. */
+/* Without a session, fails if a name in the path is not cached. */
 static int
-open_cached(int root, const char *path)
+open_path(const struct request *request, const char *path, int flags)
 {
+    const int root = request->gateway->root;
     const struct open_how how = {
-        .flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK,
+        .flags = (unsigned) flags,
         .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_CACHED,
     };
 
-    return (int) syscall(SYS_openat2, root, path, &how, sizeof how);
+    if (request->knarr)
+        return disk->openat(root, path + 1, flags, 0);
+    return (int) syscall(SYS_openat2, root, path + 1, &how, sizeof how);
 }
 
 /* False: only the server can answer. */
@@ -44,14 +47,12 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
 int
 plain_open(const struct request *request, const char *uri, struct stat *stat)
 {
-    const int root = request->gateway->root;
     char path[PATH_BYTES_MAX + 1];
     int fd;
 
     if (!find_path(request, uri, path))
         return -1;
-    fd = request->knarr ? disk->openat(root, path + 1, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0)
-                        : open_cached(root, path + 1);
+    fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd >= 0 && (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode))) {
         disk->close(fd);
         fd = -1;
@@ -69,7 +70,7 @@ plain_look(const struct request *request, const char *uri)
 
     if (!find_path(request, uri, path))
         return IS_UNKNOWN;
-    fd = disk->openat(request->gateway->root, path + 1, O_PATH | O_CLOEXEC, 0);
+    fd = open_path(request, path, O_PATH | O_CLOEXEC);
     if (fd < 0)
         return IS_UNKNOWN;
     if (disk->stat(fd, &stat) == 0 && (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode)))

@@ -24,8 +24,8 @@ int plain_root(const struct conf *);
 int plain_open(const struct request *, const char *uri, struct stat *);
 
 /*
- * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  May block, so only for
- * jobs.
+ * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a session,
+ * the function finds only cached names.
  */
 enum presence plain_look(const struct request *, const char *uri);
 

@@ -51,8 +51,8 @@ idle_fini(struct idle *idle)
 }
 
 /* The session with the latest use, because the server may have closed older sessions. */
-static struct knarr *
-find_idle(struct sessions *self, const char *account, const char *user)
+struct knarr *
+session_take_idle(struct sessions *self, const char *account, const char *user)
 {
     struct idle found = { NULL, NULL, NULL };
 
@@ -71,7 +71,7 @@ session_take(struct sessions *self, const char *account, const char *user,
     struct knarr_result *result)
 {
     struct knarr_identity identity = self->identity;
-    struct knarr *found = find_idle(self, account, user);
+    struct knarr *found = session_take_idle(self, account, user);
 
     identity.account = account;
     identity.user = user;

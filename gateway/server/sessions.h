@@ -4,7 +4,7 @@
 /*
  * sessions - connections to the server, kept for the next request of the same account and user.
  *
- * Only one job at a time uses a session.  So requests do not share the limits of a session, and a
+ * Only one request at a time uses a session.  So requests do not share the limits of a session, and a
  * slow request delays no other request.
  */
 
@@ -18,6 +18,8 @@ struct sessions *sessions_new(const char *endpoint, const struct knarr_identity 
 /* NULL: the result has the reason. */
 struct knarr *session_take(struct sessions *, const char *account, const char *user,
     struct knarr_result *);
+/* Never blocks.  NULL: no such session is idle. */
+struct knarr *session_take_idle(struct sessions *, const char *account, const char *user);
 void session_return(struct sessions *, struct knarr **, const char *account, const char *user);
 
 #endif

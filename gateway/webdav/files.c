@@ -1,20 +1,17 @@
 /*
- * GET, PUT, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
+ * GET, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
  */
 
 #include "gateway/copy.h"
 #include "gateway/routes.h"
-#include "gateway/server/plain.h"
 #include "gateway/server/staging.h"
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 
-#include "base/clock.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
@@ -27,11 +24,8 @@ enum {
     METHOD_NOT_ALLOWED = 405,
     FAILED = 412,
     UNSUPPORTED = 415,
-
-    PART_BYTES = 256 << 10,
 };
 
-static const long long SECONDS_MAX = 1LL << 33; /* the year 2242 */
 static const uint64_t NS_PER_SECOND = 1000000000;
 
 #define METHODS                                                                       \
@@ -47,30 +41,28 @@ webdav_options(struct request *request)
     answer_header(request, "MS-Author-Via", "DAV");
 }
 
-static void
-answer_not_allowed(struct request *request, const char *reason)
+void
+webdav_not_allowed(struct request *request, const char *reason)
 {
     answer_error_code(request, METHOD_NOT_ALLOWED, "INVALID_ARGUMENT", NULL, "%s: %s",
         request->path, reason);
     answer_header(request, "Allow", METHODS);
 }
 
-/* NULL: clients cannot change the root or a scope, and 405 is the answer. */
-static char *
-changeable(struct request *request)
+char *
+webdav_changeable(struct request *request)
 {
     char *uri = webdav_uri(request, request->path);
 
     if (strchr(uri + strlen("viking://"), '/'))
         return uri;
-    answer_not_allowed(request, "a top-level directory cannot be changed");
+    webdav_not_allowed(request, "a top-level directory cannot be changed");
     free(uri);
     return NULL;
 }
 
-/* True: the call has succeeded, and the result is cleared.  False: the error is answered. */
-static bool
-succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_result *result,
+bool
+webdav_succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_result *result,
     const char *uri)
 {
     if (outcome != KNARR_DONE)
@@ -115,9 +107,15 @@ is_newer(const struct version *version, const char *date)
         version->seconds > timegm(&parts);
 }
 
-/* Checks the client's conditions for the present file.  False: the error is answered. */
-static bool
-permits(struct request *request, const char *uri, enum presence presence)
+bool
+webdav_has_conditions(const struct request *request)
+{
+    return request_header(request, "If-Match") || request_header(request, "If-None-Match") ||
+        request_header(request, "If-Unmodified-Since");
+}
+
+bool
+webdav_permits(struct request *request, const char *uri, enum presence presence)
 {
     const char *match = request_header(request, "If-Match");
     const char *none = request_header(request, "If-None-Match");
@@ -125,11 +123,11 @@ permits(struct request *request, const char *uri, enum presence presence)
     struct version version = { .exists = false };
     struct knarr_result result;
 
-    if (!match && !none && !since)
+    if (!webdav_has_conditions(request))
         return true;
     if (presence != IS_ABSENT &&
-        !succeeded(request, knarr_stat(request->knarr, uri, learn_version, &version, &result),
-            &result, uri))
+        !webdav_succeeded(request,
+            knarr_stat(request->knarr, uri, learn_version, &version, &result), &result, uri))
         return false;
     if ((match ? is_listed(&version, match) : !since || !is_newer(&version, since)) &&
         (!none || !is_listed(&version, none)))
@@ -148,147 +146,9 @@ webdav_get(struct request *request)
     char *uri = webdav_uri(request, request->path);
 
     if (request->path[length - 1] == '/')
-        answer_not_allowed(request, "a directory is listed with PROPFIND");
+        webdav_not_allowed(request, "a directory is listed with PROPFIND");
     else
         answer_file(request, uri, NULL);
-    free(uri);
-}
-
-/* ---- PUT ------------------------------------------------------------------------------------ */
-
-static void
-hash_upload(const struct upload *upload, EVP_MD_CTX *context)
-{
-    char *part = memory_new(PART_BYTES);
-    uint64_t offset = 0;
-    ssize_t got;
-
-    while ((got = upload_read(upload, offset, part, PART_BYTES)) > 0) {
-        EVP_DigestUpdate(context, part, (size_t) got);
-        offset += (uint64_t) got;
-    }
-    free(part);
-}
-
-/* "SHA1:3f78...", as ownCloud's clients send it.  Checks only SHA1 and MD5. */
-static bool
-has_checksum(const struct upload *upload, const char *expected)
-{
-    const EVP_MD *kind = strncasecmp(expected, "SHA1:", 5) == 0 ? EVP_sha1()
-        : strncasecmp(expected, "MD5:", 4) == 0                 ? EVP_md5()
-                                                                : NULL;
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    char found[2 * EVP_MAX_MD_SIZE + 1] = "";
-    EVP_MD_CTX *context;
-    unsigned length = 0;
-
-    if (!kind)
-        return true;
-    context = EVP_MD_CTX_new();
-    if (!context || EVP_DigestInit_ex(context, kind, NULL) != 1)
-        memory_exhausted();
-    hash_upload(upload, context);
-    EVP_DigestFinal_ex(context, digest, &length);
-    EVP_MD_CTX_free(context);
-    for (unsigned i = 0; i < length; i++)
-        snprintf(found + 2 * i, 3, "%02x", digest[i]);
-    return strcasecmp(strchr(expected, ':') + 1, found) == 0;
-}
-
-/*
- * The file's time on the client's disk, with whole seconds; 0: unknown.  The fraction comes from
- * the clock: backups are compared by size and time, so two versions must not have the same time.
- */
-static uint64_t
-time_of(const struct request *request)
-{
-    const char *text = request_header(request, "X-OC-Mtime");
-    const long long seconds = text ? strtoll(text, NULL, 10) : 0;
-
-    if (seconds <= 0 || seconds > SECONDS_MAX)
-        return 0;
-    return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
-}
-
-/* False: the checksum is wrong, and the error is answered. */
-static bool
-is_intact(struct request *request)
-{
-    const char *checksum = request_header(request, "OC-Checksum");
-
-    if (!checksum || has_checksum(&request->upload, checksum))
-        return true;
-    answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
-        "%s: the bytes do not have the checksum %s: send the file again", request->path, checksum);
-    return false;
-}
-
-/* False: the file exists, but must be new, and there is no answer yet. */
-static bool
-put(struct request *request, const char *uri, enum knarr_how how, int status)
-{
-    const struct knarr_wish wish = {
-        .how = how,
-        .acks = KNARR_ACKS_CONFIGURED,
-        .mtime_ns = time_of(request),
-    };
-    struct knarr_result result;
-
-    request->upload.read = 0;
-    knarr_put(request->knarr, uri, upload_size(&request->upload), upload_more, &request->upload,
-        &wish, &result);
-    if (how == KNARR_CREATE &&
-        (strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0 ||
-            strcmp(result.cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0)) {
-        knarr_result_clear(&result);
-        return false;
-    }
-    if (!succeeded(request, result.outcome, &result, uri))
-        return true;
-    answer_empty(request, status);
-    if (wish.mtime_ns > 0)
-        answer_header(request, "X-OC-MTime", "accepted");
-    return true;
-}
-
-/*
- * Most files are new.  If the gateway does not see the file, it sends the new file without a
- * question to the server.  If the file exists after all, the server refuses.
- */
-static bool
-put_new(struct request *request, const char *uri)
-{
-    if (plain_look(request, uri) != IS_UNKNOWN || request_header(request, "If-Match"))
-        return false;
-    return !webdav_has_parent(request, uri) || put(request, uri, KNARR_CREATE, CREATED);
-}
-
-static void
-put_anywhere(struct request *request, const char *uri)
-{
-    const enum presence presence = webdav_look(request, uri);
-
-    if (presence == IS_DIRECTORY)
-        answer_not_allowed(request, "a directory is not replaced by a file");
-    else if (presence != IS_UNKNOWN && permits(request, uri, presence) &&
-        (presence == IS_FILE || webdav_has_parent(request, uri)))
-        put(request, uri, KNARR_REPLACE, presence == IS_ABSENT ? CREATED : NO_CONTENT);
-}
-
-void
-webdav_put(struct request *request)
-{
-    char *uri = changeable(request);
-
-    if (!uri)
-        return;
-    if (request->path[strlen(request->path) - 1] == '/')
-        answer_not_allowed(request, "a directory is not replaced by a file");
-    else if (request_header(request, "Content-Range")) /* RFC 9110, section 14.5 */
-        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
-            "%s: PUT takes no Content-Range: send the whole file", request->path);
-    else if (is_intact(request) && !put_new(request, uri))
-        put_anywhere(request, uri);
     free(uri);
 }
 
@@ -297,7 +157,7 @@ webdav_put(struct request *request)
 void
 webdav_delete(struct request *request)
 {
-    char *uri = changeable(request);
+    char *uri = webdav_changeable(request);
     enum presence presence;
     struct knarr_result result;
 
@@ -306,8 +166,10 @@ webdav_delete(struct request *request)
     presence = webdav_look(request, uri);
     if (presence == IS_ABSENT)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
-    if ((presence == IS_FILE || presence == IS_DIRECTORY) && permits(request, uri, presence) &&
-        succeeded(request, knarr_remove(request->knarr, uri, true, NULL, &result), &result, uri))
+    if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
+        webdav_permits(request, uri, presence) &&
+        webdav_succeeded(request, knarr_remove(request->knarr, uri, true, NULL, &result), &result,
+            uri))
         answer_empty(request, NO_CONTENT);
     free(uri);
 }
@@ -321,7 +183,7 @@ make_directory(struct request *request, const char *uri)
     if (knarr_mkdir(request->knarr, uri, NULL, &result) == KNARR_DONE)
         answer_empty(request, CREATED);
     else if (strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0)
-        answer_not_allowed(request, "exists");
+        webdav_not_allowed(request, "exists");
     else {
         answer_failure(request, &result, uri);
         return;
@@ -332,7 +194,7 @@ make_directory(struct request *request, const char *uri)
 void
 webdav_mkcol(struct request *request)
 {
-    char *uri = changeable(request);
+    char *uri = webdav_changeable(request);
     enum presence presence;
 
     if (!uri)
@@ -341,7 +203,7 @@ webdav_mkcol(struct request *request)
     if (upload_size(&request->upload) > 0)
         answer_error_code(request, UNSUPPORTED, "INVALID_ARGUMENT", NULL, "MKCOL takes no body");
     else if (presence == IS_FILE || presence == IS_DIRECTORY)
-        answer_not_allowed(request, "exists");
+        webdav_not_allowed(request, "exists");
     else if (presence == IS_ABSENT && webdav_has_parent(request, uri))
         make_directory(request, uri);
     free(uri);
@@ -397,18 +259,19 @@ copy_or_move(struct request *request, const char *from, const char *to)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "%s and %s are in each other, or the same", from, to);
     else if (!strchr(to + strlen("viking://"), '/'))
-        answer_not_allowed(request, "the destination is a top-level directory");
+        webdav_not_allowed(request, "the destination is a top-level directory");
     else if (request_may_create(request, to, source == IS_DIRECTORY, &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
-    else if (permits(request, from, source) && webdav_has_parent(request, to) &&
-        succeeded(request, transfer(request, from, source, to, target, &result), &result, from))
+    else if (webdav_permits(request, from, source) && webdav_has_parent(request, to) &&
+        webdav_succeeded(request, transfer(request, from, source, to, target, &result), &result,
+            from))
         answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
 }
 
 void
 webdav_copy_move(struct request *request)
 {
-    char *from = changeable(request);
+    char *from = webdav_changeable(request);
     char *to = from ? webdav_destination(request) : NULL;
 
     if (to && access_allows(request, to))
@@ -478,7 +341,8 @@ webdav_lock(struct request *request)
     if (presence == IS_FILE || presence == IS_DIRECTORY)
         answer_lock(request, uri, body.owner.at ? body.owner.at : "", OK);
     else if (presence == IS_ABSENT && webdav_has_parent(request, uri) &&
-        succeeded(request, knarr_write(request->knarr, uri, "", 0, &wish, &result), &result, uri))
+        webdav_succeeded(request, knarr_write(request->knarr, uri, "", 0, &wish, &result), &result,
+            uri))
         answer_lock(request, uri, body.owner.at ? body.owner.at : "", CREATED);
     webdav_body_fini(&body);
     free(uri);

@@ -30,6 +30,18 @@ enum presence webdav_look(struct request *, const char *uri);
 /* True if the parent directory of a new file exists.  False: 409 is the answer. */
 bool webdav_has_parent(struct request *, const char *uri);
 
+/* ---- webdav/files.c ----------------------------------------------------------------------- */
+
+void webdav_not_allowed(struct request *, const char *reason); /* answers 405 */
+/* The URI of the request; free() the URI.  NULL: the root or a scope, and 405 is the answer. */
+char *webdav_changeable(struct request *);
+/* True: the call has succeeded, and the result is cleared.  False: the error is answered. */
+bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result *, const char *uri);
+
+bool webdav_has_conditions(const struct request *);
+/* Checks the client's conditions for the present file.  False: the error is answered. */
+bool webdav_permits(struct request *, const char *uri, enum presence);
+
 /* ---- webdav/xml.c ------------------------------------------------------------------------- */
 
 enum { WEBDAV_NAMES_MAX = 64 };

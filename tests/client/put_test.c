@@ -1,7 +1,9 @@
 #include "base/memory.h"
-#include "client/knarr.h"
+#include "client/put.h"
 #include "tests/check.h"
 #include "tests/client/support/fake.h"
+
+#include <poll.h>
 
 enum { CHUNK_BYTES = 64 << 10, CREDIT_BYTES = 150000, BIG_BYTES = 3000000 };
 
@@ -286,6 +288,48 @@ long_uri(void)
     free(name);
 }
 
+/* The server has forgotten the client at the second write. */
+static void
+forget_once(struct fake *fake, const struct message *message, struct view body)
+{
+    if (fake->heard == 1)
+        fake_answer(fake, message->write.id, REFUSED, CAUSE_INVALID_OPERATION, not_greeted);
+    else
+        fake_answer(fake, message->write.id, view_is(body, "a") ? DONE : REFUSED, CAUSE_NONE, "");
+}
+
+static enum put_state
+await_put(struct put *put)
+{
+    struct pollfd answer = { put_descriptor(put), POLLIN, 0 };
+
+    for (int i = 0; i < 100 && put_look(put) == PUT_SENT; i++)
+        check(poll(&answer, 1, 60000) == 1);
+    return put_look(put);
+}
+
+static void
+in_steps(void)
+{
+    static const enum put_state states[] = { PUT_ANSWERED, PUT_DISTURBED, PUT_ANSWERED };
+    struct fake fake = { .hear = forget_once, .chunk_bytes = 4 };
+    struct knarr_result result;
+    struct knarr *knarr;
+
+    fake_start(&fake);
+    knarr = knarr_open(fake.endpoint, NULL, &result);
+    check(!put_begin(knarr, uri, view_of("large"), NULL));
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        struct put *put = put_begin(knarr, uri, view_of("a"), NULL);
+
+        check(put && await_put(put) == states[i]);
+        check(put_end(&put, &result) == KNARR_DONE);
+    }
+    knarr_close(&knarr);
+    fake_end(&fake);
+    check(fake.heard == 4);
+}
+
 static const struct test tests[] = {
     { "a file that fits in a chunk is one message", small_files },
     { "so is a stream that ends within one", small_stream },
@@ -297,6 +341,7 @@ static const struct test tests[] = {
     { "a file that became shorter is not written", comes_short },
     { "a file that grows is written as it was announced", grows_meanwhile },
     { "a URI that fits in no message is refused", long_uri },
+    { "a write in steps is repeated if the server has forgotten the client", in_steps },
 };
 
 TEST_MAIN(tests)

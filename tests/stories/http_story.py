@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """HTTP: files through the gateway, as bytes and as text."""
 
+import itertools
 import os
+import re
 import signal
 import socket
 import sys
@@ -10,9 +12,9 @@ from http.client import HTTPException
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "services"))
 
-from http_support import addresses, ask, connect, download, found_at, gateway_of, read, serve, write
+from http_support import addresses, ask, connect, dav, download, found_at, gateway_of, read, serve, write
 from services import free_ports
-from support import has, main, same, until
+from support import content_of, flaky, has, main, same, until
 
 A = "viking://resources/a.txt"
 
@@ -98,6 +100,54 @@ def one_connection(place):
         same(ask(place, "POST", "/api/v1/content/write", body, connection=connection).status, 200)
         same(ask(place, "GET", "/api/v1/content/read", query={"uri": A}, connection=connection).result(), str(i))
         same(ask(place, "GET", "/nowhere", connection=connection).status, 404)
+
+
+def job_sleeps(place):
+    """How often each job thread of the gateway has gone to sleep."""
+    tasks = "/proc/%d/task/" % gateway_of(place)
+    states = [content_of(tasks + task + "/status").decode() for task in os.listdir(tasks)]
+    return [re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", state)[1] for state in states if state.startswith("Name:\tjob")]
+
+
+def no_job(place):
+    """A first write, a slow write and the periodic jobs wake job threads, so the story tries again."""
+    def is_quick(act):
+        before = job_sleeps(place)
+        for _ in range(3):
+            act()
+        return before and job_sleeps(place) == before
+
+    serve(place)
+    names = map(str, itertools.count())
+    for act in (lambda: write(place, A, "a"), lambda: same(dav(place, "PUT", "a.txt", b"b").status, 204),
+                lambda: same(dav(place, "PUT", next(names), b"c").status, 201)):
+        until(lambda: is_quick(act), "writes without a job")
+    same((read(place, A), read(place, "viking://resources/0")), ("b", "c"))
+
+
+def waiting_writes(place):
+    """More writes than the HTTP threads watch.  First a backup delays the answers, then the server itself."""
+    def begin(name):
+        connection = connect(place)
+        connection.request("PUT", "/webdav/resources/%s" % name, name.encode())
+        return connection
+
+    serve(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], sync_type="sync")
+    write(place, A, "a")
+    server = place.servers[-1]
+    for name, stop, go_on in (("a", lambda: place.say("control", "change down"), lambda: place.say("control", "")),
+                              ("b", lambda: server.send_signal(signal.SIGSTOP), lambda: server.send_signal(signal.SIGCONT))):
+        stop()
+        try:
+            waiting = [begin(name + str(i)) for i in range(80)]
+            for _ in range(10):
+                same(ask(place, "GET", "/health").status, 200)
+            if name == "a":  # leaves 80 sessions for the next round
+                until(lambda: len(place.on_primary()) == 81, "all writes wait for the backup")
+        finally:
+            go_on()
+        same({connection.getresponse().status for connection in waiting}, {201})
+    same([name for name in place.on_primary() if content_of(place.path("b1/default/resources", name)) != name.encode()], ["a.txt"])
 
 
 def killed(place):
@@ -222,6 +272,8 @@ stories = [
     ("a reload cuts no download", long_download),
     ("a server that takes encrypted connections only has a gateway, too", encrypted_endpoint),
     ("a connection is used again", one_connection),
+    ("a small write wakes no job thread", no_job),
+    ("writes that wait delay no other request", waiting_writes),
     ("content may have a NUL", nul),
     ("a batch with a wrong target writes nothing", wrong_batch),
     ("searches refuse tags, and glob skips hidden files", searches),

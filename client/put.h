@@ -1,0 +1,33 @@
+#ifndef CLIENT_PUT_H
+#define CLIENT_PUT_H
+
+/*
+ * put - a small write in steps, for an event loop.  Not part of the installed library.
+ *
+ *     put_begin ──▶ put_look ──PUT_ANSWERED──▶ put_end, which does not wait
+ *                    ▲    │ └───PUT_DISTURBED─▶ put_end, which may wait
+ *                    └────┘ PUT_SENT: wait until put_descriptor is readable
+ *
+ * Only put_end sends heartbeats, notices a lost server and repeats the request.  So call put_end
+ * after a long silence, too.  Until then, the connection takes no other call.
+ */
+
+#include "base/view.h"
+#include "client/knarr.h"
+
+struct put;
+
+enum put_state { PUT_SENT, PUT_ANSWERED, PUT_DISTURBED };
+
+/* Never waits.  NULL: nothing was sent; use knarr_write.  `uri` must be valid until put_end. */
+struct put *put_begin(struct knarr *, const char *uri, struct view content,
+    const struct knarr_wish *);
+
+/* Never waits.  Call before each wait for the descriptor. */
+enum put_state put_look(struct put *);
+int put_descriptor(const struct put *);
+
+/* The result is the same as from knarr_write.  Another thread may make this call. */
+enum knarr_outcome put_end(struct put **, struct knarr_result *);
+
+#endif

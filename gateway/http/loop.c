@@ -1,0 +1,229 @@
+#include "gateway/http/loop.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "client/put.h"
+#include "gateway/http/exchange.h"
+#include "gateway/quick.h"
+#include "gateway/users/peer.h"
+
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+
+enum {
+    IDLE_SECONDS = 120,
+    HEADER_BYTES = 32 << 10, /* for each connection: the headers, and a part of a body */
+    WRITES_MAX = 32,         /* of a loop, including the writes that jobs have taken over */
+    SILENCE_MS = 500,        /* until a job takes over a write */
+};
+
+struct quick {
+    struct knarr *session;
+    struct put *put;
+    char *uri;
+    quick_end *end;
+    uint64_t late_ms;
+    bool may_have_answer;
+};
+
+struct loop {
+    struct MHD_Daemon *daemon;
+    int epoll;        /* of the library */
+    int bell;         /* an eventfd, for jobs */
+    bool has_resumed; /* the library has work without an event */
+    struct exchange *watched[WRITES_MAX];
+    size_t count;
+    atomic_size_t writes; /* each write holds a session */
+};
+
+static _Thread_local struct loop *own_loop;
+
+/* ---- quick writes ------------------------------------------------------------------------ */
+
+void
+quick_write(struct request *request, const char *uri, struct view content,
+    const struct knarr_wish *wish, quick_end *end)
+{
+    const struct identity *who = &request->identity;
+    struct sessions *sessions = request->gateway->sessions;
+    struct quick quick = { .end = end, .may_have_answer = true };
+
+    if (own_loop->writes < WRITES_MAX)
+        quick.session = session_take_idle(sessions, who->account, who->user);
+    if (!quick.session)
+        return;
+    quick.uri = view_dup(view_of(uri));
+    quick.put = put_begin(quick.session, quick.uri, content, wish);
+    if (!quick.put) {
+        session_return(sessions, &quick.session, who->account, who->user);
+        free(quick.uri);
+        return;
+    }
+    quick.late_ms = clock_ms() + SILENCE_MS;
+    request->exchange->quick = memory_copy(&quick, sizeof quick);
+    own_loop->writes++;
+    own_loop->watched[own_loop->count++] = request->exchange;
+}
+
+static void
+end_write(struct job *job)
+{
+    struct exchange *exchange = EXCHANGE_OF(job);
+    struct request *request = &exchange->request;
+    struct quick *quick = exchange->quick;
+    struct knarr_result result;
+
+    put_end(&quick->put, &result);
+    session_return(request->gateway->sessions, &quick->session, request->identity.account,
+        request->identity.user);
+    exchange->loop->writes--;
+    quick->end(request, quick->uri, &result);
+    free(quick->uri);
+    free(quick);
+    exchange->quick = NULL;
+    exchange_go_on(exchange);
+}
+
+/* False: the loop continues to watch the write. */
+static bool
+settle(struct exchange *exchange, uint64_t now_ms)
+{
+    struct quick *quick = exchange->quick;
+    const enum put_state state = quick->may_have_answer ? put_look(quick->put) : PUT_SENT;
+
+    quick->may_have_answer = false;
+    if (state == PUT_SENT && now_ms < quick->late_ms)
+        return false;
+    exchange->job.run = end_write;
+    if (state == PUT_ANSWERED)
+        end_write(&exchange->job);
+    else
+        jobs_add(exchange->request.gateway->jobs, &exchange->job);
+    return true;
+}
+
+static void
+settle_all(struct loop *self)
+{
+    const uint64_t now_ms = self->count > 0 ? clock_ms() : 0;
+
+    for (size_t i = self->count; i-- > 0;)
+        if (settle(self->watched[i], now_ms))
+            self->watched[i] = self->watched[--self->count];
+}
+
+/* ---- the thread -------------------------------------------------------------------------- */
+
+struct loop *
+loop_own(void)
+{
+    return own_loop;
+}
+
+/* The library wakes only its own threads. */
+void
+loop_resume(struct loop *self, struct MHD_Connection *connection)
+{
+    MHD_resume_connection(connection);
+    if (self == own_loop)
+        self->has_resumed = true;
+    else
+        eventfd_write(self->bell, 1);
+}
+
+/* The limit also lets the library accept again after its connection limit, without an event. */
+static int
+sleep_ms(struct loop *self)
+{
+    MHD_UNSIGNED_LONG_LONG timeout_ms;
+
+    if (self->has_resumed)
+        return 0;
+    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < SILENCE_MS
+        ? (int) timeout_ms
+        : SILENCE_MS;
+}
+
+static void
+await_events(struct loop *self)
+{
+    struct pollfd all[2 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->bell, POLLIN, 0 } };
+    struct pollfd *answers = all + 2;
+    const int timeout_ms = sleep_ms(self);
+    eventfd_t rings;
+
+    if (timeout_ms == 0 && self->count == 0)
+        return;
+    for (size_t i = 0; i < self->count; i++)
+        answers[i] = (struct pollfd){ put_descriptor(self->watched[i]->quick->put), POLLIN, 0 };
+    poll(all, 2 + self->count, timeout_ms);
+    for (size_t i = 0; i < self->count; i++)
+        self->watched[i]->quick->may_have_answer = answers[i].revents != 0;
+    if (all[1].revents)
+        eventfd_read(self->bell, &rings);
+}
+
+static void *
+work(void *context)
+{
+    struct loop *self = context;
+
+    own_loop = self;
+    for (;;) {
+        await_events(self);
+        settle_all(self);
+        self->has_resumed = false;
+        MHD_run(self->daemon);
+        settle_all(self); /* the first look at new writes */
+    }
+    return NULL;
+}
+
+static void
+log_library(void *context, const char *format, va_list args)
+{
+    char text[512];
+
+    (void) context;
+    vsnprintf(text, sizeof text, format, args);
+    text[strcspn(text, "\n")] = '\0';
+    LOG(DEBUG, "http_library", "text=%s", log_quote(text));
+}
+
+/* The library uses sendfile only if the program says that it ignores SIGPIPE. */
+struct loop *
+loop_start(struct gateway *gateway, int listener, unsigned connections_max)
+{
+    struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME |
+            MHD_USE_ERROR_LOG,
+        0, NULL, NULL, exchange_continue, gateway, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
+        MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, gateway,
+        MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION, peer_note,
+        gateway, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_CONNECTION_LIMIT, connections_max,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t) HEADER_BYTES, MHD_OPTION_END);
+    const int bell = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+    struct loop *self;
+    pthread_t thread;
+
+    if (bell < 0)
+        return NULL;
+    self = memory_new(sizeof *self);
+    self->daemon = daemon;
+    self->bell = bell;
+    self->epoll = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    if (pthread_create(&thread, NULL, work, self) != 0)
+        memory_exhausted();
+    pthread_setname_np(thread, "http");
+    pthread_detach(thread);
+    return self;
+}
+
+void
+loop_leave(struct loop *self)
+{
+    MHD_quiesce_daemon(self->daemon);
+}

@@ -1,0 +1,25 @@
+#ifndef GATEWAY_HTTP_LOOP_H
+#define GATEWAY_HTTP_LOOP_H
+
+/*
+ * loop - an HTTP thread.  The thread waits for its clients, and for the server's answers to its
+ * quick writes (gateway/quick.h).  All loops accept connections from the same socket.
+ */
+
+struct MHD_Connection;
+struct gateway;
+struct loop;
+
+/* NULL: errno has the reason.  The thread ends with the process. */
+struct loop *loop_start(struct gateway *, int listener, unsigned connections_max);
+
+/* The loop of the calling HTTP thread. */
+struct loop *loop_own(void);
+
+/* Resumes a suspended connection of the loop, from any thread. */
+void loop_resume(struct loop *, struct MHD_Connection *);
+
+/* Accepts no more connections.  The listener stays open. */
+void loop_leave(struct loop *);
+
+#endif

@@ -1,0 +1,219 @@
+/*
+ * PUT, with the checksums and times of ownCloud's clients.
+ */
+
+#include "gateway/quick.h"
+#include "gateway/routes.h"
+#include "gateway/server/plain.h"
+#include "gateway/webdav/webdav.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <strings.h>
+
+enum { CREATED = 201, NO_CONTENT = 204, PART_BYTES = 256 << 10 };
+
+static const long long SECONDS_MAX = 1LL << 33; /* the year 2242 */
+static const uint64_t NS_PER_SECOND = 1000000000;
+
+static void
+hash_upload(const struct upload *upload, EVP_MD_CTX *context)
+{
+    char *part = memory_new(PART_BYTES);
+    uint64_t offset = 0;
+    ssize_t got;
+
+    while ((got = upload_read(upload, offset, part, PART_BYTES)) > 0) {
+        EVP_DigestUpdate(context, part, (size_t) got);
+        offset += (uint64_t) got;
+    }
+    free(part);
+}
+
+/* "SHA1:3f78...", as ownCloud's clients send it.  Checks only SHA1 and MD5. */
+static bool
+has_checksum(const struct upload *upload, const char *expected)
+{
+    const EVP_MD *kind = strncasecmp(expected, "SHA1:", 5) == 0 ? EVP_sha1()
+        : strncasecmp(expected, "MD5:", 4) == 0                 ? EVP_md5()
+                                                                : NULL;
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    char found[2 * EVP_MAX_MD_SIZE + 1] = "";
+    EVP_MD_CTX *context;
+    unsigned length = 0;
+
+    if (!kind)
+        return true;
+    context = EVP_MD_CTX_new();
+    if (!context || EVP_DigestInit_ex(context, kind, NULL) != 1)
+        memory_exhausted();
+    hash_upload(upload, context);
+    EVP_DigestFinal_ex(context, digest, &length);
+    EVP_MD_CTX_free(context);
+    for (unsigned i = 0; i < length; i++)
+        snprintf(found + 2 * i, 3, "%02x", digest[i]);
+    return strcasecmp(strchr(expected, ':') + 1, found) == 0;
+}
+
+/*
+ * The file's time on the client's disk, with whole seconds; 0: unknown.  The fraction comes from
+ * the clock: backups are compared by size and time, so two versions must not have the same time.
+ */
+static uint64_t
+time_of(const struct request *request)
+{
+    const char *text = request_header(request, "X-OC-Mtime");
+    const long long seconds = text ? strtoll(text, NULL, 10) : 0;
+
+    if (seconds <= 0 || seconds > SECONDS_MAX)
+        return 0;
+    return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
+}
+
+/* False: the checksum is wrong, and the error is answered. */
+static bool
+is_intact(struct request *request)
+{
+    const char *checksum = request_header(request, "OC-Checksum");
+
+    if (!checksum || has_checksum(&request->upload, checksum))
+        return true;
+    answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+        "%s: the bytes do not have the checksum %s: send the file again", request->path, checksum);
+    return false;
+}
+
+static void
+end_put(struct request *request, const char *uri, struct knarr_result *result, int status)
+{
+    if (!webdav_succeeded(request, result->outcome, result, uri))
+        return;
+    answer_empty(request, status);
+    if (time_of(request) > 0)
+        answer_header(request, "X-OC-MTime", "accepted");
+}
+
+static bool
+is_taken(const struct knarr_result *result)
+{
+    return strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0;
+}
+
+static struct knarr_wish
+wish_for(const struct request *request, enum knarr_how how)
+{
+    return (struct knarr_wish){ .how = how,
+        .acks = KNARR_ACKS_CONFIGURED,
+        .mtime_ns = time_of(request) };
+}
+
+/* False: the file exists, but must be new, and there is no answer yet. */
+static bool
+put(struct request *request, const char *uri, enum knarr_how how, int status)
+{
+    const struct knarr_wish wish = wish_for(request, how);
+    struct knarr_result result;
+
+    request->upload.read = 0;
+    knarr_put(request->knarr, uri, upload_size(&request->upload), upload_more, &request->upload,
+        &wish, &result);
+    if (how == KNARR_CREATE && is_taken(&result)) {
+        knarr_result_clear(&result);
+        return false;
+    }
+    end_put(request, uri, &result, status);
+    return true;
+}
+
+static void
+end_creation(struct request *request, const char *uri, struct knarr_result *result)
+{
+    if (is_taken(result))
+        knarr_result_clear(result);
+    else
+        end_put(request, uri, result, CREATED);
+}
+
+static void
+end_replacement(struct request *request, const char *uri, struct knarr_result *result)
+{
+    end_put(request, uri, result, NO_CONTENT);
+}
+
+static bool
+has_cached_parent(const struct request *request, const char *uri)
+{
+    char *parent = memory_copy(uri, (size_t) (strrchr(uri, '/') - uri));
+    const enum presence presence = plain_look(request, parent);
+
+    free(parent);
+    return presence == IS_DIRECTORY;
+}
+
+/* In the HTTP thread.  A job does the other cases. */
+static void
+put_quickly(struct request *request, const char *uri)
+{
+    const struct view content = { request->upload.buffer.at, request->upload.buffer.length };
+    const enum presence presence = plain_look(request, uri);
+    const bool replaces = presence == IS_FILE;
+    const struct knarr_wish wish = wish_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
+
+    if (!webdav_has_conditions(request) &&
+        (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))))
+        quick_write(request, uri, content, &wish, replaces ? end_replacement : end_creation);
+}
+
+/*
+ * Most files are new.  If the gateway does not see the file, it sends the new file without a
+ * question to the server.  If the file exists after all, the server refuses.
+ */
+static bool
+put_new(struct request *request, const char *uri)
+{
+    if (plain_look(request, uri) != IS_UNKNOWN || request_header(request, "If-Match"))
+        return false;
+    return !webdav_has_parent(request, uri) || put(request, uri, KNARR_CREATE, CREATED);
+}
+
+static void
+put_anywhere(struct request *request, const char *uri)
+{
+    const enum presence presence = webdav_look(request, uri);
+
+    if (presence == IS_DIRECTORY)
+        webdav_not_allowed(request, "a directory is not replaced by a file");
+    else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence) &&
+        (presence == IS_FILE || webdav_has_parent(request, uri)))
+        put(request, uri, KNARR_REPLACE, presence == IS_ABSENT ? CREATED : NO_CONTENT);
+}
+
+static void
+put_intact(struct request *request, const char *uri)
+{
+    if (!request->knarr)
+        put_quickly(request, uri);
+    else if (!put_new(request, uri))
+        put_anywhere(request, uri);
+}
+
+void
+webdav_put(struct request *request)
+{
+    char *uri = webdav_changeable(request);
+
+    if (!uri)
+        return;
+    if (request->path[strlen(request->path) - 1] == '/')
+        webdav_not_allowed(request, "a directory is not replaced by a file");
+    else if (request_header(request, "Content-Range")) /* RFC 9110, section 14.5 */
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "%s: PUT takes no Content-Range: send the whole file", request->path);
+    else if (is_intact(request))
+        put_intact(request, uri);
+    free(uri);
+}
