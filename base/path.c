@@ -1,5 +1,6 @@
 #include "base/path.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 const char *
@@ -100,10 +101,13 @@ static bool
 name_is_internal(struct view name, bool is_at_root)
 {
     for (size_t i = 0; i < sizeof internal / sizeof *internal; i++) {
-        size_t length = strlen(internal[i].name);
+        size_t length;
 
         if (internal[i].where == AT_ROOT && !is_at_root)
             continue;
+        if (name.length == 0 || tolower((unsigned char) *name.at) != tolower(*internal[i].name))
+            continue;
+        length = strlen(internal[i].name);
         if (internal[i].is_prefix ? name.length < length : name.length != length)
             continue;
         if (strncasecmp(name.at, internal[i].name, length) == 0)

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+enum { USUAL_HEADER_BYTES = 512 };
+
 static const char type_json[] = "application/json";
 
 void
@@ -126,6 +128,8 @@ answer_header(struct request *request, const char *name, const char *format, ...
     va_start(args, format);
     vsnprintf(value, sizeof value, format, args);
     va_end(args);
+    if (!headers->at)
+        bytes_more(headers, USUAL_HEADER_BYTES);
     bytes_add(headers, (struct view){ name, strlen(name) + 1 });
     bytes_add(headers, (struct view){ value, strlen(value) + 1 });
 }

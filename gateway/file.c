@@ -164,7 +164,7 @@ answer_file(struct request *request, const char *uri, const char *type)
     struct file *file = memory_new(sizeof *file);
     int status;
 
-    file->uri = memory_print("%s", uri);
+    file->uri = view_dup(view_of(uri));
     if (!find(request, file)) {
         file_free(file);
         return;

@@ -166,8 +166,8 @@ request_canonical(const struct request *request, const char *uri)
     if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) !=
             DONE ||
         !path_to_uri(view_of(path), canonical))
-        return memory_print("%s", uri);
-    return memory_print("%s", canonical);
+        return view_dup(view_of(uri));
+    return view_dup(view_of(canonical));
 }
 
 enum outcome

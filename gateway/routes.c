@@ -21,16 +21,16 @@ route_at(size_t row)
 static bool
 fits(const char *pattern, const char *path, struct view *rest)
 {
-    const char *star = strchr(pattern, '*');
-    const size_t before = star ? (size_t) (star - pattern) : 0, length = strlen(path);
-    const size_t after = star ? strlen(star + 1) : 0;
+    size_t length, after;
 
-    if (!star)
-        return strcmp(pattern, path) == 0;
-    if (length < before + after || strncmp(path, pattern, before) != 0 ||
-        strcmp(path + length - after, star + 1) != 0)
+    for (; *pattern != '*'; pattern++, path++)
+        if (*pattern != *path || !*pattern)
+            return *pattern == *path;
+    length = strlen(path);
+    after = strlen(pattern + 1);
+    if (length < after || strcmp(path + length - after, pattern + 1) != 0)
         return false;
-    *rest = (struct view){ path + before, length - before - after };
+    *rest = (struct view){ path, length - after };
     return true;
 }
 

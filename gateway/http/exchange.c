@@ -241,7 +241,6 @@ add_common(struct exchange *self)
     else
         answer_header(&self->request, "X-Request-ID", "%" PRIx64 "-%" PRIx64, self->began_ns,
             atomic_fetch_add(&count, 1));
-    answer_header(&self->request, "Server", "knarr/%s", KNARR_VERSION);
     answer_header(&self->request, "X-Process-Time", "%" PRIu64 ".%06" PRIu64, took_us / 1000000,
         took_us % 1000000);
 }
@@ -258,6 +257,7 @@ respond(struct exchange *self)
     if (origin)
         answer_header(&self->request, "Access-Control-Allow-Origin", "%s", origin);
     response = answer_response(&self->answer);
+    MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);
     /* A foreign page must not load a file as a script or an image.  Such requests have no Origin. */
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
     if (!origin)

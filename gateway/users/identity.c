@@ -61,8 +61,8 @@ static void
 set_identity(struct request *request, const char *account, const char *user, enum role role)
 {
     identity_fini(&request->identity);
-    request->identity = (struct identity){ .account = memory_print("%s", account),
-        .user = memory_print("%s", user),
+    request->identity = (struct identity){ .account = view_dup(view_of(account)),
+        .user = view_dup(view_of(user)),
         .role = role };
 }
 

@@ -13,10 +13,14 @@ char *
 webdav_uri(const struct request *request, const char *path)
 {
     const char *rest = path + strlen(WEBDAV_ROOT);
-    char *uri = memory_print(SCHEME "%s", rest + (*rest == '/'));
-    char *canonical = request_canonical(request, uri);
+    struct bytes uri = { NULL, 0, 0 };
+    char *canonical;
 
-    free(uri);
+    rest += *rest == '/';
+    bytes_add(&uri, view_of(SCHEME));
+    bytes_add(&uri, (struct view){ rest, strlen(rest) + 1 });
+    canonical = request_canonical(request, uri.at);
+    bytes_free(&uri);
     return canonical;
 }
 
