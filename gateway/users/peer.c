@@ -149,12 +149,18 @@ user_of(const struct request *request)
 
 /* ---- the permission ---------------------------------------------------------------------- */
 
-/* False: every local user may use the server's own socket. */
+/*
+ * False: every local user may use the server's own socket.  A socket that needs a key, and a socket
+ * file that is gone, count as closed to all other users.
+ */
 static bool
 find_socket(const struct conf *conf, struct stat *socket)
 {
-    return strncmp(conf->endpoint, "ipc://", strlen("ipc://")) == 0 &&
-        stat(conf->endpoint + strlen("ipc://"), socket) == 0 && !(socket->st_mode & S_IWOTH);
+    if (!conf->curve_dir && strncmp(conf->endpoint, "ipc://", strlen("ipc://")) != 0)
+        return false;
+    if (conf->curve_dir || stat(conf->endpoint + strlen("ipc://"), socket) != 0)
+        *socket = (struct stat){ .st_mode = 0 };
+    return !(socket->st_mode & S_IWOTH);
 }
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -226,8 +232,12 @@ peer_look(const struct request *request)
 void
 peer_refuse(struct request *request)
 {
+    const struct conf *conf = request->gateway->conf;
+
     answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-        "without keys, HTTP is for users who may use the server's socket %s. Join its group "
-        "(sudo usermod -aG knarr USER), or set server.root_api_key",
-        request->gateway->conf->endpoint);
+        "without keys, HTTP is for users who may use the server's socket %s. %s "
+        "server.root_api_key",
+        conf->endpoint,
+        conf->curve_dir ? "That socket needs a key, too: set"
+                        : "Join its group (sudo usermod -aG knarr USER), or set");
 }

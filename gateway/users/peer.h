@@ -5,8 +5,9 @@
  * peer - finds the local user at the other end of a connection.
  *
  * Without keys, only users of the server's own socket may use HTTP from this machine: the socket's
- * owner, root, and the group if the socket is open to the group.  The kernel knows the owner of a
- * local connection (sock_diag(7)).  A connection with an unknown owner is refused.
+ * owner, root, and the group if the socket is open to the group.  A TCP endpoint is open to all
+ * local users, unless the endpoint needs CURVE keys.  The kernel knows the owner of a local
+ * connection (sock_diag(7)).  A connection with an unknown owner is refused.
  */
 
 #include "conf/conf.h"

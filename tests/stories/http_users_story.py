@@ -7,11 +7,15 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import zipfile
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "services"))
 
 from http_support import ask, gateway_of, on_primary, serve
 from ovpack_story import package, upload
-from support import flaky, has, main, same, tree, until
+from services import free_ports
+from support import flaky, has, main, needs_root, same, tree, until
 
 ROOT = "a root key"
 A = "viking://resources/a"
@@ -105,26 +109,42 @@ def strangers_pages(place):
     same((answer.status, answer.headers["Access-Control-Allow-Headers"]), (204, "x-api-key"))
 
 
+def status_for_nobody(place):
+    done = subprocess.run(["/usr/bin/python3", "-c", "import sys, urllib.request, urllib.error\n"
+                           "try: print(urllib.request.urlopen(sys.argv[1]).status)\n"
+                           "except urllib.error.HTTPError as error: print(error.code, error.read().decode())",
+                           place.url + "/api/v1/fs/ls?uri=viking://resources"],
+                          capture_output=True, text=True, user=65534, group=65534, extra_groups=[])
+    return done.stdout
+
+
 def other_users(place):
     """HTTP is open to those whom the server's own socket is open to."""
-    def status_for(group):
-        done = subprocess.run(["/usr/bin/python3", "-c", "import sys, urllib.request, urllib.error\n"
-                               "try: print(urllib.request.urlopen(sys.argv[1]).status)\n"
-                               "except urllib.error.HTTPError as error: print(error.code, error.read().decode())",
-                               place.url + "/api/v1/fs/ls?uri=viking://resources"],
-                              capture_output=True, text=True, user=65534, group=group, extra_groups=[])
-        return done.stdout
-
     if os.getuid() != 0:
         print("left out: only root can be others")
         return
     serve(place)
-    has(status_for(65534), "403", "usermod -aG")
+    has(status_for_nobody(place), "403", "usermod -aG")
     place.stop()
     os.chmod(place.directory, 0o755)
     place.as_user = {"umask": 0o007, "group": 65534}  # the group of nobody may connect
     serve(place)
-    same(status_for(65534), "200\n")
+    same(status_for_nobody(place), "200\n")
+
+
+def other_endpoints(place):
+    """A TCP endpoint without CURVE is open to all local users.  With CURVE, or without the socket file, HTTP is closed."""
+    needs_root()
+    serve(place)
+    os.unlink(place.path("data/.knarr/knarr.sock"))
+    has(status_for_nobody(place), "403")
+    place.stop()
+    place.knarr("keygen", place.path("keys/server"))
+    for more, expected in (({}, "200\n"), ({"curve_dir": place.path("keys")}, "That socket needs a key")):
+        serve(place, knarr={"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], **more})
+        has(status_for_nobody(place), expected)
+        same(write(place, "mine").status, 200)
+        place.stop()
 
 
 def without_a_key(place):
@@ -262,6 +282,7 @@ stories = [
     ("a proxy may tell who it is", trusted),
     ("pages of others are refused", strangers_pages),
     ("without a key other users of the machine are refused", other_users),
+    ("HTTP is no way around the keys of a TCP endpoint", other_endpoints),
     ("without a key a server is for its own machine", without_a_key),
     ("no trick with a socket hides another user", hidden_users),
     ("the directory of another user is closed on every route", closed_directories),
