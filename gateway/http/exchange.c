@@ -256,6 +256,8 @@ respond(struct exchange *self)
     add_common(self);
     if (origin)
         answer_header(&self->request, "Access-Control-Allow-Origin", "%s", origin);
+    if (framing_is_chunked(self->connection))
+        answer_header(&self->request, "Connection", "close");
     response = answer_response(&self->answer);
     MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);
     /* A foreign page must not load a file as a script or an image.  Such requests have no Origin. */
@@ -351,7 +353,12 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     const size_t most = gateway_buffer_bytes(gateway);
     const size_t room = buffer->length < most ? most - buffer->length : 0;
     const size_t taken = *length < room ? *length : room;
+    const char *problem = framing_chunk_problem(self->connection, bytes);
 
+    if (problem) {
+        answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
+        self->is_answered = true;
+    }
     if (self->is_answered) { /* the upload has failed */
         *length = 0;
         return MHD_YES;

@@ -78,6 +78,9 @@ bool exchange_act(struct exchange *, void (*act)(void *context), void *context);
  * `version` must be the library's own pointers.
  */
 const char *framing_problem(struct MHD_Connection *, const char *method, const char *version);
+/* The same for the line before a piece of the body.  `piece` must be the library's own pointer. */
+const char *framing_chunk_problem(struct MHD_Connection *, const char *piece);
+bool framing_is_chunked(struct MHD_Connection *);
 bool framing_has_body(struct MHD_Connection *);
 uint64_t framing_length(struct MHD_Connection *); /* 0: no body, or unknown */
 

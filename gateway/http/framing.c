@@ -10,6 +10,10 @@
  *
  *     GET / HTTP/1.1..Host: a..Accept: b....
  *     ▲ method        ▲ name   ▲ name       ▲ method + size of the head
+ *
+ * The library also accepts a single LF after the size of a chunk, even inside an extension.  The
+ * defect shows only if the line arrives together with content.  So the connection ends after every
+ * request with chunks, and no part of such a body can become a request.
  */
 
 #include "gateway/http/exchange.h"
@@ -108,12 +112,31 @@ framing_problem(struct MHD_Connection *connection, const char *method, const cha
 }
 
 bool
+framing_is_chunked(struct MHD_Connection *connection)
+{
+    return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Transfer-Encoding");
+}
+
+/*
+ * A piece follows the line with its chunk's size, or begins the library's buffer.  That buffer
+ * follows the head, whose last two bytes have become NULs.
+ */
+const char *
+framing_chunk_problem(struct MHD_Connection *connection, const char *piece)
+{
+    if (MHD_get_version()[0] != '0' || !framing_is_chunked(connection))
+        return NULL;
+    return piece[-1] == '\n' && piece[-2] != '\r'
+        ? "the line before a chunk does not end with CR and LF"
+        : NULL;
+}
+
+bool
 framing_has_body(struct MHD_Connection *connection)
 {
     const char *length = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Content-Length");
 
-    return (length && strspn(length, "0") != strlen(length)) ||
-        MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Transfer-Encoding");
+    return (length && strspn(length, "0") != strlen(length)) || framing_is_chunked(connection);
 }
 
 uint64_t

@@ -168,6 +168,21 @@ def hidden_lines(place):
         same((answer[9:12], answer.count(b"HTTP/1.1 ")), (b"400", 1), head)
 
 
+def chunk_lines(place):
+    """A proxy may take a single LF for a part of the extension.  No request follows chunks on a connection."""
+    serve(place)
+    head = b"PUT /webdav/resources/a.txt HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+    for chunks, status in ((b"2;x\nab\r\n", b"400"), (b"2\nab\r\n", b"400"), (b"1\r\na\r\n1;x=y\nb\r\n", b"400"),
+                           (b"2;x=y\r\na\n\r\n1\r\nb\r\n", b"201")):
+        answer = say(place, head + chunks + b"0\r\n\r\n" + SMUGGLED)
+        same((answer[9:12], answer.count(b"HTTP/1.1 ")), (status, 1), chunks)
+    same(read(place, A), "a\nb")
+    same(say(place, head + b"0;x\n\r\n" + SMUGGLED).count(b"HTTP/1.1 "), 1)
+    lines = b"\n" * 3000000  # longer than all buffers
+    same(say(place, head + b"%x\r\n%s\r\n0\r\n\r\n" % (len(lines), lines))[9:12], b"204")
+    same(read(place, A) == lines.decode(), True)
+
+
 def sound_heads(place):
     """Unusual heads are served, in any pieces, and one after the other on a connection."""
     serve(place)
@@ -205,6 +220,7 @@ stories = [
     ("an upload of any size takes little memory", uploads),
     ("who waits and goes is forgotten", vanished),
     ("folded and cut header lines are refused", hidden_lines),
+    ("a single LF before a chunk is refused", chunk_lines),
     ("unusual but sound headers are served", sound_heads),
     ("JSON with too many values is refused", many_values),
 ]
