@@ -313,13 +313,13 @@ has_escape(struct view uri)
 static enum outcome
 permits_name(enum uri_use use, struct view uri, struct report *report)
 {
-    if (use == URI_REMOVAL)
+    if (use == URI_REMOVAL || use == URI_DIRECTORY)
         return DONE;
-    if (uri.length > 0 && (memchr(uri.at, '?', uri.length) || memchr(uri.at, '#', uri.length)))
+    if (use == URI_FILE && (memchr(uri.at, '?', uri.length) || memchr(uri.at, '#', uri.length)))
         return invalid(uri, "'?' and '#' cannot be written", report);
-    if (has_escape(uri))
+    if (use == URI_FILE && has_escape(uri))
         return invalid(uri, "percent-encoded bytes cannot be written", report);
-    if (use == URI_FILE && uri.at[uri.length - 1] == '/')
+    if (uri.at[uri.length - 1] == '/')
         return invalid(uri, "a file's name does not end with '/'", report);
     return DONE;
 }
@@ -341,6 +341,7 @@ enum outcome
 uri_permits(enum uri_use use, struct view uri, struct view path, struct report *report)
 {
     struct view rest = path, part, scope = { 0 }, third = { 0 };
+    const bool is_file = use == URI_FILE || use == URI_PUT_BACK;
     size_t depth = 0;
     enum outcome outcome = permits_name(use, uri, report);
 
@@ -352,12 +353,12 @@ uri_permits(enum uri_use use, struct view uri, struct view path, struct report *
     }
     if (use == URI_REMOVAL)
         return depth > 2 ? DONE : denied(uri, "a scope is not removed", report);
-    if (use == URI_FILE && depth <= 2)
+    if (is_file && depth <= 2)
         return denied(uri, "a scope is a directory", report);
-    if (use == URI_FILE && depth == 3 && view_is(scope, "user"))
+    if (is_file && depth == 3 && view_is(scope, "user"))
         return denied(uri, "directly below user are the users' directories", report);
     if (view_is(scope, "agent"))
-        return permits_agent(uri, depth, third, use == URI_FILE, report);
+        return permits_agent(uri, depth, third, is_file, report);
     return DONE;
 }
 

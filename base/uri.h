@@ -28,12 +28,15 @@ enum outcome uri_to_path(struct view uri, struct view account, struct view user,
     char path[PATH_BYTES_MAX + 1], struct report *);
 
 /* The purpose of a request, except reading. */
-enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL };
+enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL, URI_PUT_BACK /* an earlier file */ };
 
 /*
  * Check a request; `path` is the result of uri_to_path for `uri`. Clients cannot remove a scope, or
  * write a file in place of a scope or of a user's directory. Below agent, clients can only create
  * skills, endpoints, tools and payments, and files in these directories.
+ *
+ * As in OpenViking, URI_FILE refuses '?', '#' and percent escapes, but directories may have these
+ * signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
  */
 enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
 

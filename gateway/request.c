@@ -171,7 +171,7 @@ request_canonical(const struct request *request, const char *uri)
 }
 
 enum outcome
-request_may_create(const struct request *request, const char *uri, bool is_directory,
+request_may_create(const struct request *request, const char *uri, enum uri_use use,
     struct report *report)
 {
     const struct identity *who = &request->identity;
@@ -179,6 +179,5 @@ request_may_create(const struct request *request, const char *uri, bool is_direc
 
     if (uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, report) != DONE)
         return REFUSED;
-    return uri_permits(is_directory ? URI_DIRECTORY : URI_FILE, view_of(uri), view_of(path),
-        report);
+    return uri_permits(use, view_of(uri), view_of(path), report);
 }

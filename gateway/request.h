@@ -19,6 +19,7 @@
  */
 
 #include "base/outcome.h"
+#include "base/uri.h"
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"
@@ -76,7 +77,7 @@ bool request_has_no_tags(struct request *);
 char *request_canonical(const struct request *, const char *uri);
 
 /* The server's checks of a name, for a handler that must know the result before its first change. */
-enum outcome request_may_create(const struct request *, const char *uri, bool is_directory,
+enum outcome request_may_create(const struct request *, const char *uri, enum uri_use,
     struct report *);
 
 #endif

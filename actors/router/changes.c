@@ -144,7 +144,8 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
     struct request *r = request_new(self, envelope, m->id);
 
     if (!r || !write_makes_sense(r, m, body_view(envelope_body(envelope)).length) ||
-        !request_paths(r, m->uri, view_of("")) || !is_permitted(r, URI_FILE, m->uri, r->path))
+        !request_paths(r, m->uri, view_of("")) ||
+        !is_permitted(r, mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;

@@ -121,7 +121,7 @@ look(struct request *request, struct operation *operation)
     enum presence presence;
     struct report report;
 
-    if (request_may_create(request, operation->uri, false, &report) != DONE) {
+    if (request_may_create(request, operation->uri, URI_FILE, &report) != DONE) {
         answer_error(request, report.cause, NULL, "%s", report.text);
         return false;
     }

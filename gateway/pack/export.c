@@ -112,13 +112,14 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
     return store(self, &self->list);
 }
 
-/* An import refuses the whole package for one name that clients cannot write. */
+/* An import refuses the whole package for one name that the server cannot put back. */
 static bool
 is_importable(struct export *self, const struct request *request, const char *uri)
 {
     struct report refusal;
 
-    if (request_may_create(request, uri, uri[strlen(uri) - 1] == '/', &refusal) == DONE)
+    if (request_may_create(request, uri, uri[strlen(uri) - 1] == '/' ? URI_DIRECTORY : URI_PUT_BACK,
+            &refusal) == DONE)
         return true;
     report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "knarr could not import this package again. Rename or remove the file first: %.400s",

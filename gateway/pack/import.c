@@ -17,6 +17,7 @@
 #include "gateway/text.h"
 #include "gateway/users/access.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/uri.h"
@@ -119,7 +120,7 @@ check_names(const struct import *self, struct report *report)
             outcome = report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
                 "Access denied for %.400s (the directory of another user)", uri);
         if (outcome == DONE)
-            outcome = uri_permits(entry->is_directory ? URI_DIRECTORY : URI_FILE, view_of(uri),
+            outcome = uri_permits(entry->is_directory ? URI_DIRECTORY : URI_PUT_BACK, view_of(uri),
                 view_of(path), report);
         free(uri);
     }
@@ -151,12 +152,13 @@ static enum knarr_outcome
 make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
 {
     const struct pack_entry *entry = &self->package.manifest.entries[i];
-    const struct knarr_wish wish = { .mode = entry->mode,
-        .acks = acks,
-        .mtime_ns = entry->mtime_ns };
+    struct knarr_wish wish = { .mode = entry->mode, .acks = acks, .mtime_ns = entry->mtime_ns };
+    struct report report;
 
     if (entry->is_directory)
         return knarr_mkdir(self->request->knarr, uri, &wish, &self->result);
+    if (wish.mtime_ns == 0 && request_may_create(self->request, uri, URI_FILE, &report) != DONE)
+        wish.mtime_ns = clock_wall_ns(); /* only a file with a time is put back */
     return put_file(self, i, uri, &wish);
 }
 

@@ -260,7 +260,8 @@ copy_or_move(struct request *request, const char *from, const char *to)
             "%s and %s are in each other, or the same", from, to);
     else if (!strchr(to + strlen("viking://"), '/'))
         webdav_not_allowed(request, "the destination is a top-level directory");
-    else if (request_may_create(request, to, source == IS_DIRECTORY, &report) != DONE)
+    else if (request_may_create(request, to, source == IS_DIRECTORY ? URI_DIRECTORY : URI_FILE,
+                 &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
     else if (webdav_permits(request, from, source) && webdav_has_parent(request, to) &&
         webdav_succeeded(request, transfer(request, from, source, to, target, &result), &result,

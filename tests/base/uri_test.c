@@ -213,9 +213,9 @@ some_places_are_not_for_clients_to_change(void)
         { "viking://agent/x/y", REMOVAL_YES },
         { "viking://agent/skills", DIRECTORY_YES | REMOVAL_YES },
         { "viking://agent/payments/p.md", ALL },
-        { "viking://resources/what?", REMOVAL_YES },
-        { "viking://resources/a#b", REMOVAL_YES },
-        { "viking://resources/a%2fb", REMOVAL_YES },
+        { "viking://resources/what?", DIRECTORY_YES | REMOVAL_YES },
+        { "viking://resources/a#b", DIRECTORY_YES | REMOVAL_YES },
+        { "viking://resources/a%2fb", DIRECTORY_YES | REMOVAL_YES },
         { "viking://resources/100%", ALL },
         { "viking://resources/5%xy", ALL },
     };
@@ -237,7 +237,11 @@ a_refusal_to_write_says_which_kind(void)
     check(uri_permits(URI_FILE, view_of("viking://resources/a%2fb"), view_of(path), &report) ==
         REFUSED);
     check(report.cause == CAUSE_INVALID_PATH);
+    check(uri_permits(URI_PUT_BACK, view_of("viking://resources/a%2fb"), view_of(path), &report) ==
+        DONE);
     check(resolve(view_of("viking://agent/x")) == DONE);
+    check(
+        uri_permits(URI_PUT_BACK, view_of("viking://agent/x"), view_of(path), &report) == REFUSED);
     check(uri_permits(URI_FILE, view_of("viking://agent/x"), view_of(path), &report) == REFUSED);
     check(report.cause == CAUSE_PERMISSION_DENIED);
     check(strcmp(report.text,

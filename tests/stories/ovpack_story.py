@@ -233,8 +233,8 @@ def hostile(place):
         error = put(place, content, R, on_conflict="overwrite").error(400, "INVALID_ARGUMENT")
         has(error["message"], reason)
         same(on_primary(place), {b"proj": None, b"proj/old": b"stays"}, reason)
-    error = put(place, package(files={"a": b"", "what?": b""}), R, on_conflict="overwrite").error(400, "INVALID_URI")
-    has(error["message"], "what?")
+    error = put(place, package(files={"a": b"", "{calendar:never}": b""}), R, on_conflict="overwrite").error(400, "INVALID_URI")
+    has(error["message"], "{calendar:never}")
     same(on_primary(place), {b"proj": None, b"proj/old": b"stays"})
     same(content_of(place.path("b1/default/resources/proj/old")), b"stays")
 
@@ -250,17 +250,27 @@ def many_entries(place):
 
 
 def unwritable_names(place):
-    """Such files are older than the server.  A package with one of them could not be restored."""
-    paths = ("resources/d/C# notes", "resources/d/what?", "resources/d/a%20b", "user/b.txt")
-    for path in paths:
+    """Such files are older than the server.  Only the file directly below user could not be restored."""
+    for path in ("resources/d/C# notes", "resources/d/what?/a", "resources/d/a%20b", "user/b.txt"):
         os.makedirs(os.path.dirname(place.path("data/viking/default", path)), exist_ok=True)
-        open(place.path("data/viking/default", path), "w").close()
+        with open(place.path("data/viking/default", path), "w") as file:
+            file.write(path)
+    os.mkdir(place.path("data/viking/default/resources/d/empty #1"))
+    before = on_primary(place)
     serve(place)
-    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/d"}).error(400, "INVALID_ARGUMENT")
-    for i, path in enumerate(sorted(paths)):
-        has(ask(place, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], path, "Rename")
-        ask(place, "POST", "/api/v1/fs/mv", {"from_uri": "viking://" + path, "to_uri": "%s/d/%d" % (R, i)}).result()
-    put(place, get(place), on_conflict="overwrite").result()
+    has(ask(place, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], "user/b.txt", "Rename")
+    place.knarr("rm", "viking://user/b.txt")
+    everything, directory = get(place), get(place, R + "/d")
+    for content, parent in ((everything, None), (directory, R)):
+        place.knarr("rm", "-r", R + "/d")
+        put(place, content, parent, on_conflict="overwrite").result()
+        same(on_primary(place), before)
+    put(place, get(place, R + "/d/what?"), R).result()
+    put(place, package(files={"C# notes": b"no time"}), R).result()
+    same((on_primary(place, "what?"), on_primary(place, "proj")), ({b"a": b"resources/d/what?/a"}, {b"C# notes": b"no time"}))
+    place.in_sync()
+    same(tree(place.path("b1/default/resources")), on_primary(place))
+    ask(place, "POST", "/api/v1/content/write", {"uri": R + "/new?", "content": ""}).error(400, "INVALID_URI")
 
 
 def modes(place):
@@ -280,7 +290,7 @@ stories = [
     ("a package goes only where it belongs", places),
     ("a wrong package changes nothing", hostile),
     ("a long manifest of a large package is accepted", many_entries),
-    ("no package is exported that cannot be imported", unwritable_names),
+    ("any name comes back from a package, or the export is refused", unwritable_names),
     ("an import leaves the server the right to read", modes),
 ]
 
