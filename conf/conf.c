@@ -8,6 +8,7 @@
 
 #include "conf/conf.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
 #include "conf/comments.h"
 #include "conf/expand.h"
@@ -201,6 +202,7 @@ load(struct conf **self, const char *named, struct conf_problems *problems,
     char *text = file ? read_file(&reader, file, &length) : NULL;
 
     reader.conf->file = file;
+    reader.conf->read_ns = clock_wall_ns();
     if (text)
         read_text(&reader, (struct view){ text, length });
     free(text);

@@ -105,8 +105,9 @@ struct conf_worker {
 };
 
 struct conf {
-    char *file;      /* as found */
-    char *workspace; /* absolute */
+    char *file;       /* as found */
+    char *workspace;  /* absolute */
+    uint64_t read_ns; /* when the file was read, since the epoch */
     char *default_account, *default_user;
     char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */
     char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */

@@ -106,6 +106,7 @@ checkpoint_begin(struct journal *self)
 {
     struct report report;
 
+    self->checkpoint_began_ns = clock_ns();
     if (wal_rotate(self->wal, &report) != DONE) {
         journal_break(self, &report);
         return;
@@ -172,6 +173,7 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
         journal_break(self, &report);
         return;
     }
+    durations_add(&self->checkpoint_times, clock_ns() - self->checkpoint_began_ns);
     drop_stages(self);
     litter_committed(self);
     arrange_committed(self);

@@ -181,8 +181,7 @@ group_commit(struct journal *self)
         group_failed(self, &report);
         return;
     }
-    self->syncs++;
-    self->sync_ns += clock_ns() - began_ns;
+    durations_add(&self->sync_times, clock_ns() - began_ns);
     fault_point("committed");
     self->noted_ms = self->full_until_ms = 0;
     self->has_owed = false;

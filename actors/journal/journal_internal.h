@@ -31,6 +31,7 @@
 #include "actors/backup/wait.h"
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
+#include "actors/runtime/durations.h"
 #include "base/wal.h"
 
 #include <uthash.h>
@@ -167,7 +168,8 @@ struct journal {
     struct silence silences[BACKUPS_MAX];
     struct older older[BACKUPS_MAX];
     uint64_t excluded[BACKUPS_MAX]; /* changes that a policy excluded, per backup */
-    uint64_t syncs, sync_ns;        /* group commits, and their total time */
+    struct durations sync_times, checkpoint_times;
+    uint64_t checkpoint_began_ns, recovery_began_ns, recovery_ns;
     struct wal *wal;
     struct catalog *catalog;
     struct ledger *ledger;

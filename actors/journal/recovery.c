@@ -34,6 +34,7 @@
 #include "actors/journal/recovery_internal.h"
 
 #include "actors/store/store.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -404,6 +405,7 @@ tell_serving(struct journal *self)
         ledger_state(self->ledger, b, &state);
         pending += state.pending;
     }
+    self->recovery_ns = clock_ns() - self->recovery_began_ns;
     host_post(self->host, "supervisor",
         &(struct message){
             .tag = SERVING,

@@ -383,9 +383,11 @@ open_known(struct journal *self, uint64_t epoch, const struct journal_args *args
 enum outcome
 recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
-    enum outcome outcome = catalog_open(&self->catalog, args->directory, report);
+    enum outcome outcome;
     uint64_t epoch;
 
+    self->recovery_began_ns = clock_ns();
+    outcome = catalog_open(&self->catalog, args->directory, report);
     self->directory_fd = -1;
     self->redo = memory_new(sizeof *self->redo);
     if (outcome == DONE)

@@ -334,15 +334,18 @@ on_gather(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
     struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
-    struct view counters = body_view(envelope_body(envelope));
+    struct bytes packed = { NULL, 0, 0 };
     struct ledger_state state;
     struct message counter;
     struct body body;
 
-    while (message_next(&counters, &counter))
+    bytes_add(&packed, body_view(envelope_body(envelope)));
+    durations_pack(&self->sync_times, "journal_sync", "", &packed);
+    durations_pack(&self->checkpoint_times, "checkpoint", "", &packed);
+    for (struct view rest = { packed.at, packed.length }; message_next(&rest, &counter);)
         pack(&p, &counter);
-    pack_counter(&p, "journal_syncs", "", self->syncs);
-    pack_counter(&p, "journal_sync_ns", "", self->sync_ns);
+    bytes_free(&packed);
+    pack_counter(&p, "recovery_ns", "", self->recovery_ns);
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {

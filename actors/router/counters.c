@@ -6,7 +6,7 @@
 
 #include "actors/router/router_internal.h"
 
-#include "base/bytes.h"
+#include "base/clock.h"
 
 static const char *const outcome_names[] = {
     [DONE] = "done",
@@ -21,20 +21,19 @@ counters_note(const struct request *r, const struct message *answer)
     const bool is_answer = answer->tag == ANSWER;
 
     r->router->answered[r->tag][is_answer ? answer->answer.outcome : DONE]++;
+    durations_add(&r->router->answer_times[r->tag], clock_ns() - r->began_ns);
     if (is_answer && answer->answer.cause == CAUSE_QUORUM && r->tag != WAIT_SYNC)
         r->router->quorum_missed++;
 }
 
-static void
-add(struct bytes *into, const char *name, const char *subject, const char *outcome, uint64_t value)
+static uint64_t
+count_uploads(const struct router *self)
 {
-    const struct message counter = {
-        .tag = COUNTER,
-        .counter = { view_of(name), view_of(subject), view_of(outcome), value },
-    };
-    char packed[128];
+    uint64_t count = 0;
 
-    bytes_add(into, (struct view){ packed, message_pack(&counter, packed, sizeof packed) });
+    for (const struct request *r = self->requests; r; r = r->hh.next)
+        count += r->is_upload;
+    return count;
 }
 
 void
@@ -47,13 +46,19 @@ on_measure(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    add(&counters, "quorum_missed", "", "", self->quorum_missed);
-    add(&counters, "clients", "", "", HASH_COUNT(self->sessions));
+    counter_pack(&counters, "quorum_missed", "", "", self->quorum_missed);
+    counter_pack(&counters, "clients", "", "", HASH_COUNT(self->sessions));
+    counter_pack(&counters, "uploads", "", "", count_uploads(self));
+    counter_pack(&counters, "configured_ns", "", "", self->conf->read_ns);
     for (unsigned tag = 0; tag < MESSAGE_TAGS; tag++)
         for (unsigned outcome = DONE; outcome <= REFUSED; outcome++)
             if (self->answered[tag][outcome] > 0)
-                add(&counters, "requests", message_name((enum message_tag) tag),
+                counter_pack(&counters, "requests", message_name((enum message_tag) tag),
                     outcome_names[outcome], self->answered[tag][outcome]);
+    for (unsigned tag = 0; tag < MESSAGE_TAGS; tag++)
+        if (self->answer_times[tag].count > 0)
+            durations_pack(&self->answer_times[tag], "answer", message_name((enum message_tag) tag),
+                &counters);
     body_copy(&body, (struct view){ counters.at, counters.length });
     bytes_free(&counters);
     tell_journal(self, &(struct message){ .tag = GATHER, .gather = { r->number } }, &body);

@@ -40,6 +40,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     request->session = session;
     request->number = self->next_number++;
     request->id = id;
+    request->began_ns = clock_ns();
     request->tag = envelope_message(envelope)->tag;
     body_init(&request->body);
     HASH_ADD(hh, self->requests, number, sizeof request->number, request);

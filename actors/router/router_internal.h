@@ -24,6 +24,7 @@
  */
 
 #include "actors/router/router.h"
+#include "actors/runtime/durations.h"
 #include "base/claims.h"
 
 #include <uthash.h>
@@ -76,7 +77,7 @@ struct request {
     UT_hash_handle hh_client;
     struct router *router;
     struct session *session; /* NULL: the client is gone */
-    uint64_t number, id;
+    uint64_t number, id, began_ns;
     enum message_tag tag;
     bool has_claim, is_committed;
 
@@ -179,6 +180,7 @@ struct router {
     struct request *naming;                       /* likewise, for requests that name a backup */
     struct message_tally tally;                   /* counts of finished READs */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
+    struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
     uint64_t check_ms;
     struct kept *kept; /* messages to send to the journal after the pause */

@@ -65,7 +65,7 @@ static const struct {
     { "rested", OF(read_rested) },
 };
 
-/* Metrics from the counters of the server.  The samples of a summary are in adjacent rows. */
+/* Metrics from the counters of the server.  The samples of a histogram are in adjacent rows. */
 static const struct {
     const char *counter, *name, *suffix, *type;
     double unit;
@@ -79,9 +79,24 @@ static const struct {
     { "clients", "knarr_clients", "", "gauge", 1, NULL, "Sessions of clients." },
     { "sent_bytes", "knarr_backup_sent_bytes_total", "", "counter", 1, "backup",
         "Bytes of the changes that the backup has." },
-    { "journal_sync_ns", "knarr_journal_fsync_seconds", "_sum", "summary", 1e-9, NULL,
+    { "uploads", "knarr_uploads_inflight", "", "gauge", 1, NULL,
+        "Writes whose content is still arriving at the server." },
+    { "configured_ns", "knarr_config_reload_success_timestamp_seconds", "", "gauge", 1e-9, NULL,
+        "When the server read the configuration in use, since the epoch." },
+    { "recovery_ns", "knarr_recovery_seconds", "", "gauge", 1e-9, NULL,
+        "Time that the journal needed for its last start or reload." },
+    { "answers_within", "knarr_request_seconds", "_bucket", "histogram", 1, "operation",
+        "From the arrival of a request at the server to its answer." },
+    { "answer_ns", "knarr_request_seconds", "_sum", "histogram", 1e-9, "operation", NULL },
+    { "answers", "knarr_request_seconds", "_count", "histogram", 1, "operation", NULL },
+    { "journal_syncs_within", "knarr_journal_fsync_seconds", "_bucket", "histogram", 1, NULL,
         "Time to write and sync a group of changes." },
-    { "journal_syncs", "knarr_journal_fsync_seconds", "_count", "summary", 1, NULL, NULL },
+    { "journal_sync_ns", "knarr_journal_fsync_seconds", "_sum", "histogram", 1e-9, NULL, NULL },
+    { "journal_syncs", "knarr_journal_fsync_seconds", "_count", "histogram", 1, NULL, NULL },
+    { "checkpoints_within", "knarr_checkpoint_seconds", "_bucket", "histogram", 1, NULL,
+        "Duration of a checkpoint." },
+    { "checkpoint_ns", "knarr_checkpoint_seconds", "_sum", "histogram", 1e-9, NULL, NULL },
+    { "checkpoints", "knarr_checkpoint_seconds", "_count", "histogram", 1, NULL, NULL },
     { "journal_bytes", "knarr_journal_bytes", "", "gauge", 1, NULL,
         "Size of the journal's files." },
     { "journal_seq", "knarr_journal_seq", "", "gauge", 1, NULL, "Number of the newest change." },
@@ -114,16 +129,23 @@ print_counters(struct bytes *out, const struct counters *counters)
     char name[64];
 
     for (size_t n = 0; n < sizeof counted / sizeof *counted; n++) {
+        const char *outcome = strcmp(counted[n].suffix, "_bucket") == 0 ? "le" : "outcome";
+
         if (counted[n].help)
             exposition_metric(out, counted[n].name, counted[n].type, counted[n].help);
         snprintf(name, sizeof name, "%s%s", counted[n].name, counted[n].suffix);
         for (size_t i = 0; i < counters->count; i++) {
             const struct knarr_counter *counter = &counters->at[i];
+            const double value = (double) counter->value * counted[n].unit;
+            const char *second = *counter->outcome ? outcome : NULL; /* a NULL ends the labels */
 
-            if (strcmp(counter->name, counted[n].counter) == 0) /* a NULL ends the labels */
-                exposition_sample(out, name, (double) counter->value * counted[n].unit,
-                    counted[n].label, counter->subject, *counter->outcome ? "outcome" : NULL,
+            if (strcmp(counter->name, counted[n].counter) != 0)
+                continue;
+            if (counted[n].label)
+                exposition_sample(out, name, value, counted[n].label, counter->subject, second,
                     counter->outcome, NULL);
+            else
+                exposition_sample(out, name, value, second, counter->outcome, NULL);
         }
     }
 }

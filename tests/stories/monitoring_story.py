@@ -6,7 +6,7 @@ import re
 import shutil
 import subprocess
 
-from http_support import ask, serve
+from http_support import addresses, ask, serve
 from support import content_of, flaky, has, main, same, until
 
 A = "viking://resources/a.txt"
@@ -133,6 +133,32 @@ def counters(place):
                             "knarr_journal_bytes", "knarr_journal_seq") if found[name] <= 0], [])
 
 
+def durations(place):
+    serve(place)
+    place.write(A, "a")
+    name = 'knarr_request_seconds_%s{operation="WRITE"%s}'
+    found = metrics_with(place, lambda told: name % ("count", "") in told, "the write")
+    same((found[name % ("count", "")], found[name % ("bucket", ',le="+Inf"')], found[name % ("sum", "")] > 0), (1, 1, True))
+    same(found["knarr_recovery_seconds"] > 0, True)
+    for name in ("knarr_journal_fsync_seconds", "knarr_checkpoint_seconds"):
+        buckets = [value for key, value in found.items() if key.startswith(name + "_bucket{le=")]
+        same((buckets, buckets[-1], buckets[-1] > 0), (sorted(buckets), found[name + "_count"], True), name)
+
+
+def uploads_and_reloads(place):
+    uploads, configured = "knarr_uploads_inflight", "knarr_config_reload_success_timestamp_seconds"
+    serve(place)
+    client = place.begin("put", "-", A)
+    client.stdin.write(bytes(3000000))
+    client.stdin.flush()
+    before = metrics_with(place, lambda told: told.get(uploads) == 1, "the upload")[configured]
+    client.communicate()
+    place.clients.remove(client)
+    place.knarr("reload")
+    until(lambda: len(addresses(place)) == 2, "another gateway")
+    same(metrics_with(place, lambda told: told.get(configured, 0) > before, "the reload")[uploads], 0)
+
+
 stories = [
     ("metrics tell what a backup lacks", lag),
     ("metrics count requests by route", requests),
@@ -140,6 +166,8 @@ stories = [
     ("the server is not ready while a backup lags too much", ready),
     ("ov status shows what the backups lack", tables),
     ("metrics count missed quorums, requests, bytes and syncs", counters),
+    ("metrics have histograms of requests, syncs and checkpoints", durations),
+    ("metrics show an upload and a reload", uploads_and_reloads),
 ]
 
 if __name__ == "__main__":
