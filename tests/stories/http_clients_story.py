@@ -150,7 +150,8 @@ def lagging(place):
     place.say("control", "all down")
     place.write(A, "a")
     until(lambda: re.search(r"Pending +[1-9]", ov.run("status")), "b2 lacks something")
-    has(ov.run("status", "--verbose"), "backup 'b2' is down", "[b2] (unhealthy)")
+    until(lambda: "backup 'b2' is down" in ov.run("status", "--verbose"), "b2 is down")
+    has(ov.run("status", "--verbose"), "[b2] (unhealthy)")
     has(ov.run("observer", "queue"), "TOTAL")
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """HTTP from those who mean harm, or do not know better."""
 
+import contextlib
 import os
 import resource
 import socket
@@ -21,7 +22,8 @@ def dial(place):
 def say(place, *parts):
     """All that comes until the server closes the connection, or is silent with an answer given."""
     with dial(place) as connection:
-        connection.sendall(b"\r\n".join(parts))
+        with contextlib.suppress(ConnectionError):  # a refusal may come before the last byte
+            connection.sendall(b"\r\n".join(parts))
         answer = b""
         while True:
             more = connection.recv(65536)
@@ -147,7 +149,7 @@ def vanished(place):
     until(lambda: ask(place, "GET", "/api/v1/content/read", query={"uri": A}).status == 200, "the change")
     answer = ask(place, "POST", "/api/v1/content/write", {"uri": A + "2", "content": "late", "wait": True, "timeout": 0.3})
     same("safe on the primary" in answer.error(504, "DEADLINE_EXCEEDED")["message"], True, answer.body)
-    same(is_open(), 1)
+    until(lambda: is_open() == 1, "only the waiting client has a connection")
     waiting.close()
     until(lambda: is_open() == 0, "the gateway has noticed")
     same((read(place, A), read(place, A + "2")), ("stays", "late"))

@@ -166,12 +166,14 @@ def killed(place):
     done, tried, acknowledged = threading.Event(), [], []
     writer = threading.Thread(target=write_on)
     writer.start()
-    for i in range(3):
-        count = len(acknowledged)
-        until(lambda: len(acknowledged) > count + 20, "some writes")
-        kill(place)
-    done.set()
-    writer.join()
+    try:
+        for i in range(3):
+            count = len(acknowledged)
+            until(lambda: len(acknowledged) > count + 20, "some writes")
+            kill(place)
+    finally:
+        done.set()
+        writer.join()
     same(place.said().count("http_ended signal=9"), 3)
     same([name for name in acknowledged if place.knarr("read", name) != name], [])
     same(len(tried) - len(acknowledged) <= 3, True)
@@ -194,8 +196,8 @@ def ends_with_server(place):
 
 def taken_port(place):
     """All others are served, and HTTP begins when the port is free and somebody says so."""
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = taken.getsockname()[1]
+    port, = free_ports(1)
+    with socket.create_server(("127.0.0.1", port)):
         place.configure(knarr={"http": True}, server={"port": port})
         place.start()
         place.write(A, "without HTTP")
@@ -213,8 +215,7 @@ def other_port(place):
     serve(place)
     write(place, A, "moves")
     before = place.url
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port, = free_ports(1)
     place.configure(knarr={"http": True}, server={"port": port})
     place.knarr("reload")
     until(lambda: found_at(place).url != before, "another address")

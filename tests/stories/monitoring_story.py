@@ -55,7 +55,8 @@ def one_down(place, **settings):
 def lag(place):
     one_down(place)
     state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
-    found = metrics_with(place, lambda told: told[state % "down"] == 1, "b2 is down")
+    wanted = {state % "down": 1, 'knarr_backup_pending_changes{backup="b1"}': 0}
+    found = metrics_with(place, lambda told: wanted.items() <= told.items() and 'knarr_place_free_bytes{place="b1"}' in told, wanted)
     same((found[state % "idle"], found['knarr_backup_lag_seconds{backup="b2"}'] > 0), (0, True))
     same((found['knarr_backup_pending_changes{backup="b1"}'], found['knarr_backup_pending_changes{backup="b2"}'] > 0,
           found['knarr_backup_pending_bytes{backup="b2"}']), (0, True, 5))
@@ -93,10 +94,14 @@ def documents(place):
 
 
 def ready(place):
+    def late():
+        answer = ask(place, "GET", "/ready")
+        return answer if b"'b2'" in answer.body else None
+
     one_down(place, knarr={"ready_max_lag_s": 1})
-    until(lambda: ask(place, "GET", "/ready").status == 503, "not ready")
-    found = ask(place, "GET", "/ready").json()
-    same(found["status"], "not_ready")
+    answer = until(late, "b2 is named")
+    found = answer.json()
+    same((answer.status, found["status"]), (503, "not_ready"))
     has(found["checks"]["agfs"]["checks"]["multiwrite_sync"], "backup 'b2' has lacked changes for ")
     place.say("control", "")
     until(lambda: ask(place, "GET", "/ready").status == 200, "ready again")
@@ -108,9 +113,10 @@ def tables(place):
 
     def told():
         found = ask(place, "GET", "/api/v1/observer/system").result()
-        return found if not found["is_healthy"] else None
+        return found if found["errors"] and "'b2' is down" in found["errors"][0] else None
 
     system = until(told, "b2 is told")
+    same(system["is_healthy"], False)
     has(system["errors"][0], "backup 'b2' is down")
     same((system["components"]["b1"]["is_healthy"], system["components"]["b2"]["has_errors"]), (True, True))
     rows = [[cell.strip() for cell in line.split("|")] for line in system["components"]["queue"]["status"].splitlines()]

@@ -17,7 +17,7 @@ except ImportError:
 
 from http_support import serve
 from monitoring_story import metrics
-from support import backup, content_of, files_in, flaky, has, main, same, until
+from support import backup, content_of, flaky, has, main, same, tree, until
 
 EVIL = "<img src=x onerror=document.title='evil'>&amp; ä 5 %.txt"
 ROLES = ("button", "link", "textbox", "table", "image", "meter", "progressbar")
@@ -108,9 +108,7 @@ def files(place):
         same(place.on_primary(), [EVIL])
         names(tab)
         click(tab, "#file-rows a")
-        until(lambda: files_in(place.path("downloads")) and
-              content_of(os.path.join(place.path("downloads"), files_in(place.path("downloads"))[0])) ==
-              content_of(place.path(EVIL)), "the download")
+        until(lambda: content_of(place.path(EVIL)) in tree(place.path("downloads")).values(), "the download")
         click(tab, "#file-rows button")
         shows(tab, "#delete", "Delete " + EVIL)
         click(tab, "#delete [value=delete]")

@@ -78,15 +78,24 @@ def partial(place):
 
 def half_copy(place):
     """The gateway is killed in the middle of a copy: nothing of the target is there, and the next one cleans up."""
+    def is_interrupted():
+        """A fast machine may finish the copy first.  Then the copy must be complete."""
+        connection = connect(place)
+        connection.request("COPY", "/webdav/resources/many", headers=destination(place, "copy"))
+        until(lambda: partial(place) or os.path.exists(copy), "a copy that grows")
+        os.kill(gateway_of(place), signal.SIGKILL)
+        connection.close()
+        until(lambda: not notes(place) and not partial(place), "the next gateway removes it")
+        if not os.path.exists(copy):
+            return True
+        same(on_primary(place, "copy"), on_primary(place, "many"))
+        place.knarr("rm", "-r", ROOT + "copy")
+        return False
+
     make_many(place, 300, "%d")
+    copy = place.path("data/viking/default/resources/copy")
     serve(place)
-    connection = connect(place)
-    connection.request("COPY", "/webdav/resources/many", headers=destination(place, "copy"))
-    until(lambda: partial(place), "a copy that grows")
-    os.kill(gateway_of(place), signal.SIGKILL)
-    connection.close()
-    until(lambda: not notes(place) and not partial(place), "the next gateway removes it")
-    same(on_primary(place, "copy"), {})
+    until(is_interrupted, "a kill in the middle of a copy")
     same(dav(place, "COPY", "many", **destination(place, "copy")).status, 201)
     same(on_primary(place, "copy"), on_primary(place, "many"))
 
@@ -97,6 +106,7 @@ def recovery(place):
         ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
         ("partial", "srt", "t", "r"), ("", "sr-", "r", "s"), ("", "-rt", "t", ""), ("", "s-t", "t", "s"))
     serve(place)
+    os.kill(gateway_of(place), signal.SIGSTOP)  # this gateway must not find a half note
     for i, (kind, there, expected, others) in enumerate(rows):
         uris = {letter: "%s%d/%s" % (ROOT, i, letter) for letter in "srt"}
         for letter in there.replace("-", ""):
