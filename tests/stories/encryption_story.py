@@ -263,7 +263,7 @@ def maps_rotated(place):
     place.start()
     has(place.knarr("key", "audit"), "(retired)")
     place.knarr("plan", "--apply", "--wait")
-    until(lambda: "retired" not in place.knarr("key", "audit"), "what is kept needs the new key only", 30)
+    until(lambda: "retired" not in place.knarr("key", "audit"), "what is kept needs the new key only")
     same(place.stop(), 0)
     same(opens(key_of(place), path, content_of(place.path("data/viking" + path))), True)
 
@@ -280,6 +280,14 @@ def damage(path, *places):
     os.utime(path, ns=(found.st_atime_ns, found.st_mtime_ns))
 
 
+def is_mended_by_a_read(place, name, size):
+    """The server ignores new damage until the last repair of the file has ended, so one read may not be enough."""
+    path = "/default/resources/" + name
+    place.knarr("get", ROOT + name, place.path("got"))
+    same(content_of(place.path("got")), b"x" * size)
+    return opens(key_of(place), path, content_of(place.path("data/viking" + path)))
+
+
 def primary_mended(place, sealed):
     """What the primary cannot open is read from a backup that only receives, encrypted or not, and written there again."""
     begin(place, backup("one", place.path("one"), encryption={"enabled": sealed}))
@@ -290,9 +298,7 @@ def primary_mended(place, sealed):
         path = place.path("data/viking/default/resources", name)
         for at in (0, 20, 90, os.path.getsize(path) - 1):
             damage(path, at)
-            place.knarr("get", ROOT + name, place.path("got"))
-            same(content_of(place.path("got")), b"x" * size)
-            until(lambda: opens(key_of(place), "/default/resources/" + name, content_of(path)), "it is written again")
+            until(lambda: is_mended_by_a_read(place, name, size), "it is written again")
     same(files(place), sizes)
     has(content_of(place.path("log")).decode(), "mending", "/default/resources/staged")
 
