@@ -47,11 +47,11 @@
  * skip only the temporary names (BACKEND_TEMPORARY).
  */
 
-#include "base/bucket.h"
+#include "base/bucket/bucket.h"
 #include "base/content_hash.h"
-#include "base/keys.h"
+#include "base/crypto/keys.h"
+#include "base/names/path.h"
 #include "base/outcome.h"
-#include "base/path.h"
 #include "base/view.h"
 
 #include <poll.h>

@@ -1,7 +1,7 @@
 #include "backends/backend.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -16,7 +16,7 @@
 #include "base/claims.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <assert.h>
 #include <stdint.h>

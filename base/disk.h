@@ -6,7 +6,7 @@
  *
  * `disk` points to a table of calls. Their meaning, results and errno are those of the system calls
  * with the same names. Three tables exist: the real system calls, a table that counts calls and
- * injects faults (test builds, base/disk_fault.h), and the table of the simulator. No other code
+ * injects faults (test builds, base/fault/disk_fault.h), and the table of the simulator. No other code
  * opens, writes, syncs or renames files.
  *
  * openat() stays below its directory (openat2 with RESOLVE_BENEATH and RESOLVE_NO_SYMLINKS): "..",
@@ -62,7 +62,7 @@ extern const struct disk disk_real;
 #ifdef KNARR_FAULT_POINTS
 /*
  * A test build records which function calls a sync, so that a test can leave out a single sync
- * (base/fault.h: site=).
+ * (base/fault/fault.h: site=).
  */
 #include <unistd.h> /* declares functions with these names */
 extern _Thread_local const char *disk_site;

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/log_internal.h"
-#include "base/utf8.h"
+#include "base/names/utf8.h"
 
 #include <stdbool.h>
 #include <stdio.h>

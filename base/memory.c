@@ -1,6 +1,6 @@
 #include "base/memory.h"
 
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/view.h"
 
 #include <stdarg.h>

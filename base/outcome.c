@@ -1,6 +1,6 @@
 #include "base/outcome.h"
 
-#include "base/rights.h"
+#include "base/system/rights.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -51,7 +51,7 @@ enum outcome report_errno(struct report *, int error, const char *format, ...)
 
 /*
  * The same for a call with a path. If permissions are missing, the sentence also names the user and
- * a command that repairs the permissions. base/rights.h describes `path`.
+ * a command that repairs the permissions. base/system/rights.h describes `path`.
  */
 enum outcome report_errno_at(struct report *, int error, const char *path, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

@@ -1,10 +1,10 @@
 /*
- * journal append|replay [--option value]... - measures base/wal.h alone, with the workload of
+ * journal append|replay [--option value]... - measures base/wal/wal.h alone, with the workload of
  * bench/append.c: records of --size bytes, one commit for each --batch. `replay` measures the time
  * to read --files records back.
  */
 
-#include "base/wal.h"
+#include "base/wal/wal.h"
 #include "bench/baseline.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 
 #include "bench/baseline.h"
 
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,5 @@
 # The checker of histories (tests/history/), its programs and its own tests.
-file(GLOB sources CONFIGURE_DEPENDS tests/history/*.c)
-list(FILTER sources EXCLUDE REGEX "_test\\.c$")
+file(GLOB sources CONFIGURE_DEPENDS tests/history/*.c tests/history/replay/*.c)
 add_library(knarr_history STATIC ${sources})
 target_link_libraries(knarr_history PUBLIC knarr_base PkgConfig::XXHASH)
 
@@ -11,7 +10,7 @@ foreach(source ${programs})
   target_link_libraries(${name} PRIVATE knarr_history)
 endforeach()
 
-file(GLOB tests CONFIGURE_DEPENDS tests/history/*_test.c)
+file(GLOB tests CONFIGURE_DEPENDS tests/history/unit/*_test.c)
 foreach(source ${tests})
   get_filename_component(name ${source} NAME_WE)
   if(NOT name MATCHES "${KNARR_TEST_NAMES}")

@@ -1,6 +1,6 @@
 # The programs, and the names OpenViking's users know them by, if they do.
 function(program name alias)
-  file(GLOB sources CONFIGURE_DEPENDS cli/${name}/*.c)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS cli/${name}/*.c)
   if(NOT sources)
     return()
   endif()
@@ -14,7 +14,7 @@ endfunction()
 
 program(knarrd openviking-server knarr_actors PkgConfig::POPT)
 program(knarr-worker "" knarr_actors PkgConfig::POPT)
-set(printing cli/knarr/extras.c cli/knarr/json.c cli/knarr/progress.c cli/knarr/text.c) # of `restore` and `prune`
+set(printing cli/knarr/output/extras.c cli/knarr/output/json.c cli/knarr/output/progress.c cli/knarr/output/text.c) # of `restore` and `prune`
 target_sources(knarrd PRIVATE ${printing})
 program(knarr openviking knarr_client knarr_conf PkgConfig::POPT)
 

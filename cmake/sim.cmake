@@ -1,11 +1,11 @@
 # knarr-sim: the whole server in simulated worlds (tests/sim/, docs/SIMULATION.md).
-file(GLOB sources CONFIGURE_DEPENDS tests/sim/*.c)
-file(GLOB server CONFIGURE_DEPENDS cli/knarrd/*.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS tests/sim/*.c)
+file(GLOB_RECURSE server CONFIGURE_DEPENDS cli/knarrd/*.c)
 # Its main() is ours, and so are the thread and the processes that it starts.
 list(FILTER server EXCLUDE REGEX "/(main|patience|child)\\.c$")
 add_executable(knarr-sim ${sources} ${server} tests/stories/workload/plan.c)
 target_link_libraries(knarr-sim PRIVATE knarr_history knarr_actors PkgConfig::POPT)
-target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load,--wrap=link_resumes) # tests/sim/parts.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load,--wrap=link_resumes) # tests/sim/bucket/parts.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=remote_reach) # tests/sim/command.c
 target_sources(knarr-sim PRIVATE ${printing})
 

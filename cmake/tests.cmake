@@ -18,9 +18,9 @@ option(KNARR_STORIES "Also the tests that run whole programs, beside the soak an
 set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_test.c
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
-# tests/<layer>/x_test.c is one program and one ctest entry, linked with its layer.
+# Each x_test.c below tests/<layer>/ is one program and one ctest entry, linked with its layer.
 foreach(layer base conf transport backends actors client gateway)
-  file(GLOB tests CONFIGURE_DEPENDS tests/${layer}/*_test.c)
+  file(GLOB_RECURSE tests CONFIGURE_DEPENDS tests/${layer}/*_test.c)
   file(GLOB helpers CONFIGURE_DEPENDS tests/${layer}/support/*.c)
   set(beneath knarr_${layer})
   if(helpers)

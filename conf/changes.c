@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "conf/policy.h"
-#include "conf/sections.h"
-#include "conf/stores.h"
+#include "conf/sections/sections.h"
+#include "conf/sections/stores.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 /*
  * changes - the differences between two configurations, setting by setting.
  *
- * The tables for reading a configuration (conf/schema.h) also control the comparison, so a new row
+ * The tables for reading a configuration (conf/text/schema.h) also control the comparison, so a new row
  * is compared automatically. Rows with .needs_restart are settings that a running server cannot
  * change.
  *

@@ -10,12 +10,12 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
-#include "conf/comments.h"
-#include "conf/expand.h"
 #include "conf/find.h"
-#include "conf/locate.h"
 #include "conf/policy.h"
-#include "conf/sections.h"
+#include "conf/sections/sections.h"
+#include "conf/text/comments.h"
+#include "conf/text/expand.h"
+#include "conf/text/locate.h"
 
 #include <openssl/crypto.h>
 

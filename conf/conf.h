@@ -13,8 +13,8 @@
  * nearest valid value.
  */
 
-#include "base/bucket.h"
-#include "base/keys.h"
+#include "base/bucket/bucket.h"
+#include "base/crypto/keys.h"
 #include "base/outcome.h"
 #include "conf/places.h"
 

@@ -8,7 +8,7 @@
  * The path of a socket has at most 107 bytes. Without keys, tcp is limited to the loopback address.
  */
 
-#include "conf/problems.h"
+#include "conf/text/problems.h"
 
 struct endpoint_terms {
     const char *socket;   /* the default path, below the workspace */

@@ -10,7 +10,7 @@
 #include "conf/extensions.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -2,9 +2,9 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
-#include "base/rights.h"
-#include "conf/expand.h"
+#include "base/system/rights.h"
 #include "conf/places.h"
+#include "conf/text/expand.h"
 
 #include <errno.h>
 #include <fcntl.h>

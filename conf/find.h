@@ -5,7 +5,7 @@
  * find - the path and the content of the configuration file.
  */
 
-#include "conf/problems.h"
+#include "conf/text/problems.h"
 
 /* The path on the heap, or NULL after a complaint. `named` may be NULL. */
 char *find_file(struct reader *, const char *named);

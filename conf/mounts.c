@@ -1,5 +1,5 @@
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 #include "conf/places.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "conf/places.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 /*
  * The device, the mounted directory, and the path below the mount point.

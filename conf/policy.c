@@ -1,7 +1,7 @@
 #include "conf/policy.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <ctype.h>
 #include <uthash.h>

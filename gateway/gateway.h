@@ -13,7 +13,7 @@
  * (gateway/server/plain.h, gateway/quick.h).
  */
 
-#include "base/listener.h"
+#include "base/system/listener.h"
 #include "conf/conf.h"
 #include "gateway/http/jobs.h"
 #include "gateway/server/sessions.h"

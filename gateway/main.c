@@ -8,7 +8,7 @@
  */
 
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "gateway/gateway.h"
 #include "gateway/users/user_key.h"

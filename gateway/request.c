@@ -1,7 +1,7 @@
 #include "gateway/request.h"
 
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 #include "gateway/http/exchange.h"
 
 #include <errno.h>

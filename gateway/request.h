@@ -18,8 +18,8 @@
  * Texts stay valid until the end of the request, after the last byte of the answer.
  */
 
+#include "base/names/uri.h"
 #include "base/outcome.h"
-#include "base/uri.h"
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"

@@ -18,7 +18,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -27,8 +27,8 @@
  */
 
 #include "base/content_hash.h"
+#include "base/names/path.h"
 #include "base/outcome.h"
-#include "base/path.h"
 #include "base/view.h"
 
 #include <stdbool.h>

@@ -8,7 +8,7 @@
 
 #include "actors/catalog/catalog_internal.h"
 
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <string.h>
 

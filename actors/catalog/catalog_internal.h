@@ -12,7 +12,7 @@
 #include "actors/catalog/catalog.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <sqlite3.h>
 #define uthash_malloc(bytes) memory_new(bytes)

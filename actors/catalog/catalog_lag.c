@@ -3,7 +3,7 @@
 #include "actors/catalog/catalog_internal.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "actors/encryption/encryption.h"
 
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 struct encryption {
     struct host *host;

@@ -14,7 +14,7 @@
  */
 
 #include "actors/runtime/actor.h"
-#include "base/keys.h"
+#include "base/crypto/keys.h"
 
 struct encryption_args {
     struct keys *keys;

@@ -22,7 +22,7 @@
 #include "actors/journal/journal_internal.h"
 
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 
 #include <inttypes.h>

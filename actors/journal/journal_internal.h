@@ -32,7 +32,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
 #include "actors/runtime/durations.h"
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include <uthash.h>
 

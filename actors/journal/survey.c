@@ -7,7 +7,7 @@
 #include "actors/policy/plan.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <string.h>
 #include <utlist.h>

@@ -27,7 +27,7 @@
 
 /*
  * A billion changes in one run.  The lead is smaller than the range of numbers that a start skips
- * without a catalog (cli/knarrd/primary.c).  If a run passes the number, knarr still uses no number
+ * without a catalog (cli/knarrd/places/primary.c).  If a run passes the number, knarr still uses no number
  * twice: the journal or the primary's marker has the higher number.
  */
 #define GLOBAL_LEAD (UINT64_C(1) << 30)

@@ -1,7 +1,7 @@
 #include "actors/openviking/redirectmap.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 #include "actors/openviking/sidecar_internal.h"
 
+#include "base/crypto/seal.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/seal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 #include "actors/place/place.h"
 
 #include "backends/waited.h"
+#include "base/crypto/seal.h"
 #include "base/disk.h"
-#include "base/seal.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -6,8 +6,8 @@
 #include "actors/place/place.h"
 
 #include "actors/place/walk.h"
+#include "base/crypto/seal.h"
 #include "base/memory.h"
-#include "base/seal.h"
 
 /* A file that has the magic bytes by chance has no valid header. */
 static enum outcome

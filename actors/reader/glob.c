@@ -16,7 +16,7 @@
 #include "actors/reader/glob.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <pcre2.h>
 #include <stdio.h>

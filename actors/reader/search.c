@@ -2,7 +2,7 @@
 
 #include "actors/reader/reader.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <stdio.h>

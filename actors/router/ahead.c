@@ -11,7 +11,7 @@
 #include "actors/router/router_internal.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <string.h>
 #include <utlist.h>

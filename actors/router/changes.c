@@ -5,7 +5,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/reader/reader.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <string.h>

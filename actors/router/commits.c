@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 
 #include "actors/policy/plan.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 #include "conf/policy.h"
 
 enum { READERS_BYTES = (1 + BACKUPS_MAX) * 132 }; /* a name has at most 128 bytes */

@@ -10,8 +10,8 @@
 #include "actors/router/router_internal.h"
 
 #include "base/memory.h"
-#include "base/path.h"
-#include "base/uri.h"
+#include "base/names/path.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -12,7 +12,7 @@
 
 #include "actors/reader/reader.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <string.h>
 #include <utlist.h>

@@ -7,7 +7,7 @@
 #include "actors/reader/reader.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <string.h>

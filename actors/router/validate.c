@@ -6,8 +6,8 @@
 
 #include "actors/router/router_internal.h"
 
-#include "base/bucket.h"
-#include "base/path.h"
+#include "base/bucket/bucket.h"
+#include "base/names/path.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -9,8 +9,8 @@
 #include "actors/router/router_internal.h"
 
 #include "base/memory.h"
-#include "base/rights.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
+#include "base/system/rights.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -15,7 +15,7 @@
  *                                  a crash: intake_redo, when the place is opened next
  *
  * The log is the directory /.knarr-intake of the place. The first use creates the directory, and a
- * clean stop removes it. The log has the format of base/wal.h. A record is an APPLY with its body,
+ * clean stop removes it. The log has the format of base/wal/wal.h. A record is an APPLY with its body,
  * or "flushed".
  *
  * A redo must never return a place to an older state. So actors/store/store_intake.c follows these rules:

@@ -11,7 +11,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include <errno.h>
 #include <uthash.h>

@@ -1,7 +1,7 @@
 #include "actors/store/prune.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <stdio.h>
 #include <string.h>

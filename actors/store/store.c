@@ -2,7 +2,7 @@
 
 #include "actors/store/store_internal.h"
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 

@@ -58,7 +58,7 @@ extern const struct actor_kind store_actor;
 /* Further values of APPLY.kind: see actors/store/prune.h and actors/journal/redirect/offload.c. */
 enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE };
 
-/* A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/seal.h). */
+/* A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/crypto/seal.h). */
 #define BODY_IS_SEALED (UINT64_C(1) << 8)
 
 /* The mailbox of a store: "store/0" is the primary's. */

@@ -3,7 +3,7 @@
 #include "actors/place/place.h"
 #include "actors/worker/worker_internal.h"
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 

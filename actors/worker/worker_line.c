@@ -11,7 +11,7 @@
 #include "actors/worker/worker_internal.h"
 
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 
 #include <assert.h>

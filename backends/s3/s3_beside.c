@@ -14,7 +14,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "base/clock.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <utlist.h>
 

@@ -55,7 +55,7 @@
 #include "backends/s3/request/http.h"
 #include "backends/s3/request/s3_sign.h"
 #include "backends/s3/s3_object.h"
-#include "base/bucket.h"
+#include "base/bucket/bucket.h"
 #include "base/claims.h"
 
 enum {

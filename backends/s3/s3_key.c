@@ -11,7 +11,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
-#include "base/utf8.h"
+#include "base/names/utf8.h"
 
 #include <ctype.h>
 #include <stdarg.h>

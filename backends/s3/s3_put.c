@@ -12,7 +12,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 #include <inttypes.h>
 #include <stdio.h>

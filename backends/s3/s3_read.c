@@ -11,7 +11,7 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 #include <inttypes.h>
 #include <utlist.h>

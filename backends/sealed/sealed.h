@@ -2,7 +2,7 @@
 #define BACKENDS_SEALED_SEALED_H
 
 /*
- * sealed - wraps a place that stores encrypted ("sealed") files (base/seal.h), and presents the
+ * sealed - wraps a place that stores encrypted ("sealed") files (base/crypto/seal.h), and presents the
  * files as plain. To "open" a file means to decrypt the file.
  *
  *     lookup, list    the size is the size of the plain content

@@ -10,7 +10,7 @@
  */
 
 #include "backends/sealed/sealed.h"
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 enum {
     VERIFIED_MAX = 1024,

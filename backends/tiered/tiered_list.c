@@ -12,7 +12,7 @@
 
 #include "backends/request.h"
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <string.h>
 #include <utlist.h>

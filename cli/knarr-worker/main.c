@@ -7,9 +7,9 @@
  */
 
 #include "actors/worker/worker.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
-#include "base/notify.h"
+#include "base/system/notify.h"
 #include "conf/conf.h"
 
 #include <czmq.h>

@@ -1,8 +1,8 @@
 #include "base/disk.h"
 #include "base/memory.h"
-#include "cli/knarr/keys.h"
+#include "cli/knarr/commands/keys.h"
 #include "cli/knarr/options.h"
-#include "cli/knarr/text.h"
+#include "cli/knarr/output/text.h"
 #include "conf/conf.h"
 
 #include <fcntl.h>

@@ -9,7 +9,7 @@
  * before it connects, so the user hears of a mistake even without a server.
  */
 
-#include "cli/knarr/delay.h"
+#include "cli/knarr/output/delay.h"
 #include "client/knarr.h"
 
 #include <popt.h>

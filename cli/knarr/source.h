@@ -8,7 +8,7 @@
  * them, not base/disk.
  */
 
-#include "cli/knarr/progress.h"
+#include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
 struct source {

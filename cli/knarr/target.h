@@ -9,7 +9,7 @@
  * the temporary file.  "-" is standard output.
  */
 
-#include "cli/knarr/progress.h"
+#include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
 /* Fetches a file.  An error of the local file becomes the result's reason. */

@@ -1,7 +1,7 @@
 #include "cli/knarrd/ask.h"
 
 #include "base/memory.h"
-#include "cli/knarrd/child.h"
+#include "cli/knarrd/places/child.h"
 
 #include <errno.h>
 #include <limits.h>

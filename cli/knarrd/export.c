@@ -7,9 +7,9 @@
 #include "backends/tiered/tiered.h"
 #include "backends/waited.h"
 #include "base/memory.h"
-#include "cli/knarr/text.h"
-#include "cli/knarrd/identity.h"
-#include "cli/knarrd/restore_internal.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/restore/restore_internal.h"
 
 #include <inttypes.h>
 #include <jansson.h>

@@ -4,7 +4,7 @@
 #include "actors/policy/plan.h"
 #include "backends/waited.h"
 #include "base/memory.h"
-#include "cli/knarrd/identity.h"
+#include "cli/knarrd/places/identity.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -17,20 +17,20 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
-#include "cli/knarrd/doctor.h"
+#include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/forecast.h"
-#include "cli/knarrd/identity.h"
-#include "cli/knarrd/keyring.h"
-#include "cli/knarrd/primary.h"
+#include "cli/knarrd/keys/keyring.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/places/primary.h"
+#include "cli/knarrd/places/workers.h"
+#include "cli/knarrd/places/workspace.h"
 #include "cli/knarrd/prune.h"
-#include "cli/knarrd/restore.h"
-#include "cli/knarrd/serve.h"
+#include "cli/knarrd/restore/restore.h"
+#include "cli/knarrd/server/serve.h"
 #include "cli/knarrd/verify.h"
-#include "cli/knarrd/workers.h"
-#include "cli/knarrd/workspace.h"
 
 #include <popt.h>
 #include <stdio.h>

@@ -4,10 +4,10 @@
 #include "actors/worker/remote.h"
 #include "backends/waited.h"
 #include "base/memory.h"
-#include "base/uri.h"
-#include "cli/knarr/extras.h"
-#include "cli/knarrd/identity.h"
-#include "cli/knarrd/restore_internal.h"
+#include "base/names/uri.h"
+#include "cli/knarr/output/extras.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/restore/restore_internal.h"
 
 #include <stdio.h>
 #include <string.h>

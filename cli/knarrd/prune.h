@@ -3,7 +3,7 @@
 
 /*
  * prune - lists the files that a backup has and the primary lacks, or removes the held files.
- * Works only without a server; a running server does the same (cli/knarr/prune.c).
+ * Works only without a server; a running server does the same (cli/knarr/commands/prune.c).
  *
  * The catalog lists the files.  If the primary has received a file in the meantime, the file stays
  * on the backup.

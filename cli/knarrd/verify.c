@@ -12,9 +12,9 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "cli/knarrd/child.h"
-#include "cli/knarrd/foreign.h"
-#include "cli/knarrd/identity.h"
+#include "cli/knarrd/places/child.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/restore/foreign.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,8 +6,8 @@
 
 #include "actors/worker/remote.h"
 #include "cli/knarrd/ask.h"
-#include "cli/knarrd/child.h"
-#include "cli/knarrd/workers.h"
+#include "cli/knarrd/places/child.h"
+#include "cli/knarrd/places/workers.h"
 
 #include <stdio.h>
 

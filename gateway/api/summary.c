@@ -1,7 +1,7 @@
 #include "gateway/api/summary.h"
 
 #include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/names/utf8.h"
 #include "gateway/text.h"
 
 #include <stdio.h>

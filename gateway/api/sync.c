@@ -3,7 +3,7 @@
  * OpenViking until 0.5.0.
  */
 
-#include "base/uri.h"
+#include "base/names/uri.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"

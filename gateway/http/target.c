@@ -1,7 +1,7 @@
 #include "gateway/http/target.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

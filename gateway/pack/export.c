@@ -21,7 +21,7 @@
 #include "gateway/users/access.h"
 
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <inttypes.h>
 #include <stdio.h>

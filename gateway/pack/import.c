@@ -20,7 +20,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "gateway/server/plain.h"
 
 #include "base/disk.h"
-#include "base/uri.h"
+#include "base/names/uri.h"
 #include "gateway/gateway.h"
 
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "gateway/users/access.h"
 
-#include "base/uri.h"
+#include "base/names/uri.h"
 #include "gateway/http/exchange.h"
 #include "gateway/text.h"
 #include "gateway/webdav/webdav.h"

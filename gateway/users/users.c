@@ -1,9 +1,9 @@
 #include "gateway/users/users.h"
 
+#include "base/crypto/seal.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/seal.h"
 
 #include <argon2.h>
 #include <fcntl.h>

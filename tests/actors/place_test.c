@@ -2,7 +2,7 @@
 
 #include "actors/place/place.h"
 
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "tests/check.h"
 
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"

@@ -1,5 +1,5 @@
 #include "base/clock.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"

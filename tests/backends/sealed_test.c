@@ -4,8 +4,8 @@
 #include "tests/backends/support/folder.h"
 
 #include "backends/sealed/sealed.h"
+#include "base/crypto/seal.h"
 #include "base/memory.h"
-#include "base/seal.h"
 
 #include <fcntl.h>
 #include <stdio.h>

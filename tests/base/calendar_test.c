@@ -1,6 +1,6 @@
 /* Dates that replace {calendar:NAME}. */
 
-#include "base/calendar.h"
+#include "base/names/calendar.h"
 
 #include "tests/check.h"
 

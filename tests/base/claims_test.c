@@ -1,6 +1,6 @@
 #include "base/claims.h"
 #include "base/clock.h"
-#include "base/path.h"
+#include "base/names/path.h"
 #include "tests/check.h"
 
 #include <stdint.h>

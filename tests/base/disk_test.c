@@ -1,6 +1,6 @@
 #include "base/disk.h"
 
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -1,4 +1,4 @@
-#include "base/fault.h"
+#include "base/fault/fault.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

@@ -1,4 +1,4 @@
-#include "base/keys.h"
+#include "base/crypto/keys.h"
 #include "tests/check.h"
 
 #include <stdlib.h>

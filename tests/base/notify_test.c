@@ -1,4 +1,4 @@
-#include "base/notify.h"
+#include "base/system/notify.h"
 
 #include "tests/check.h"
 

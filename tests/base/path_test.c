@@ -1,4 +1,4 @@
-#include "base/path.h"
+#include "base/names/path.h"
 #include "tests/check.h"
 
 static void

@@ -1,4 +1,4 @@
-#include "base/rights.h"
+#include "base/system/rights.h"
 
 #include "base/memory.h"
 #include "base/outcome.h"

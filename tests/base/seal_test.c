@@ -1,7 +1,7 @@
 /* Encrypted files: OpenViking's test vectors in both directions, and damage on disk. */
 
-#include "base/seal.h"
-#include "base/seal_internal.h"
+#include "base/crypto/seal.h"
+#include "base/crypto/seal_internal.h"
 #include "tests/check.h"
 
 #include <stdio.h>

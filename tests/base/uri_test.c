@@ -1,4 +1,4 @@
-#include "base/uri.h"
+#include "base/names/uri.h"
 
 #include "base/clock.h"
 #include "tests/check.h"

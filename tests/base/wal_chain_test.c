@@ -3,8 +3,8 @@
  */
 
 #include "base/log.h"
-#include "base/wal.h"
-#include "base/wal_internal.h"
+#include "base/wal/wal.h"
+#include "base/wal/wal_internal.h"
 #include "tests/base/support/log_dir.h"
 #include "tests/check.h"
 

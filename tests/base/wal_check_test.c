@@ -2,7 +2,7 @@
  * Check a log without opening it: the result is the same, and no byte changes.
  */
 
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

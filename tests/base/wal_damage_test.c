@@ -4,13 +4,13 @@
  * end only where a crash could have lost the record.
  */
 
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include "base/crc32c.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/wal_internal.h"
+#include "base/wal/wal_internal.h"
 #include "tests/base/support/log_dir.h"
 #include "tests/check.h"
 

@@ -4,9 +4,9 @@
  */
 
 #include "base/disk.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
-#include "base/wal.h"
+#include "base/wal/wal.h"
 #include "tests/base/support/log_dir.h"
 #include "tests/base/support/power.h"
 #include "tests/check.h"

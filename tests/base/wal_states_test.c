@@ -9,7 +9,7 @@
 
 #include "base/disk.h"
 #include "base/log.h"
-#include "base/wal.h"
+#include "base/wal/wal.h"
 #include "tests/base/support/log_dir.h"
 #include "tests/base/support/simdisk.h"
 #include "tests/check.h"

@@ -1,9 +1,9 @@
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/disk.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "tests/base/support/log_dir.h"

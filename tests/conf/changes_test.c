@@ -1,5 +1,5 @@
 #include "conf/changes.h"
-#include "conf/stores.h"
+#include "conf/sections/stores.h"
 
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"

@@ -1,4 +1,4 @@
-#include "conf/comments.h"
+#include "conf/text/comments.h"
 
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"

@@ -1,4 +1,4 @@
-#include "conf/guess.h"
+#include "conf/text/guess.h"
 #include "tests/check.h"
 
 static void

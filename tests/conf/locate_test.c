@@ -1,4 +1,4 @@
-#include "conf/locate.h"
+#include "conf/text/locate.h"
 #include "tests/check.h"
 
 static const char text[] = "{ \"a\": 1,\n"

@@ -13,6 +13,6 @@ for file in $(tree_files '*.c' '*.h'); do
 done
 
 # A folder past 25 files holds two parts.
-find actors backends gateway -type f -printf '%h\n' | sort | uniq -c |
+find actors backends base cli client conf gateway transport tests -name '*.[ch]' -printf '%h\n' | sort | uniq -c |
     awk '$1 > 25 { print $2 ": " $1 " files"; bad = 1 } END { exit bad }' || status=1
 exit $status

@@ -9,7 +9,7 @@
  */
 
 #include "base/memory.h"
-#include "base/utf8.h"
+#include "base/names/utf8.h"
 #include "gateway/api/decode.h"
 #include "gateway/http/range.h"
 #include "gateway/http/target.h"

@@ -6,7 +6,7 @@
  *     m    a form: the part is in the body
  */
 
-#include "base/path.h"
+#include "base/names/path.h"
 #include "gateway/pack/multipart.h"
 #include "gateway/pack/package.h"
 

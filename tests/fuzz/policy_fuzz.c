@@ -8,7 +8,7 @@
  */
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 #include "conf/policy.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8

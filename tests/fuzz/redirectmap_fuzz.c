@@ -5,7 +5,7 @@
 
 #include "actors/openviking/redirectmap.h"
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 
 #include <stdint.h>
 

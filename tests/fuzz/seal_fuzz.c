@@ -3,7 +3,7 @@
  * succeeds, the file's stated size must be correct.
  */
 
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 
 #include <stdint.h>
 

@@ -11,8 +11,8 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/wal.h"
-#include "base/wal_internal.h"
+#include "base/wal/wal.h"
+#include "base/wal/wal_internal.h"
 #include "tests/check.h"
 
 #include <dirent.h>

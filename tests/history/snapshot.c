@@ -1,6 +1,6 @@
 #include "tests/history/snapshot.h"
 
-#include "base/seal.h"
+#include "base/crypto/seal.h"
 #include "tests/history/history.h"
 
 #include <dirent.h>

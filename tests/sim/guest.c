@@ -3,11 +3,11 @@
 #include "actors/openviking/global.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "cli/knarrd/identity.h"
+#include "cli/knarrd/places/identity.h"
 #include "tests/history/payload.h"
-#include "tests/sim/clock.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/clock.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>

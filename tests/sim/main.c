@@ -13,10 +13,10 @@
  * Exit status: 0 all promises were kept, 1 a promise was broken, 2 usage.
  */
 
-#include "tests/sim/arena.h"
-#include "tests/sim/clock.h"
-#include "tests/sim/process.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/runtime/arena.h"
+#include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/process.h"
 #include "tests/sim/trial.h"
 #include "tests/sim/world.h"
 

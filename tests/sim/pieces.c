@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "tests/history/payload.h"
-#include "tests/sim/host.h"
+#include "tests/sim/runtime/host.h"
 
 #include <stdlib.h>
 

@@ -1,10 +1,10 @@
 #include "tests/sim/rekey.h"
 
-#include "cli/knarrd/keyring.h"
+#include "cli/knarrd/keys/keyring.h"
+#include "tests/sim/checks/trace.h"
 #include "tests/sim/command.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/host.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/host.h"
 #include "tests/sim/world.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
  * settings - the configuration and the environment of a world's server.
  */
 
-#include "tests/sim/random.h"
+#include "tests/sim/runtime/random.h"
 
 #include <stdio.h>
 

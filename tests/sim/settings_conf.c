@@ -1,5 +1,5 @@
 #include "base/memory.h"
-#include "tests/sim/objects.h"
+#include "tests/sim/bucket/objects.h"
 #include "tests/sim/settings.h"
 #include "tests/sim/workers.h"
 

@@ -1,9 +1,9 @@
 #include "tests/sim/trial.h"
 
-#include "tests/sim/clock.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/process.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/process.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>

@@ -1,11 +1,11 @@
 #include "tests/sim/workers.h"
 
 #include "actors/worker/worker.h"
-#include "tests/sim/clock.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/network.h"
-#include "tests/sim/sockets.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/network.h"
+#include "tests/sim/runtime/sockets.h"
 #include "tests/sim/world.h"
 
 #include <czmq.h>

@@ -2,12 +2,12 @@
 
 #include "actors/store/store.h"
 #include "base/memory.h"
-#include "tests/sim/arena.h"
-#include "tests/sim/clock.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/look.h"
-#include "tests/sim/objects.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/bucket/objects.h"
+#include "tests/sim/checks/look.h"
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/runtime/arena.h"
+#include "tests/sim/runtime/clock.h"
 
 #include <fcntl.h>
 #include <stdarg.h>

@@ -10,7 +10,7 @@
  */
 
 #include "tests/history/snapshot.h"
-#include "tests/sim/random.h"
+#include "tests/sim/runtime/random.h"
 #include "tests/sim/script.h"
 
 #include <stddef.h>

@@ -14,8 +14,8 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "base/bucket/credentials.h"
 #include "base/clock.h"
-#include "base/credentials.h"
 
 #include <jansson.h>
 #include <openssl/crypto.h>

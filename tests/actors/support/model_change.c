@@ -1,6 +1,6 @@
 #include "tests/actors/support/model_change.h"
 
-#include "base/path.h"
+#include "base/names/path.h"
 #include "tests/actors/support/model_place.h"
 
 #include <stdio.h>

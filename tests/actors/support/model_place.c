@@ -1,7 +1,7 @@
 #include "tests/actors/support/model_place.h"
 
 #include "base/memory.h"
-#include "base/path.h"
+#include "base/names/path.h"
 #include "tests/check.h"
 
 /* ---- one place ------------------------------------------------------------------- */

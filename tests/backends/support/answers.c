@@ -1,6 +1,6 @@
 #include "tests/backends/support/answers.h"
 
-#include "base/bucket.h"
+#include "base/bucket/bucket.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "tests/backends/support/calls.h"

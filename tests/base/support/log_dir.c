@@ -2,9 +2,9 @@
 
 #include "base/crc32c.h"
 #include "base/disk.h"
-#include "base/fault.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
-#include "base/wal_internal.h"
+#include "base/wal/wal_internal.h"
 #include "tests/check.h"
 
 #include <dirent.h>

@@ -5,7 +5,7 @@
  * log_dir - an empty directory for a log, and a list of the records found, for comparisons.
  */
 
-#include "base/wal.h"
+#include "base/wal/wal.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -34,8 +34,8 @@
 
 #include "base/memory.h"
 #include "tests/history/counters.h"
-#include "tests/history/glances.h"
-#include "tests/history/replay.h"
+#include "tests/history/replay/glances.h"
+#include "tests/history/replay/replay.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
  * Times are small numbers. Only one trial runs at a time.
  */
 
-#include "tests/history/replay.h"
+#include "tests/history/replay/replay.h"
 
 #include "base/memory.h"
 #include "tests/history/payload.h"

@@ -1,0 +1,47 @@
+#ifndef BASE_BUCKET_BUCKET_H
+#define BASE_BUCKET_BUCKET_H
+
+/*
+ * bucket - a bucket of an S3-compatible service: its address, the credentials, and the names of
+ * objects. The fields never change, except the two counters. Several backends may hold a bucket.
+ *
+ *     /default/a?b  ──▶  PREFIX/default/a!3Fb        the escaping of OpenViking
+ */
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A directory has no object, an empty object "dir/", or an object "dir/" with a line end. */
+enum bucket_marker { MARKER_NONE, MARKER_EMPTY, MARKER_NONEMPTY };
+
+struct bucket {
+    char *name, *region;
+    char *server; /* "https://s3.example.com:9000" */
+    char *prefix; /* without slashes at its ends; or "" */
+    /* NULL: from keys_file, or from the role of this machine */
+    char *access_key, *secret_key, *session_token;
+    char *keys_file, *keys_profile; /* a credentials file and its profile; or NULL */
+    char *ca_file;                  /* certificates of trusted authorities; or NULL */
+    char *escaped;                  /* ASCII characters that become !HH in a key */
+    enum bucket_marker marker;
+    char **headers;     /* for each uploaded object: name, value, ..., NULL */
+    bool is_path_style; /* server/bucket/key instead of bucket.server/key */
+    bool deletes_singly;
+    bool tells_type;      /* Content-Type follows from the file name */
+    uint64_t part_bytes;  /* larger files use multipart uploads with parts of this size */
+    uint64_t copy_bytes;  /* larger objects are copied in parts */
+    uint64_t connections; /* most at a time */
+    uint64_t connect_ms;  /* time limit for a connection */
+    uint64_t stall_ms;    /* time limit for a request without progress */
+    /* budget for repeated requests, shared by all holders; see s3_ask.c */
+    atomic_uint patience_spent;
+    atomic_uint holders;
+};
+
+/* An empty bucket with one holder. Set the fields before another thread holds the bucket. */
+struct bucket *bucket_new(void);
+struct bucket *bucket_hold(struct bucket *);
+void bucket_free(struct bucket **);
+
+#endif

@@ -1,0 +1,25 @@
+#ifndef BASE_BUCKET_CREDENTIALS_H
+#define BASE_BUCKET_CREDENTIALS_H
+
+/*
+ * credentials - the keys in a credentials file of the AWS tools:
+ *
+ *     [default]
+ *     aws_access_key_id = ...
+ *     aws_secret_access_key = ...
+ *     aws_session_token = ...             only for temporary keys
+ */
+
+#include <stdbool.h>
+
+struct credentials {
+    /* owned by the caller; end with credentials_forget() */
+    char *access_key, *secret_key, *session_token;
+};
+
+/* False, and all fields NULL, unless the profile has both keys. */
+bool credentials_read(const char *file, const char *profile, struct credentials *);
+void credentials_forget(struct credentials *);
+void secret_free(char *); /* overwrites the memory first */
+
+#endif

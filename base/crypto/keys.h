@@ -1,0 +1,58 @@
+#ifndef BASE_CRYPTO_KEYS_H
+#define BASE_CRYPTO_KEYS_H
+
+/*
+ * keys - the keys for encrypted files.
+ *
+ *     root key ──HKDF, by account──▶ account key ──wraps──▶ file key
+ *
+ * The first part of a path is its account. Files directly in the root directory and below /_system
+ * belong to the account "_system". OpenViking has the same rules.
+ *
+ * The root keys are in a separate page without core dumps, and without swap where the system allows
+ * that. All threads may share a struct keys.
+ */
+
+#include "base/outcome.h"
+#include "base/view.h"
+
+#include <stdint.h>
+
+enum { KEY_BYTES = 32 };
+
+/* The keeper of the root key. Each file has this number plus 1, for information. */
+enum key_provider { KEY_LOCAL, KEY_VAULT, KEY_VOLCENGINE };
+
+struct keys;
+
+struct keys *keys_new(const uint8_t root[KEY_BYTES], enum key_provider);
+struct keys *keys_hold(struct keys *); /* adds a holder; each holder calls keys_free() */
+void keys_free(struct keys **);
+
+/*
+ * Root key 0 encrypts. Later root keys are retired and only decrypt old files. Add retired keys
+ * before other threads use the keys. Duplicates are ignored.
+ */
+enum { ROOTS_MAX = 64 };
+void keys_add_old(struct keys *, const uint8_t root[KEY_BYTES]);
+unsigned keys_count(const struct keys *);
+
+/* identifies the root key without revealing a bit of the key */
+uint64_t keys_id(const struct keys *, unsigned root);
+enum key_provider keys_provider(const struct keys *);
+
+struct view keys_account(const char *path); /* the account of the file */
+void keys_derive(struct keys *, unsigned root, struct view account, uint8_t key[KEY_BYTES]);
+
+/*
+ * Read the root key from a file with 64 hexadecimal digits, and the retired keys from FILE.retired,
+ * a key in each line. REFUSED: other users can read a file, or the format is wrong. The cause is
+ * NOT_FOUND if FILE does not exist.
+ */
+enum outcome keys_read(const char *file, struct keys **, struct report *);
+/* Create a key file that only its owner can read. ALREADY_EXISTS if the file exists. */
+enum outcome keys_make(const char *file, struct report *);
+/* Replace the key with a new key, and retire the old key. */
+enum outcome keys_rotate(const char *file, struct report *);
+
+#endif

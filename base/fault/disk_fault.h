@@ -1,0 +1,56 @@
+#ifndef BASE_FAULT_DISK_FAULT_H
+#define BASE_FAULT_DISK_FAULT_H
+
+/*
+ * disk_fault - a table of disk calls that counts calls and injects faults; base/fault/fault.h has the
+ * rules. Only in test builds.
+ */
+
+#include "base/fault/fault.h"
+
+enum fault_kind {
+#define KIND(NAME, name, changes) FAULT_##NAME,
+#include "base/fault/fault_kinds.def"
+    FAULT_KINDS
+};
+
+enum fault_act {
+    FAULT_PASS,
+    FAULT_COUNT_ONLY,
+    FAULT_KILL,
+    FAULT_FREEZE,
+    FAULT_FAIL,
+    FAULT_SHORT,
+    FAULT_TORN,
+    FAULT_SKIP,
+};
+
+struct fault {
+    enum fault_act act;
+    int error;
+    int is_after;
+};
+
+#ifdef KNARR_FAULT_POINTS
+
+/* Install or remove the counting table. The previous table executes the calls. */
+void disk_fault_put(void);
+void disk_fault_remove(void);
+
+/*
+ * Count a call and return the fault for the call. A kill before the call happens here. `fd` is the
+ * file, or the directory of `name`.
+ */
+struct fault fault_meet(enum fault_kind, int fd, const char *name);
+void fault_kill(void) __attribute__((noreturn));
+
+#endif
+
+/* For programs that include only this header. */
+static inline void
+disk_fault_install(void)
+{
+    fault_install();
+}
+
+#endif

@@ -1,0 +1,37 @@
+#ifndef BASE_NAMES_PATH_H
+#define BASE_NAMES_PATH_H
+
+/*
+ * path - names of files.
+ *
+ * A path is absolute within a place ("/default/resources/a.txt"). Paths are bytes without a
+ * character set. A legal path is normalised and within the limits below. Only path_flaw accepts
+ * illegal paths.
+ *
+ * Internal names belong to knarr and to OpenViking. Clients cannot list, read, write or remove
+ * internal files. Upper and lower case are equal for internal names, because the file system of a
+ * place may ignore case.
+ */
+
+#include "base/view.h"
+
+#define INTERNAL_PREFIX ".knarr"
+
+enum { PATH_BYTES_MAX = 4000, NAME_BYTES_MAX = 255 };
+
+/* The reason why the path is illegal ("has an empty part"), or NULL. */
+const char *path_flaw(struct view path);
+
+struct view path_parent(struct view path); /* "/a/b": "/a"; "/a" and "/": "/" */
+struct view path_name(struct view path);   /* "/a/b": "b"; "/": "" */
+
+/* Return the next part and advance *rest; false at the end. Start with the whole path in *rest. */
+bool path_next(struct view *rest, struct view *part);
+
+bool path_is_under(struct view path, struct view ancestor); /* below, not equal */
+bool path_overlaps(struct view a, struct view b);           /* equal, or one below the other */
+
+/* True if any part is an internal name. */
+bool path_is_internal(struct view path);
+
+#endif

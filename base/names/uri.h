@@ -1,0 +1,52 @@
+#ifndef BASE_NAMES_URI_H
+#define BASE_NAMES_URI_H
+
+/*
+ * uri - conversion between the URIs of clients and paths.
+ *
+ *     viking://resources/a.txt   or   /resources/a.txt      account "default"
+ *                       ▼ uri_to_path      ▲ path_to_uri
+ *              /default/resources/a.txt
+ *
+ * The first part is a scope: resources, user, agent or session. "~" means user/{user}, and
+ * "viking://" is the root directory of the account. A slash at the end is ignored. Variables such
+ * as {calendar:today} (base/names/calendar.h) may be anywhere and become dates. A part longer than 255
+ * bytes is shortened: at most 246 bytes of whole UTF-8 characters, "_", and the first 8 hexadecimal
+ * digits of the SHA-256 of the part. Source: OpenViking v0.4.16, behaviour.
+ */
+
+#include "base/names/path.h"
+#include "base/outcome.h"
+
+enum { URI_BYTES_MAX = PATH_BYTES_MAX + 8 };
+
+/*
+ * REFUSED with INVALID_PATH (malformed URI) or PERMISSION_DENIED (path traversal, internal name).
+ * The path is legal and ends with a NUL.
+ */
+enum outcome uri_to_path(struct view uri, struct view account, struct view user,
+    char path[PATH_BYTES_MAX + 1], struct report *);
+
+/* The purpose of a request, except reading. */
+enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL, URI_PUT_BACK /* an earlier file */ };
+
+/*
+ * Check a request; `path` is the result of uri_to_path for `uri`. Clients cannot remove a scope, or
+ * write a file in place of a scope or of a user's directory. Below agent, clients can only create
+ * skills, endpoints, tools and payments, and files in these directories.
+ *
+ * As in OpenViking, URI_FILE refuses '?', '#' and percent escapes, but directories may have these
+ * signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
+ */
+enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
+
+/* True for the root of an account and for scopes: both always exist as directories. */
+bool path_is_scope(struct view path);
+
+/* True if a directory at the top of a place is an account because it has this entry. */
+bool name_shows_account(struct view name, bool is_directory);
+
+/* False for paths without a URI: "/", internal names, unknown scopes. */
+bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
+
+#endif

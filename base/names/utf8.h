@@ -1,0 +1,9 @@
+#ifndef BASE_NAMES_UTF8_H
+#define BASE_NAMES_UTF8_H
+
+#include <stddef.h>
+
+/* The length of the well-formed UTF-8 character at `text`, or 0 (RFC 3629). */
+size_t utf8_length(const char *text);
+
+#endif

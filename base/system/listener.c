@@ -1,0 +1,88 @@
+#include "base/system/listener.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { BACKLOG = 4096 };
+
+static int
+listen_at(const struct addrinfo *address)
+{
+    const int yes = 1;
+    const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int error;
+
+    if (fd < 0)
+        return -1;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0)
+        return fd;
+    error = errno;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+int
+listener_open(const char *host, unsigned port, struct report *report)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    struct addrinfo *found = NULL;
+    char service[16];
+    int problem, fd = -1;
+
+    snprintf(service, sizeof service, "%u", port);
+    problem = getaddrinfo(host, service, &hints, &found);
+    if (problem != 0) {
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s is no address of this machine: %s", host,
+            gai_strerror(problem));
+        return -1;
+    }
+    for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next)
+        fd = listen_at(at);
+    if (fd < 0)
+        report_errno(report, errno, "cannot listen at %s port %u", host, port);
+    freeaddrinfo(found);
+    return fd;
+}
+
+int
+listener_dial(const char *host, unsigned port)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+    struct addrinfo *found = NULL;
+    char service[16];
+    int fd = -1;
+
+    snprintf(service, sizeof service, "%u", port);
+    if (getaddrinfo(host, service, &hints, &found) != 0)
+        return -1;
+    for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
+        fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd >= 0 && connect(fd, at->ai_addr, at->ai_addrlen) != 0) {
+            close(fd);
+            fd = -1;
+        }
+    }
+    freeaddrinfo(found);
+    return fd;
+}
+
+void
+listener_url(int listener, char url[LISTENER_URL_BYTES])
+{
+    struct sockaddr_storage bound;
+    socklen_t length = sizeof bound;
+    char host[64] = "", port[16] = "";
+
+    getsockname(listener, (struct sockaddr *) &bound, &length);
+    getnameinfo((struct sockaddr *) &bound, length, host, sizeof host, port, sizeof port,
+        NI_NUMERICHOST | NI_NUMERICSERV);
+    snprintf(url, LISTENER_URL_BYTES, strchr(host, ':') ? "http://[%s]:%s" : "http://%s:%s", host,
+        port);
+}

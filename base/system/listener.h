@@ -1,0 +1,24 @@
+#ifndef BASE_SYSTEM_LISTENER_H
+#define BASE_SYSTEM_LISTENER_H
+
+/*
+ * listener - the TCP socket of the HTTP gateway.
+ *
+ * The server opens the socket, and the gateway process inherits it. So during a restart of the
+ * gateway, new clients wait and are not refused.
+ */
+
+#include "base/outcome.h"
+
+enum { LISTENER_URL_BYTES = 128 };
+
+/* Port 0 means any free port. Returns the socket, or -1 with a report. */
+int listener_open(const char *host, unsigned port, struct report *);
+
+/* Connect; returns the socket, or -1. */
+int listener_dial(const char *host, unsigned port);
+
+/* The real address, for example "http://127.0.0.1:1933". */
+void listener_url(int listener, char url[LISTENER_URL_BYTES]);
+
+#endif

@@ -1,0 +1,283 @@
+#include "base/system/rights.h"
+
+#include "base/view.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <linux/magic.h>
+#include <pwd.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum {
+    PATH_BYTES = 256, /* a command with a longer path would not fit */
+    NAME_BYTES = 64,
+    RECORD_BYTES = 16384, /* for an entry of /etc/passwd or /etc/group */
+    GROUPS_MAX = 1024,
+    FIRST_PERSON = 1000, /* lower user numbers belong to services */
+    EXFAT_MAGIC = 0x2011bab0,
+    NTFS_MAGIC = 0x7366746e,
+};
+
+/* The first file or directory of a path without the necessary permissions. */
+struct denial {
+    char path[PATH_BYTES];
+    struct stat stat;
+    int lacks;       /* R_OK | W_OK | X_OK; 0: only the owner has the permission */
+    bool is_above;   /* a parent directory that needs only x */
+    bool is_missing; /* the rest of the path does not exist */
+    bool is_inside;  /* the user owns the parent directory */
+};
+
+/* ---- users and groups ---------------------------------------------------------- */
+
+struct name {
+    char text[NAME_BYTES]; /* the number if no name exists */
+};
+
+static struct name
+name_or_number(const char *text, unsigned number)
+{
+    struct name name;
+
+    if (text)
+        snprintf(name.text, sizeof name.text, "%s", text);
+    else
+        snprintf(name.text, sizeof name.text, "%u", number);
+    return name;
+}
+
+static struct name
+user_name(uid_t uid)
+{
+    char buffer[RECORD_BYTES];
+    struct passwd record, *found = NULL;
+
+    getpwuid_r(uid, &record, buffer, sizeof buffer, &found);
+    return name_or_number(found ? found->pw_name : NULL, uid);
+}
+
+static struct name
+group_name(gid_t gid)
+{
+    char buffer[RECORD_BYTES];
+    struct group record, *found = NULL;
+
+    getgrgid_r(gid, &record, buffer, sizeof buffer, &found);
+    return name_or_number(found ? found->gr_name : NULL, gid);
+}
+
+static bool
+contains(const gid_t *groups, int count, gid_t gid)
+{
+    for (int i = 0; i < count; i++)
+        if (groups[i] == gid)
+            return true;
+    return false;
+}
+
+static bool
+is_member(gid_t gid)
+{
+    gid_t groups[GROUPS_MAX];
+
+    return gid == getegid() || contains(groups, getgroups(GROUPS_MAX, groups), gid);
+}
+
+/* Reads the current groups of the user. The process may have older groups. */
+static bool
+will_be_member(const char *user, gid_t gid)
+{
+    gid_t groups[GROUPS_MAX];
+    int count = GROUPS_MAX;
+
+    return getgrouplist(user, getegid(), groups, &count) > 0 && contains(groups, count, gid);
+}
+
+/* ---- missing permissions ---------------------------------------------------------- */
+
+static bool
+lacks(struct denial *self, int rights)
+{
+    self->lacks = 0;
+    for (int right = 1; right <= rights; right <<= 1)
+        if ((rights & right) && faccessat(AT_FDCWD, self->path, right, AT_EACCESS) != 0)
+            self->lacks |= right;
+    return self->lacks != 0;
+}
+
+static bool
+lacks_at_end(struct denial *self, int error)
+{
+    if (S_ISDIR(self->stat.st_mode) && lacks(self, R_OK | W_OK | X_OK))
+        return true;
+    if (S_ISSOCK(self->stat.st_mode))
+        return lacks(self, W_OK);
+    return lacks(self, R_OK) || lacks(self, W_OK) ||
+        (error == EPERM && self->stat.st_uid != geteuid());
+}
+
+/* False if the whole path is accessible. */
+static bool
+find_denial(struct denial *self, struct view path, int error)
+{
+    for (size_t length = 1; length <= path.length; length++) {
+        struct stat found;
+
+        if (length > 1 && length < path.length && path.at[length] != '/')
+            continue;
+        memcpy(self->path, path.at, length);
+        self->path[length] = '\0';
+        if (stat(self->path, &found) != 0) {
+            char *slash = strrchr(self->path, '/');
+
+            slash[slash == self->path] = '\0';
+            self->is_missing = true;
+            return lacks(self, W_OK | X_OK);
+        }
+        self->is_inside = length > 1 && self->stat.st_uid == geteuid();
+        self->stat = found;
+        if (length == path.length)
+            return lacks_at_end(self, error);
+        self->is_above = lacks(self, X_OK);
+        if (self->is_above)
+            return true;
+    }
+    return false;
+}
+
+/* ---- advice ----------------------------------------------------------------------- */
+
+/*
+ * FAT, exFAT and NTFS have no owners. With FUSE, exFAT and NTFS have a block device, and other file
+ * systems have none.
+ */
+static bool
+has_owners(const struct denial *denial)
+{
+    struct statfs found;
+
+    if (statfs(denial->path, &found) != 0)
+        return true;
+    switch (found.f_type) {
+    case MSDOS_SUPER_MAGIC:
+    case EXFAT_MAGIC:
+    case NTFS_MAGIC: return false;
+    case FUSE_SUPER_MAGIC: return major(denial->stat.st_dev) == 0;
+    default: return true;
+    }
+}
+
+/* Quote a path for the shell. False if quotes are not enough. */
+static bool
+quote(char into[PATH_BYTES + 2], struct view path)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+                                "/._-+,:@%=";
+    const char *mark = "";
+
+    for (size_t i = 0; i < path.length; i++) {
+        if (path.at[i] == '\'' || (unsigned char) path.at[i] < ' ')
+            return false;
+        if (!strchr(plain, path.at[i]))
+            mark = "'";
+    }
+    snprintf(into, PATH_BYTES + 2, "%s%.*s%s", mark, VIEW(path), mark);
+    return true;
+}
+
+/* False if the text is too long. The advice is then empty, because half a command could do harm. */
+static bool __attribute__((format(printf, 2, 3)))
+say(struct advice *advice, const char *format, ...)
+{
+    va_list args;
+    int length;
+
+    va_start(args, format);
+    length = vsnprintf(advice->text, sizeof advice->text, format, args);
+    va_end(args);
+    if (length < (int) sizeof advice->text)
+        return true;
+    *advice->text = '\0';
+    return false;
+}
+
+/* The group has the permission, so the user can join. Services never join the group of a person. */
+static bool
+by_group(struct advice *advice, const struct denial *denial, const char *user)
+{
+    const gid_t gid = denial->stat.st_gid;
+    const int granted = (int) (denial->stat.st_mode >> 3) & 7;
+    const char *again = geteuid() < FIRST_PERSON ? "restart it" : "log in again";
+
+    if (gid == 0 || (gid >= FIRST_PERSON && geteuid() < FIRST_PERSON) || denial->lacks == 0 ||
+        (denial->lacks & ~granted) || is_member(gid))
+        return false;
+    if (will_be_member(user, gid))
+        return say(advice, RIGHTS_ADVICE "%s, who is in the group %s from the next login on: %s",
+            user, group_name(gid).text, again);
+    return say(advice, RIGHTS_ADVICE "%s; say: sudo usermod -aG %s %s, and %s", user,
+        group_name(gid).text, user, again);
+}
+
+/* Files of a service keep their owner: the user should run the command as the service. */
+static bool
+by_other_user(struct advice *advice, const struct denial *denial, const char *user)
+{
+    const uid_t owner = denial->stat.st_uid;
+
+    if (geteuid() < FIRST_PERSON || owner >= FIRST_PERSON ||
+        (owner == 0 && !S_ISREG(denial->stat.st_mode)))
+        return false;
+    return say(advice, RIGHTS_ADVICE "%s; say this as the user %s: sudo -u %s ...", user,
+        user_name(owner).text, user_name(owner).text);
+}
+
+static void
+by_owner(struct advice *advice, const struct denial *denial, const char *user, struct view missing)
+{
+    char at[PATH_BYTES + 2];
+
+    if (!quote(at, missing.length > 0 ? missing : view_of(denial->path)))
+        return;
+    if (denial->stat.st_uid == geteuid())
+        say(advice, RIGHTS_ADVICE "%s; say: chmod u+rwX %s", user, at);
+    else if (denial->is_above && !denial->is_inside)
+        say(advice, RIGHTS_ADVICE "%s; say: sudo chmod %s+x %s", user,
+            is_member(denial->stat.st_gid) ? "g" : "o", at);
+    else if (!has_owners(denial))
+        say(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user, user);
+    else if (missing.length > 0)
+        say(advice, RIGHTS_ADVICE "%s; say: sudo install -d -o %s %s", user, user, at);
+    else
+        say(advice, RIGHTS_ADVICE "%s; say: sudo chown %s%s: %s", user,
+            denial->is_inside ? "-R " : "", user, at);
+}
+
+struct advice
+rights_advice(int error, const char *path)
+{
+    struct advice advice = { "" };
+    struct denial denial = { .lacks = 0 };
+    struct view whole = view_of(path), missing = { NULL, 0 };
+    const bool is_directory = whole.length > 1 && path[whole.length - 1] == '/';
+    struct name user;
+
+    whole.length -= is_directory;
+    if ((error != EACCES && error != EPERM) || *path != '/' || geteuid() == 0 ||
+        whole.length >= PATH_BYTES || !find_denial(&denial, whole, error))
+        return advice;
+    user = user_name(geteuid());
+    if (is_directory && denial.is_missing)
+        missing = whole;
+    if (!by_group(&advice, &denial, user.text) && !by_other_user(&advice, &denial, user.text))
+        by_owner(&advice, &denial, user.text, missing);
+    return advice;
+}

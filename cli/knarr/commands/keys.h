@@ -1,0 +1,26 @@
+#ifndef CLI_KNARR_COMMANDS_KEYS_H
+#define CLI_KNARR_COMMANDS_KEYS_H
+
+/*
+ * keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE contains
+ * the public key, and FILE_secret the public and the secret key.
+ */
+
+#include "cli/knarr/call.h"
+
+typedef struct _zcert_t zcert_t;
+
+struct keys {
+    zcert_t *server, *own;
+};
+
+/* Loads the keys of --server-key and --key.  The identity borrows the keys until keys_forget(). */
+enum exit_code keys_load(const struct call *, struct keys *, struct knarr_identity *);
+void keys_forget(struct keys *);
+
+/* Creates a key pair.  Never replaces a pair: its users could no longer connect. */
+enum exit_code pair_make(const char *file);
+
+enum exit_code run_keygen(struct call *);
+
+#endif

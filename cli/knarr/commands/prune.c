@@ -1,0 +1,94 @@
+/*
+ * prune: lists and removes files that a backup has and the primary never had.
+ */
+
+#include "cli/knarr/commands/server.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/extras.h"
+#include "cli/knarr/output/text.h"
+
+#include <string.h>
+
+static bool
+tell_down(void *context, const struct knarr_lag *lag)
+{
+    const struct call *call = context;
+
+    if (strcmp(lag->backup, call->arguments[0]) != 0 || strcmp(lag->state, "down") != 0)
+        return true;
+    printf("'%s' is down, so its present files are unknown: ", call->arguments[0]);
+    text_print(stdout, lag->reason);
+    putchar('\n');
+    return true;
+}
+
+static enum exit_code
+list_extras(struct call *call, const char *name)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+    struct extras list;
+
+    if (!options.json) {
+        knarr_status(call->knarr, NULL, NULL, tell_down, NULL, call, &result);
+        knarr_result_clear(&result);
+    }
+    extras_begin(&list, name, options.json);
+    knarr_extras(call->knarr, name, extras_print, &list, &result);
+    extras_end(&list, result.outcome == KNARR_DONE);
+    if (result.outcome != KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+static enum exit_code
+remove_extras(struct call *call, const char *name)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    if (knarr_prune(call->knarr, name, &result) == KNARR_DONE)
+        extras_print_removed(name, result.acked);
+    else
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/* Builds the arguments for the server's program again, because popt has removed the options. */
+static enum exit_code
+prune_without_server(const struct call *call)
+{
+    const char *words[3] = { call->arguments[0] };
+    struct call again = { .command = call->command, .arguments = words, .count = 1 };
+
+    if (options.yes)
+        words[again.count++] = "--yes";
+    if (options.json)
+        words[again.count++] = "--json";
+    return become_server(&again);
+}
+
+static enum exit_code
+run_prune(struct call *call)
+{
+    if (!call_is_served())
+        return prune_without_server(call);
+    if (!call_connect(call))
+        return call->status;
+    return options.yes ? remove_extras(call, call->arguments[0])
+                       : list_extras(call, call->arguments[0]);
+}
+
+static const struct poptOption prune_options[] = {
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the held files", NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+const struct command prune_commands[] = {
+    { "prune", "NAME", "List the files that only backup NAME has; with --yes, remove them there.",
+        prune_options, 1, 1, run_prune },
+    { NULL, NULL, NULL, NULL, 0, 0, NULL },
+};

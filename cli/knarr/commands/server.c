@@ -1,0 +1,255 @@
+/*
+ * Commands about the server itself, such as health and reload (reload.c), and commands for the
+ * server's program, such as doctor, verify and plan.
+ */
+
+#include "cli/knarr/commands/server.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/commands/reload.h"
+#include "cli/knarr/commands/restore.h"
+#include "cli/knarr/commands/workers.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/json.h"
+#include "cli/knarr/output/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SERVER "knarrd"
+
+enum { LOOK_MS = 100 }; /* between two requests for the progress */
+
+static void
+print_health(const struct knarr *knarr, uint64_t spent_ns)
+{
+    struct json json = { stdout, false };
+
+    if (options.json) {
+        json_open(&json, NULL, '{');
+        json_text(&json, "status", "ok");
+        json_flag(&json, "healthy", true);
+        json_text(&json, "version", knarr_server(knarr));
+        json_text(&json, "endpoint", options.endpoint);
+        json_number(&json, "round_trip_us", spent_ns / 1000);
+        json_close(&json, '}');
+        json_end(&json);
+        return;
+    }
+    text_print(stdout, knarr_server(knarr));
+    printf(" at ");
+    text_print(stdout, options.endpoint);
+    printf(" answers in %.3f ms\n", (double) spent_ns / 1e6);
+}
+
+static enum exit_code
+run_health(struct call *call)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+    uint64_t began_ns;
+
+    if (!call_connect(call))
+        return call->status;
+    began_ns = clock_ns();
+    if (knarr_ping(call->knarr, &result) == KNARR_DONE)
+        print_health(call->knarr, clock_ns() - began_ns);
+    else
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/* Looks beside the client's program first, then in the search path. */
+static char *
+find_server(void)
+{
+    char own[PATH_MAX];
+    ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
+    char *slash, *path;
+
+    if (length > 0) {
+        own[length] = '\0';
+        slash = strrchr(own, '/');
+        path = memory_print("%.*s/" SERVER, (int) (slash - own), own);
+        if (access(path, X_OK) == 0)
+            return path;
+        free(path);
+    }
+    return memory_copy(SERVER, strlen(SERVER));
+}
+
+/* Only the server's program can open backends, so this process becomes the server's program. */
+enum exit_code
+become_server(struct call *call)
+{
+    char **arguments = memory_new(((size_t) call->count + 5) * sizeof *arguments);
+    char *server = find_server(), option[] = "--config";
+    size_t count = 0;
+
+    arguments[count++] = server;
+    arguments[count++] = (char *) (uintptr_t) call->command->name;
+    if (options.config) {
+        arguments[count++] = option;
+        arguments[count++] = options.config;
+    }
+    for (int i = 0; i < call->count; i++)
+        arguments[count++] = (char *) (uintptr_t) call->arguments[i];
+    execvp(server, arguments);
+    call_failed("%s cannot be started: %s", server, strerror(errno));
+    free(server);
+    free(arguments);
+    return EXIT_FAILED;
+}
+
+/*
+ * A running server accepts a backup itself.  Without a server, the server's program does the work.
+ * For the primary, the server must be stopped.
+ */
+static enum exit_code
+run_accept(struct call *call)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+    const char *name = NULL;
+    bool is_forced = false;
+
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--force") == 0)
+            is_forced = true;
+        else
+            name = call->arguments[i];
+    if (!name || call->count != 1 + is_forced)
+        return call_usage(call, "accept takes the name of a backup, or 'primary'");
+    if (strcmp(name, "primary") == 0 || !call_is_served())
+        return become_server(call);
+    if (!call_connect(call))
+        return call->status;
+    if (knarr_accept(call->knarr, name, is_forced, &result) != KNARR_DONE)
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    return code;
+}
+
+/*
+ * With a running server, a client restores missing or newer files.  The server's program does the
+ * rest.
+ */
+static enum exit_code
+run_restore(struct call *call)
+{
+    const char *words[2] = { NULL, NULL };
+    bool is_missing = false, is_newer = false;
+    int count = 0;
+
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--missing") == 0)
+            is_missing = true;
+        else if (strcmp(call->arguments[i], "--newer") == 0)
+            is_newer = true;
+        else if (strcmp(call->arguments[i], "--force") == 0)
+            return become_server(call); /* no client can write outside an account */
+        else if (count++ < 2)
+            words[count - 1] = call->arguments[i];
+    if (is_missing != is_newer && (count == 1 || count == 2) && call_is_served())
+        return restore_served(call, words[0], words[1], is_newer);
+    return become_server(call);
+}
+
+static void
+print_arranged(const struct knarr_result *result)
+{
+    struct json json = { stdout, false };
+
+    if (!options.json) {
+        printf("%" PRIu64 " files and copies were not in their places%s\n", result->acked,
+            result->required ? " so far; they are moved in the background" : ", and are now");
+        return;
+    }
+    json_open(&json, NULL, '{');
+    json_text(&json, "status", result->required ? "moving" : "done");
+    json_number(&json, "moved", result->acked);
+    json_close(&json, '}');
+    json_end(&json);
+}
+
+static enum exit_code
+run_arrange(struct call *call)
+{
+    const struct timespec pause = { .tv_nsec = LOOK_MS * 1000000 };
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    if (!call_connect(call))
+        return call->status;
+    knarr_arrange(call->knarr, true, &result);
+    while (result.outcome == KNARR_DONE && result.required && options.wait) {
+        knarr_result_clear(&result);
+        nanosleep(&pause, NULL);
+        knarr_arrange(call->knarr, false, &result);
+    }
+    if (result.outcome == KNARR_DONE)
+        print_arranged(&result);
+    else
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    if (code == EXIT_DONE && options.wait && !options.json)
+        restore_tell_missing(call);
+    return code;
+}
+
+static const struct poptOption arrange_options[] = {
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all are in their places", NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption no_options[] = { POPT_TABLEEND };
+
+const struct command server_commands[] = {
+    { "health", "", "Ask the server whether it is there.", json_option, 0, 0, run_health },
+    { "ping", "", "The same as health.", json_option, 0, 0, run_health },
+    { "reload", "", "Let the server follow its configuration as it is now.", json_option, 0, 0,
+        run_reload },
+    { "doctor", "[--json]", "Check the configuration and every backend, for real.", no_options, 0,
+        -1, become_server },
+    { "verify", "[--content] [--json]", "Compare every backup with the primary; changes nothing.",
+        no_options, 0, -1, become_server },
+    { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]",
+        "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
+        0, -1, run_restore },
+    { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
+        no_options, 0, 0, become_server },
+    { "accept", "NAME|primary [--force]",
+        "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
+        no_options, 0, -1, run_accept },
+    { "backup", "rename OLD NEW | accept NAME [--force]",
+        "Say that a backup has a new name, or is to use what is at its place.", no_options, 0, -1,
+        become_server },
+    { "key", "init | rotate | audit [--json]",
+        "Make a root key for encryption, or a new one; or tell which ones files need.", no_options,
+        0, -1, become_server },
+    { "keygen", "FILE", "Make a pair of keys for encrypted connections: FILE and FILE_secret.",
+        no_options, 1, 1, run_keygen },
+    { "worker allow", "BACKUP KEY",
+        "Let the worker with this key, or file of one, have a backup, beside those that may "
+        "already.",
+        no_options, 2, 2, run_worker_allow },
+    { "worker revoke", "BACKUP [KEY]", "Let it have that no more; without a key, all of them.",
+        no_options, 1, 2, run_worker_revoke },
+    { "worker list", "[BACKUP]", "Print the keys of workers, and which backup each may have.",
+        json_option, 0, 1, run_worker_list },
+    { "plan --apply", "", "Move files that are there to where the policies have them by now.",
+        arrange_options, 0, 0, run_arrange },
+    { "plan", "NEW.conf [--json]",
+        "Print what another configuration would change: settings, and files of each backup.",
+        no_options, 0, -1, become_server },
+    { NULL, NULL, NULL, NULL, 0, 0, NULL },
+};

@@ -1,0 +1,248 @@
+#include "cli/knarr/commands/workers.h"
+
+#include "base/memory.h"
+#include "cli/knarr/commands/keys.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/json.h"
+#include "cli/knarr/output/text.h"
+#include "conf/conf.h"
+#include "conf/roster.h"
+
+#include <czmq.h>
+
+/* The arguments and the keys of one command. */
+struct desk {
+    char *directory;
+    const char *backup; /* NULL: all backups */
+    zcert_t *key;       /* may be NULL */
+    struct roster roster;
+};
+
+/*
+ * The directory with the workers' keys; NULL if the configuration has none, and the reason is
+ * printed.
+ */
+static char *
+worker_directory(void)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+    char *directory = NULL;
+
+    if (conf_load(&conf, options.config, &problems) != DONE)
+        call_failed("the configuration is wrong; `knarr doctor` tells where");
+    else if (!conf->worker_curve_dir)
+        call_failed("the configuration has no storage.agfs.knarr.worker_curve_dir: workers are not "
+                    "asked for keys");
+    else
+        directory = memory_print("%s", conf->worker_curve_dir);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    return directory;
+}
+
+/* "server" is the file with the server's own key, in the same directory. */
+static bool
+is_backup_name(const char *name)
+{
+    return *name && *name != '.' && !strchr(name, '/') && !strstr(name, "..") &&
+        strcmp(name, "server") != 0;
+}
+
+static zcert_t *
+public_key(const char *given)
+{
+    static const byte none[32];
+    zcert_t *key = zcert_load(given);
+    byte bytes[32];
+
+    if (!key && strlen(given) == 40 && zmq_z85_decode(bytes, given))
+        key = zcert_new_from(bytes, none);
+    if (!key)
+        call_failed("%s is neither a key nor a file with one", given);
+    return key;
+}
+
+/* Reads the arguments [BACKUP [KEY]]. */
+static enum exit_code
+desk_open(struct desk *self, const struct call *call)
+{
+    *self = (struct desk){ .backup = call->arguments[0] };
+    if (self->backup && !is_backup_name(self->backup))
+        return call_usage(call, "'%s' is no name of a backup", self->backup);
+    self->directory = worker_directory();
+    if (!self->directory)
+        return EXIT_FAILED;
+    if (call->count > 1)
+        self->key = public_key(call->arguments[1]);
+    if (call->count > 1 && !self->key)
+        return EXIT_FAILED;
+    roster_read(&self->roster, self->directory, self->backup);
+    return EXIT_DONE;
+}
+
+static void
+desk_close(struct desk *self)
+{
+    roster_clear(&self->roster);
+    zcert_destroy(&self->key);
+    free(self->directory);
+}
+
+/* ---- allow -------------------------------------------------------------------------------- */
+
+static enum exit_code
+have_server_keys(const char *directory)
+{
+    char *own = memory_print("%s/server", directory);
+    enum exit_code code = EXIT_DONE;
+
+    if (access(own, F_OK) != 0)
+        code = pair_make(own);
+    free(own);
+    return code;
+}
+
+static char *
+free_file(const struct desk *self)
+{
+    char *file = memory_print("%s/%s", self->directory, self->backup);
+
+    for (unsigned i = 2; access(file, F_OK) == 0; i++) {
+        free(file);
+        file = memory_print("%s/%s..%u", self->directory, self->backup, i);
+    }
+    return file;
+}
+
+static enum exit_code
+add_key(struct desk *self)
+{
+    enum exit_code code;
+    char *file;
+
+    zsys_dir_create("%s", self->directory);
+    code = have_server_keys(self->directory);
+    if (code != EXIT_DONE)
+        return code;
+    file = free_file(self);
+    if (zcert_save_public(self->key, file) != 0)
+        code = call_failed("%s cannot be written: %s", file, strerror(errno));
+    free(file);
+    return code;
+}
+
+/* A worker can have only one backup, so the second backup with this key would be down. */
+static void
+warn_of_twin(const struct desk *self)
+{
+    const char *text = zcert_public_txt(self->key);
+    const char *own = NULL, *other = NULL;
+    struct roster all;
+
+    roster_read(&all, self->directory, NULL);
+    for (size_t i = 0; i < all.count; i++) {
+        if (!streq(all.keys[i].text, text))
+            continue;
+        if (streq(all.keys[i].backup, self->backup))
+            own = all.keys[i].file;
+        else
+            other = all.keys[i].file;
+    }
+    if (own && other)
+        call_failed(
+            "warning: %s and %s hold the same key, and only the first of the two backups in "
+            "ov.conf has it",
+            other, own);
+    roster_clear(&all);
+}
+
+enum exit_code
+run_worker_allow(struct call *call)
+{
+    struct desk desk;
+    enum exit_code code = desk_open(&desk, call);
+
+    if (code == EXIT_DONE && !roster_has(&desk.roster, zcert_public_txt(desk.key)))
+        code = add_key(&desk);
+    if (code == EXIT_DONE) {
+        roster_clear(&desk.roster);
+        roster_read(&desk.roster, desk.directory, desk.backup);
+        printf("whoever has the secret of %s may be the backup %s", zcert_public_txt(desk.key),
+            desk.backup);
+        if (desk.roster.count > 1)
+            printf("; %zu keys are allowed for it", desk.roster.count);
+        printf("\n");
+        warn_of_twin(&desk);
+    }
+    desk_close(&desk);
+    return code;
+}
+
+/* ---- revoke ------------------------------------------------------------------------------- */
+
+static enum exit_code
+remove_keys(const struct desk *self)
+{
+    enum exit_code code = EXIT_DONE;
+    bool is_found = false;
+
+    for (size_t i = 0; i < self->roster.count; i++) {
+        const struct roster_key *key = &self->roster.keys[i];
+
+        if (self->key && !streq(key->text, zcert_public_txt(self->key)))
+            continue;
+        is_found = true;
+        if (unlink(key->file) != 0)
+            code = call_failed("%s cannot be removed: %s", key->file, strerror(errno));
+    }
+    return is_found ? code : call_failed("%s has no such key", self->backup);
+}
+
+enum exit_code
+run_worker_revoke(struct call *call)
+{
+    struct desk desk;
+    enum exit_code code = desk_open(&desk, call);
+
+    if (code == EXIT_DONE)
+        code = remove_keys(&desk);
+    desk_close(&desk);
+    return code;
+}
+
+/* ---- list --------------------------------------------------------------------------------- */
+
+static void
+print_json(const struct roster *roster)
+{
+    struct json json = { stdout, false };
+
+    json_open(&json, NULL, '[');
+    for (size_t i = 0; i < roster->count; i++) {
+        json_open(&json, NULL, '{');
+        json_text(&json, "backup", roster->keys[i].backup);
+        json_text(&json, "key", roster->keys[i].text);
+        json_text(&json, "file", roster->keys[i].file);
+        json_close(&json, '}');
+    }
+    json_close(&json, ']');
+    json_end(&json);
+}
+
+enum exit_code
+run_worker_list(struct call *call)
+{
+    struct desk desk;
+    enum exit_code code = desk_open(&desk, call);
+
+    if (code == EXIT_DONE && options.json)
+        print_json(&desk.roster);
+    for (size_t i = 0; !options.json && i < desk.roster.count; i++) {
+        printf("%s  ", desk.roster.keys[i].text);
+        text_print(stdout, desk.roster.keys[i].backup);
+        printf("\n");
+    }
+    desk_close(&desk);
+    return code;
+}

@@ -1,0 +1,15 @@
+#ifndef CLI_KNARR_COMMANDS_WORKERS_H
+#define CLI_KNARR_COMMANDS_WORKERS_H
+
+/*
+ * workers - decides which worker may have which backup.  The commands change files of conf/roster.h
+ * on the server's machine, and a running server notices the change.
+ */
+
+#include "cli/knarr/call.h"
+
+enum exit_code run_worker_allow(struct call *);
+enum exit_code run_worker_revoke(struct call *);
+enum exit_code run_worker_list(struct call *);
+
+#endif

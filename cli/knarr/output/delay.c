@@ -1,0 +1,95 @@
+#include "cli/knarr/output/delay.h"
+
+#include "cli/knarr/output/text.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { PATIENCE_S = 1, LOOK_MS = 100, BACKUPS_MAX = 64 };
+
+static pid_t child;
+
+/*
+ * The last printed cause of each backup.  Reasons are not compared: a reason contains a path, and
+ * the path changes.
+ */
+struct told {
+    char causes[BACKUPS_MAX][32];
+};
+
+/* Most reasons already begin with the name of the backup. */
+static void
+say(const struct knarr_copy *copy)
+{
+    const size_t length = strlen(copy->backup);
+
+    fputs("knarr: still waiting for ", stderr);
+    if (strncmp(copy->reason, copy->backup, length) != 0 || copy->reason[length] != ':') {
+        text_print(stderr, copy->backup);
+        fputs(": ", stderr);
+    }
+    text_print(stderr, copy->reason);
+    fputc('\n', stderr);
+}
+
+static void
+tell(struct told *told, const struct knarr_result *result)
+{
+    for (size_t i = 0; i < result->copy_count && i < BACKUPS_MAX; i++) {
+        const struct knarr_copy *copy = &result->copies[i];
+        const bool is_late = strcmp(copy->state, "acked") != 0 && *copy->reason;
+        const char *cause = !is_late ? "" : *copy->cause ? copy->cause : "none";
+
+        if (is_late && strcmp(told->causes[i], cause) != 0) {
+            say(copy);
+        }
+        snprintf(told->causes[i], sizeof told->causes[i], "%s", cause);
+    }
+}
+
+static void
+watch(const struct delay *delay, const char *endpoint, const struct knarr_identity *identity)
+{
+    struct told told = { { "" } };
+    struct knarr_result result;
+    struct knarr *knarr;
+
+    sleep(PATIENCE_S);
+    knarr = knarr_open(endpoint, identity, &result);
+    while (knarr) {
+        knarr_sync_wait(knarr, delay->seq, delay->uri, delay->backup, LOOK_MS, &result);
+        tell(&told, &result);
+        knarr_result_clear(&result);
+        sleep(PATIENCE_S);
+    }
+}
+
+void
+delay_watch(const struct delay *delay, const char *endpoint, const struct knarr_identity *identity)
+{
+    const pid_t parent = getpid();
+
+    fflush(NULL);
+    child = fork();
+    if (child != 0)
+        return; /* the parent; after a failed fork, no reasons are printed */
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() == parent)
+        watch(delay, endpoint, identity);
+    _exit(EXIT_SUCCESS);
+}
+
+void
+delay_end(void)
+{
+    if (child <= 0)
+        return;
+    kill(child, SIGKILL);
+    waitpid(child, NULL, 0);
+    child = 0;
+}

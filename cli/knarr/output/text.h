@@ -1,0 +1,41 @@
+#ifndef CLI_KNARR_OUTPUT_TEXT_H
+#define CLI_KNARR_OUTPUT_TEXT_H
+
+/*
+ * text - makes foreign names and sentences safe to print.
+ *
+ * A name may contain any bytes.  On a terminal, a control character could move the cursor or do
+ * worse, so it becomes \xHH.  A file or a pipe gets the unchanged name, for the next program.
+ */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+bool text_is_terminal(FILE *);
+
+void text_print(FILE *, const char *);
+/* Prints at most `characters` characters, always escaped; for a line that is redrawn. */
+void text_print_cut(FILE *, const char *, size_t characters);
+
+/*
+ * Bytes of the UTF-8 character at the start of the text; 0 if the character is invalid or not
+ * printable.
+ */
+size_t text_character(const char *);
+
+enum { TEXT_SIZE_BYTES = 24 };
+/* "1.5 GiB", in `into`, and returns `into`; the same for the functions below. */
+const char *text_size(uint64_t bytes, char into[TEXT_SIZE_BYTES]);
+
+/* "12,304" */
+const char *text_count(uint64_t, char into[TEXT_SIZE_BYTES]);
+
+/* "1:35" or "2:01:35" */
+const char *text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES]);
+
+/* "2026-11-22 19:30:01", local time */
+const char *text_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES]);
+
+#endif

@@ -1,0 +1,129 @@
+#include "cli/knarrd/doctor/doctor.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "cli/knarrd/doctor/doctor_checks.h"
+#include "cli/knarrd/keys/keyring.h"
+#include "cli/knarrd/places/child.h"
+
+#include <fcntl.h>
+
+enum { WORKSPACE_MS = 10000 };
+
+static const char config_fix[] = "mend these places; ov.conf(5) and docs/OPERATIONS.md say what "
+                                 "each setting may be";
+
+/* All problems, one per line. */
+static char *
+list_problems(const struct conf_problems *problems)
+{
+    char *list = memory_copy("", 0);
+
+    for (size_t i = 0; i < problems->count; i++) {
+        char *line = conf_problem_line(&problems->at[i], problems->file);
+        char *longer = memory_print("%s\n%s", list, line);
+
+        free(line);
+        free(list);
+        list = longer;
+    }
+    return list;
+}
+
+static struct conf *
+look_at_config(const char *named, struct checks *checks)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+    enum outcome outcome = conf_load(&conf, named, &problems);
+    char *list = list_problems(&problems);
+
+    if (outcome != DONE)
+        check_fail(checks, "Config", config_fix, "%zu problem(s)%s", problems.count, list);
+    else if (problems.count > 0)
+        check_warn(checks, "Config", config_fix, "%s, with %zu warning(s)%s", problems.file,
+            problems.count, list);
+    else
+        check_pass(checks, "Config", "%s", problems.file);
+    free(list);
+    conf_problems_free(&problems);
+    return conf;
+}
+
+/* Runs in a child process, because the workspace may hang.  All later checks need the workspace. */
+static bool
+look_there(void *context)
+{
+    const struct conf *conf = context;
+    struct stat found;
+
+    return disk->statat(AT_FDCWD, conf->workspace, &found) == 0;
+}
+
+static bool
+look_for_workspace(struct conf *conf, struct checks *checks)
+{
+    struct child child = { .patience_ms = WORKSPACE_MS };
+
+    child_start(&child, look_there, conf);
+    children_hear(&child, 1, checks_hear, checks);
+    if (child.end == CHILD_LEFT)
+        check_fail(checks, "Workspace", fix_of(CAUSE_TIMEOUT),
+            "%s does not answer: it was given up after %d s", conf->workspace, WORKSPACE_MS / 1000);
+    return child.end != CHILD_LEFT;
+}
+
+static void
+look_at_all(const struct conf *conf, struct checks *checks)
+{
+    struct patient *patient = memory_new(sizeof *patient);
+
+    patient->conf = conf;
+    patient->checks = checks;
+    patient->lock = -1;
+    patient->directory = memory_print("%s/.knarr", conf->workspace);
+    patient->sights = child_share((BACKUPS_MAX + 1) * sizeof *patient->sights);
+    look_at_system(patient);
+    look_at_workspace(patient);
+    look_at_journal(patient);
+    look_at_catalog(patient);
+    look_at_endpoints(patient);
+    look_at_places(patient);
+    look_at_disk(patient);
+    release_workspace(patient);
+    free(patient->known);
+    free(patient->directory);
+    free(patient);
+}
+
+/* Without the root key, encrypted places cannot be checked. */
+static bool
+look_at_key(struct conf *conf, struct checks *checks)
+{
+    struct report report;
+
+    if (keyring_fetch(conf, &report) != DONE) {
+        check_fail(checks, "Root key",
+            "see that Vault runs and is unsealed, and that the token may read the secret and "
+            "decrypt",
+            "%s", report.text);
+        return false;
+    }
+    if (conf->keys && conf->key_provider == KEY_VAULT)
+        check_pass(checks, "Root key", "Vault at %s has it", conf->vault.address);
+    return true;
+}
+
+bool
+doctor(const char *config, bool is_json)
+{
+    struct checks checks;
+    struct conf *conf;
+
+    checks_begin(&checks, is_json);
+    conf = look_at_config(config, &checks);
+    if (conf && look_at_key(conf, &checks) && look_for_workspace(conf, &checks))
+        look_at_all(conf, &checks);
+    conf_free(&conf);
+    return checks_end(&checks);
+}

@@ -1,0 +1,283 @@
+/*
+ * Checks one backend with real requests.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "actors/worker/remote.h"
+#include "backends/waited.h"
+#include "base/disk.h"
+#include "base/memory.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { LEAST_PERCENT = 5, LEAST_FILES = 10000 };
+
+/* The backend under test. */
+struct subject {
+    struct patient *patient;
+    size_t number;
+    struct sight *sight;
+    const struct conf_backend *conf;
+    const struct backend_kind *kind;
+    struct backend_args args;
+    struct backend *backend; /* open, or NULL */
+    char label[CHECK_LABEL_BYTES];
+    bool is_new; /* the directory was created for the check */
+};
+
+static const char *
+label_of(const struct subject *self, const char *part, char into[CHECK_LABEL_BYTES])
+{
+    snprintf(into, CHECK_LABEL_BYTES, "%.140s %s", self->label, part);
+    return into;
+}
+
+static void
+look_at_space(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+    struct checks *checks = self->patient->checks;
+    struct report report;
+    struct space space;
+    double free_gb;
+
+    label_of(self, "space", label);
+    self->sight->space = (struct space){ UINT64_MAX, UINT64_MAX, UINT64_MAX };
+    if (self->kind->space(self->backend, &space, &report) != DONE) {
+        check_warn(checks, label, fix_of(report.cause), "%s", report.text);
+        return;
+    }
+    self->sight->space = space;
+    free_gb = (double) space.free_bytes / 1e9;
+    if (space.free_bytes == UINT64_MAX)
+        check_pass(checks, label, "nobody can tell how much");
+    else if (space.free_bytes / LEAST_PERCENT < space.total_bytes / 100)
+        check_warn(checks, label, fix_of(CAUSE_NO_SPACE), "%.1f GB free, less than %d %%", free_gb,
+            LEAST_PERCENT);
+    else if (space.free_files < LEAST_FILES)
+        check_warn(checks, label,
+            "remove files there, or make the file system anew with more "
+            "inodes (mkfs.ext4 -N)",
+            "%.1f GB free, but only %" PRIu64 " inodes", free_gb, space.free_files);
+    else
+        check_pass(checks, label, "%.1f GB free", free_gb);
+}
+
+static void
+look_at_access(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+    struct checks *checks = self->patient->checks;
+    int directory = disk->openat(AT_FDCWD, self->conf->place, O_RDONLY | O_DIRECTORY, 0);
+    struct stat found;
+    char *fix = NULL;
+
+    if (directory < 0 || disk->stat(directory, &found) != 0)
+        return; /* the probe has reported the error */
+    disk->close(directory);
+    label_of(self, "access", label);
+    if (found.st_mode & S_IWOTH) {
+        fix = memory_print("chmod o-w '%s'", self->conf->place);
+        check_warn(checks, label, fix, "%s has mode %04o: everybody can change it",
+            self->conf->place, (unsigned) found.st_mode & 07777);
+    } else if (found.st_uid != geteuid()) {
+        fix = memory_print(
+            "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u '%s'",
+            (unsigned) found.st_uid, (unsigned) geteuid(), self->conf->place);
+        check_warn(checks, label, fix, "%s belongs to user %u, and this is user %u",
+            self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
+    } else {
+        check_pass(checks, label, "mode %04o, owned by user %u", (unsigned) found.st_mode & 07777,
+            (unsigned) found.st_uid);
+    }
+    free(fix);
+}
+
+/* A name may have several rows.  Prefer a row that is not retired, else the newest row. */
+static const struct catalog_backup *
+find_known(const struct patient *self, const char *name)
+{
+    const struct catalog_backup *best = NULL;
+
+    for (size_t i = 0; i < self->known_count; i++) {
+        const struct catalog_backup *row = &self->known[i];
+
+        if (strcmp(row->name, name) == 0 && (!best || best->retired || !row->retired))
+            best = row;
+    }
+    return best;
+}
+
+/* Judges the place like the backup's store. */
+static enum verdict
+judge(const struct subject *self, struct report *report)
+{
+    const struct conf *conf = self->patient->conf;
+    struct known_places *places = memory_new(sizeof *places);
+    struct backend_args primary;
+    enum verdict verdict;
+
+    backend_args_of(conf, &conf->primary, &primary);
+    if (place_read_marker(place_kind(conf->primary.kind), &primary, &places->primary, report) !=
+        DONE) {
+        free(places);
+        return IS_OURS; /* the primary's own checks report the error */
+    }
+    places->count = (unsigned) conf->backup_count;
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct catalog_backup *known = find_known(self->patient, conf->backups[b].name);
+
+        snprintf(places->backups[b].name, MARKER_NAME_BYTES, "%s", conf->backups[b].name);
+        if (known)
+            memcpy(places->backups[b].id, known->place_id, PLACE_ID_BYTES);
+    }
+    verdict = judge_backup(places, (unsigned) self->number - 1, self->conf->place,
+        &self->sight->place, false, report);
+    free(places);
+    return verdict;
+}
+
+static void
+look_at_identity(struct subject *self)
+{
+    struct patient *patient = self->patient;
+    const struct conf_backend *conf = self->conf;
+    char label[CHECK_LABEL_BYTES];
+    struct report report;
+    enum verdict verdict = IS_OURS;
+
+    label_of(self, "identity", label);
+    if (conf != &patient->conf->primary && patient->has_catalog)
+        verdict = judge(self, &report);
+    if (verdict == IS_AWAY || verdict == IS_AHEAD)
+        check_fail(patient->checks, label,
+            "mend the path if it is wrong; else do as the sentence says", "%s", report.text);
+    else if (self->sight->place.marker.id[0])
+        check_pass(patient->checks, label, "marked as %s", self->sight->place.marker.id);
+    else
+        check_pass(patient->checks, label, "not marked yet, and %s",
+            self->sight->place.is_empty ? "empty"
+                                        : "there are files in it, which are not replicated");
+}
+
+static void
+look_at_shape(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+    struct report report;
+
+    label_of(self, "shape", label);
+    if (place_check_shape(&self->sight->place, &self->args, &report) != DONE)
+        check_fail(self->patient->checks, label, "do as the sentence says, or use another place",
+            "%s", report.text);
+    else
+        check_pass(self->patient->checks, label, "%s, as configured",
+            self->conf->is_sealed ? "encrypted" : "plain");
+}
+
+static bool
+is_directory_of_ours(const struct subject *self)
+{
+    return strcmp(self->kind->name, "local") == 0;
+}
+
+static const char *
+fix_there(const struct subject *self, enum cause cause)
+{
+    return self->conf->bucket ? fix_at_store(cause) : fix_of(cause);
+}
+
+static void
+look_further(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+    struct report report;
+
+    look_at_space(self);
+    if (is_directory_of_ours(self) && !self->is_new)
+        look_at_access(self);
+    if (!(self->kind->traits & KEEPS_OVER_RESTART))
+        return;
+    if (place_look(self->kind, &self->args, &self->sight->place, &report) == DONE) {
+        look_at_identity(self);
+        look_at_shape(self);
+    } else {
+        check_fail(self->patient->checks, label_of(self, "identity", label),
+            fix_there(self, report.cause), "%s", report.text);
+    }
+    count_bytes(self->patient, self->number, self->kind, self->backend);
+    label_of(self, "leftovers", label);
+    if (is_directory_of_ours(self) && !self->is_new && !self->patient->is_running)
+        look_for_leftovers(self->patient, self->conf, label);
+}
+
+static void
+look_at_store(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+
+    look_at_service(self->patient, &self->args, label_of(self, "service", label));
+    look_at_speed(self->patient, self->kind, self->backend, label_of(self, "speed", label));
+    look_for_uploads(self->patient, &self->args, label_of(self, "uploads", label));
+}
+
+static enum outcome
+open_and_probe(struct subject *self, struct report *report)
+{
+    enum outcome outcome = self->kind->open(&self->backend, &self->args, report);
+
+    return outcome == DONE ? probe_backend(self->kind, self->backend, report) : outcome;
+}
+
+static void
+look_at_one(struct subject *self)
+{
+    struct checks *checks = self->patient->checks;
+    struct scaffold *scaffold = &self->sight->scaffold;
+    char label[CHECK_LABEL_BYTES];
+    enum outcome outcome = DONE;
+    struct report report;
+
+    look_at_mount(self->patient, &self->conf->location, label_of(self, "mount", label));
+    self->kind = waited_kind(backend_kind_of(self->patient->conf, self->conf));
+    backend_args_of(self->patient->conf, self->conf, &self->args);
+    self->args.is_trial = true;
+    if (is_directory_of_ours(self))
+        outcome = scaffold_build(scaffold, self->conf->place, &report);
+    self->is_new = scaffold->missing[0] != '\0';
+    if (outcome == DONE)
+        outcome = open_and_probe(self, &report);
+    if (outcome == DONE)
+        check_pass(checks, self->label,
+            "%s at %s: a probe was written, read, overwritten, "
+            "renamed, listed and deleted%s",
+            self->kind->name, self->conf->place,
+            self->is_new ? ", in a directory that the first start makes" : "");
+    else
+        check_fail(checks, self->label, fix_there(self, report.cause), "%s", report.text);
+    if (outcome == DONE && strcmp(self->kind->name, "s3") == 0)
+        look_at_store(self);
+    if (self->backend)
+        look_further(self);
+    self->kind->close(&self->backend);
+}
+
+void
+look_at_backend(struct patient *patient, size_t number)
+{
+    const struct conf *conf = patient->conf;
+    struct subject subject = {
+        .patient = patient,
+        .number = number,
+        .conf = number == 0 ? &conf->primary : &conf->backups[number - 1],
+        .sight = &patient->sights[number],
+    };
+
+    label_place(conf, number, subject.label);
+    look_at_one(&subject);
+    subject.sight->is_seen = true;
+}

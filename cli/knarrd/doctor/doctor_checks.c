@@ -1,0 +1,184 @@
+/*
+ * Results, as text or as JSON.  A child sends every result to its parent, as one line.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "base/memory.h"
+
+#include <jansson.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+static const char *const status_names[] = { "PASS", "WARN", "FAIL" };
+
+enum { LABEL_WIDTH = 22 }; /* fits most labels */
+
+/* ---- one result ------------------------------------------------------------------- */
+
+/* Indents all lines but the first. */
+static void
+print_lines(const char *text)
+{
+    for (; *text; text++) {
+        putchar(*text);
+        if (*text == '\n')
+            fputs("      ", stdout);
+    }
+    putchar('\n');
+}
+
+static void
+print_check(const char *label, const char *status, const char *detail, const char *fix)
+{
+    printf("  %s: %*s%s  ", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "", status);
+    print_lines(detail);
+    if (fix)
+        printf("      Fix: %s\n", fix);
+    fflush(stdout);
+}
+
+/* A name may contain any bytes, but JSON is UTF-8. */
+static json_t *
+text_of(const char *text)
+{
+    json_t *value = json_string(text);
+    char *plain;
+
+    if (value)
+        return value;
+    plain = memory_copy(text, strlen(text));
+    for (char *at = plain; *at; at++)
+        if (*at & 0x80)
+            *at = '?';
+    value = json_string(plain);
+    free(plain);
+    return value;
+}
+
+static void
+take_check(struct checks *self, json_t *check)
+{
+    const char *label, *status, *detail;
+
+    if (json_unpack(check, "{s:s, s:s, s:s}", "label", &label, "status", &status, "detail",
+            &detail) != 0)
+        return; /* the child ended in the middle of a line */
+    self->failed += strcmp(status, status_names[CHECK_FAIL]) == 0;
+    self->warnings += strcmp(status, status_names[CHECK_WARN]) == 0;
+    if (self->list)
+        json_array_append(self->list, check);
+    else
+        print_check(label, status, detail, json_string_value(json_object_get(check, "fix")));
+}
+
+void
+checks_hear(void *checks, const char *line)
+{
+    json_t *check = json_loads(line, 0, NULL);
+
+    if (check)
+        take_check(checks, check);
+    json_decref(check);
+}
+
+static void
+add(struct checks *self, const char *label, enum check_status status, const char *fix,
+    const char *format, va_list arguments)
+{
+    json_t *check = json_object();
+    char *detail;
+
+    if (vasprintf(&detail, format, arguments) < 0)
+        memory_exhausted();
+    json_object_set_new(check, "label", text_of(label));
+    json_object_set_new(check, "status", json_string(status_names[status]));
+    json_object_set_new(check, "detail", text_of(detail));
+    json_object_set_new(check, "fix", fix && *fix ? text_of(fix) : json_null());
+    if (self->is_child) {
+        json_dumpf(check, stdout, JSON_COMPACT);
+        putchar('\n');
+    } else {
+        take_check(self, check);
+    }
+    json_decref(check);
+    free(detail);
+}
+
+void
+check_pass(struct checks *self, const char *label, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    add(self, label, CHECK_PASS, NULL, format, arguments);
+    va_end(arguments);
+}
+
+void
+check_warn(struct checks *self, const char *label, const char *fix, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    add(self, label, CHECK_WARN, fix, format, arguments);
+    va_end(arguments);
+}
+
+void
+check_fail(struct checks *self, const char *label, const char *fix, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    add(self, label, CHECK_FAIL, fix, format, arguments);
+    va_end(arguments);
+}
+
+/* ---- all results ------------------------------------------------------------------- */
+
+void
+checks_begin(struct checks *self, bool wants_json)
+{
+    *self = (struct checks){ .list = wants_json ? json_array() : NULL };
+    if (!wants_json)
+        puts("\nOpenViking Doctor\n");
+}
+
+bool
+checks_end(struct checks *self)
+{
+    if (self->list) {
+        json_t *all = json_pack("{s:o, s:I, s:I}", "checks", self->list, "failed",
+            (json_int_t) self->failed, "warnings", (json_int_t) self->warnings);
+
+        json_dumpf(all, stdout, JSON_INDENT(1));
+        putchar('\n');
+        json_decref(all);
+    } else if (self->failed > 0) {
+        printf("\n%zu check(s) failed. See above for fix suggestions.\n", self->failed);
+    } else if (self->warnings > 0) {
+        printf("\n%zu warning(s). Review the suggestions above.\n", self->warnings);
+    } else {
+        puts("\nAll checks passed.");
+    }
+    return self->failed == 0;
+}
+
+const char *
+fix_of(enum cause cause)
+{
+    switch (cause) {
+    case CAUSE_PERMISSION_DENIED:
+        return "say the command above; without one, look at the rights there (chown, chmod) and "
+               "whether the file system is read-only";
+    case CAUSE_NO_SPACE:
+    case CAUSE_TOO_LARGE: return "free some space there, or move the place to a larger disk";
+    case CAUSE_NOT_A_DIRECTORY:
+    case CAUSE_NOT_FOUND: return "mend the path in the configuration, or mount the disk it is on";
+    case CAUSE_NETWORK:
+    case CAUSE_TIMEOUT: return "see that the other side is up and can be reached";
+    case CAUSE_BUSY: return "try again; something else is changing this place";
+    default: return "look at the disk and at the kernel's log (dmesg)";
+    }
+}

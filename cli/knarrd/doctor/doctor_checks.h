@@ -1,0 +1,124 @@
+#ifndef CLI_KNARRD_DOCTOR_DOCTOR_CHECKS_H
+#define CLI_KNARRD_DOCTOR_DOCTOR_CHECKS_H
+
+/*
+ * doctor_checks - the checks of doctor, and their results.
+ *
+ * Every check ends with check_pass, check_warn or check_fail.  Warnings and failures include a
+ * solution.
+ */
+
+#include "actors/catalog/catalog.h"
+#include "base/outcome.h"
+#include "cli/knarrd/places/identity.h"
+#include "conf/conf.h"
+
+#include <jansson.h>
+
+enum { CHECK_LABEL_BYTES = 160, DISK_NAME_BYTES = 64 };
+
+enum check_status { CHECK_PASS, CHECK_WARN, CHECK_FAIL };
+
+struct checks {
+    json_t *list;  /* for JSON; NULL: print every result at once */
+    bool is_child; /* send the results to the parent */
+    size_t failed, warnings;
+};
+
+void checks_begin(struct checks *, bool wants_json);
+bool checks_end(struct checks *);                 /* true if no check failed */
+void checks_hear(void *checks, const char *line); /* a result from a child */
+
+void check_pass(struct checks *, const char *label, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void check_warn(struct checks *, const char *label, const char *fix, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+void check_fail(struct checks *, const char *label, const char *fix, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* The solution for a failure at a place, as far as the cause is known. */
+const char *fix_of(enum cause);
+
+/* The installation under test, as far as known. */
+struct patient {
+    const struct conf *conf;
+    struct checks *checks;
+    char *directory; /* {workspace}/.knarr */
+    int lock;        /* held while doctor reads the server's files; or -1 */
+    bool is_running; /* a server runs: do not touch its files */
+    bool has_catalog;
+    struct catalog_backup *known; /* the backups in the catalog */
+    size_t known_count;
+    struct sight *sights; /* the primary's, then the backups' */
+};
+
+/*
+ * scaffold - missing directories, created for a check.  All are removed at the end, because several
+ * places may be below them.  `missing` is the first created directory, or "".
+ */
+struct scaffold {
+    char missing[PATH_BYTES_MAX];
+};
+
+enum outcome scaffold_build(struct scaffold *, const char *place, struct report *);
+void scaffold_remove(const struct scaffold *, const char *place);
+
+/* Results about one place, for the comparison of places.  Children write them to shared memory. */
+struct sight {
+    bool is_seen; /* the other members are set */
+    struct scaffold scaffold;
+    struct place place;
+    struct space space;
+    uint64_t own_bytes;                 /* size of the files; UINT64_MAX: incomplete count */
+    uint64_t wanted_bytes[BACKUPS_MAX]; /* the primary's: the least size of each backup */
+};
+
+/* doctor_workspace.c: look_at_workspace takes the lock, and release_workspace releases it. */
+void look_at_system(struct patient *);
+void look_at_workspace(struct patient *);
+void look_at_journal(struct patient *);
+void look_at_catalog(struct patient *);
+void look_at_disk(struct patient *);
+void release_workspace(struct patient *);
+
+/* doctor_backend.c: checks one backend; 0 is the primary. */
+void look_at_backend(struct patient *, size_t number);
+
+/* doctor_places.c: checks all places in parallel, then compares the places. */
+void look_at_places(struct patient *);
+void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
+
+/* doctor_keys.c: the keys of clients and workers. */
+void look_at_keys(struct patient *);
+
+/* doctor_endpoint.c */
+void look_at_endpoints(struct patient *);
+
+/* doctor_mount.c: warns if a disk is not mounted. */
+void look_at_mount(struct patient *, const struct location *, const char *label);
+/* "sda", or "0:45" for a place without a disk. */
+void disk_of(const struct location *, char name[DISK_NAME_BYTES]);
+
+/* doctor_size.c: counts the bytes below a place, within a time limit. */
+void count_bytes(struct patient *, size_t number, const struct backend_kind *, struct backend *);
+
+/* doctor_leftovers.c: files that a crash left at a place of kind "local". */
+void look_for_leftovers(struct patient *, const struct conf_backend *, const char *label);
+
+/* doctor_store.c: only for object stores. */
+const char *fix_at_store(enum cause);
+void look_at_service(struct patient *, const struct backend_args *, const char *label);
+void look_at_speed(struct patient *, const struct backend_kind *, struct backend *,
+    const char *label);
+void look_for_uploads(struct patient *, const struct backend_args *, const char *label);
+/* True if a file that is written through one address appears at the other address. */
+bool are_one_store(const struct patient *, const struct conf_backend *,
+    const struct conf_backend *);
+
+/*
+ * doctor_probe.c: writes, reads, overwrites, renames, lists and deletes a file below
+ * /.knarr-doctor, and flushes.  The report names the failed step.
+ */
+enum outcome probe_backend(const struct backend_kind *, struct backend *, struct report *);
+
+#endif

@@ -1,0 +1,183 @@
+/*
+ * Finds disks that are not mounted, and places on the same disk.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "base/names/path.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* ---- missing mounts --------------------------------------------------------------------- */
+
+static bool
+is_mount_point(const struct mounts *mounts, const char *path)
+{
+    const struct mount *mount = mounts_find(mounts, path);
+
+    return mount && strcmp(mount->point, path) == 0;
+}
+
+/* A mount point of /etc/fstab at or above the place, without a mount. */
+static char *
+find_in_fstab(const struct mounts *mounts, const char *place)
+{
+    FILE *table = setmntent("/etc/fstab", "re");
+    struct mntent *entry;
+    char *found = NULL;
+
+    while (table && !found && (entry = getmntent(table)))
+        if (entry->mnt_dir[0] == '/' && path_overlaps(view_of(place), view_of(entry->mnt_dir)) &&
+            !path_is_under(view_of(entry->mnt_dir), view_of(place)) &&
+            !is_mount_point(mounts, entry->mnt_dir))
+            found = memory_copy(entry->mnt_dir, strlen(entry->mnt_dir));
+    if (table)
+        endmntent(table);
+    return found;
+}
+
+/* A missing directory counts as empty: a desktop creates the directory when it mounts the disk. */
+static bool
+is_empty(const char *path)
+{
+    const int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    void *stream = NULL;
+    unsigned char type;
+    const char *name;
+    bool is_so;
+
+    if (directory < 0)
+        return errno == ENOENT;
+    is_so = disk->list(directory, &stream, &name, &type) == 0;
+    disk->list_end(&stream);
+    disk->close(directory);
+    return is_so;
+}
+
+/* An empty directory below these is probably a mount point. */
+static const struct {
+    const char *path;
+    unsigned depth; /* levels down to the disk; some systems have a directory for each user */
+} roots[] = { { "/mnt", 1 }, { "/media", 2 }, { "/run/media", 2 } };
+
+static char *
+find_empty_below(const char *root, unsigned depth, const char *place)
+{
+    size_t end = strlen(root);
+    char *found = NULL;
+
+    for (; !found && depth > 0 && place[end]; depth--) {
+        end += 1 + strcspn(place + end + 1, "/");
+        found = memory_copy(place, end);
+        if (!is_empty(found)) {
+            free(found);
+            found = NULL;
+        }
+    }
+    return found;
+}
+
+static char *
+find_empty(const struct mounts *mounts, const char *place)
+{
+    const struct mount *mount = mounts_find(mounts, place);
+
+    for (size_t i = 0; i < sizeof roots / sizeof *roots; i++) {
+        const struct view root = view_of(roots[i].path);
+
+        if (path_is_under(view_of(place), root) &&
+            !(mount && path_is_under(view_of(mount->point), root)))
+            return find_empty_below(roots[i].path, roots[i].depth, place);
+    }
+    return NULL;
+}
+
+void
+look_at_mount(struct patient *patient, const struct location *location, const char *label)
+{
+    struct mounts mounts;
+    char *listed, *empty = NULL;
+
+    if (!location->name)
+        return;
+    mounts_read(&mounts);
+    listed = find_in_fstab(&mounts, location->name);
+    if (!listed)
+        empty = find_empty(&mounts, location->name);
+    if (listed)
+        check_warn(patient->checks, label, "mount it, or correct the path",
+            "%s is in /etc/fstab, and nothing is mounted there", listed);
+    else if (empty)
+        check_warn(patient->checks, label, "mount the disk, if there is to be one",
+            "nothing is mounted at %s", empty);
+    free(listed);
+    free(empty);
+    mounts_free(&mounts);
+}
+
+/* ---- which disk ---------------------------------------------------------------------------- */
+
+/* In the kernel's tree of devices, the disk is the directory above its partition. */
+static bool
+is_partition(const char *device)
+{
+    char *file = memory_print("/sys/dev/block/%s/partition", device);
+    const bool is_so = access(file, F_OK) == 0;
+
+    free(file);
+    return is_so;
+}
+
+/* Encrypted devices and LVM volumes: the first device below. */
+static bool
+find_below(char device[DISK_NAME_BYTES])
+{
+    char *path = memory_print("/sys/dev/block/%s/slaves", device), *file = NULL;
+    DIR *slaves = opendir(path);
+    struct dirent *entry = NULL;
+    FILE *number = NULL;
+    bool is_found;
+
+    while (slaves && (entry = readdir(slaves)) && entry->d_name[0] == '.')
+        ;
+    if (entry) {
+        file = memory_print("%s/%s/dev", path, entry->d_name);
+        number = fopen(file, "re");
+    }
+    is_found = number && fscanf(number, "%63s", device) == 1;
+    if (number)
+        fclose(number);
+    if (slaves)
+        closedir(slaves);
+    free(file);
+    free(path);
+    return is_found;
+}
+
+void
+disk_of(const struct location *location, char name[DISK_NAME_BYTES])
+{
+    char target[PATH_BYTES_MAX], *link;
+    ssize_t length;
+
+    snprintf(name, DISK_NAME_BYTES, "%.*s", (int) strcspn(location->mounted + 1, "/"),
+        location->mounted + 1);
+    for (unsigned depth = 0; depth < 8 && find_below(name); depth++)
+        ;
+    link = memory_print("/sys/dev/block/%s", name);
+    length = readlink(link, target, sizeof target - 1);
+    free(link);
+    if (length <= 0)
+        return; /* no disk, for example tmpfs: keep the device number */
+    target[length] = '\0';
+    if (is_partition(name))
+        *strrchr(target, '/') = '\0';
+    snprintf(name, DISK_NAME_BYTES, "%.60s", strrchr(target, '/') + 1);
+}

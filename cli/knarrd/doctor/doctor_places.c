@@ -1,0 +1,258 @@
+/*
+ * Checks all places at the same time, each in a child process.  Then compares the places.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "actors/worker/remote.h"
+#include "base/memory.h"
+#include "cli/knarrd/ask.h"
+#include "cli/knarrd/places/child.h"
+#include "cli/knarrd/places/workers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    PLACE_MS = 10000,
+    WORKERS_MS = 25000, /* workers need time to connect */
+};
+
+/* The work of one child: one place, or the places of all workers. */
+struct part {
+    struct patient *patient;
+    size_t number;
+};
+
+void
+label_place(const struct conf *conf, size_t number, char label[CHECK_LABEL_BYTES])
+{
+    snprintf(label, CHECK_LABEL_BYTES, number == 0 ? "Primary" : "Backup %s",
+        number == 0 ? "" : conf->backups[number - 1].name);
+}
+
+static bool
+is_remote(const struct conf *conf, size_t number)
+{
+    return number > 0 && place_kind(conf->backups[number - 1].kind) == &remote_kind;
+}
+
+/* ---- in a child ------------------------------------------------------------------------- */
+
+static bool
+look_at_part(void *context)
+{
+    struct part *part = context;
+
+    part->patient->checks->is_child = true;
+    look_at_backend(part->patient, part->number);
+    return true;
+}
+
+static bool
+look_at_workers(void *context)
+{
+    struct part *part = context;
+    struct patient *patient = part->patient;
+    struct workers workers = { NULL, NULL };
+    struct report report;
+
+    patient->checks->is_child = true;
+    if (workers_visit(&workers, patient->conf, false, &report) != DONE)
+        check_fail(patient->checks, "Workers", fix_of(report.cause), "%s", report.text);
+    for (size_t i = 1; workers.hub && i <= patient->conf->backup_count; i++)
+        if (is_remote(patient->conf, i))
+            look_at_backend(patient, i);
+    workers_leave(&workers);
+    return true;
+}
+
+/* ---- in the parent ---------------------------------------------------------------------- */
+
+static void
+judge_end(struct patient *self, const struct child *child)
+{
+    const struct part *part = child->about;
+    char label[CHECK_LABEL_BYTES];
+
+    label_place(self->conf, part->number, label);
+    if (child->end == CHILD_LEFT)
+        check_fail(self->checks, label, fix_of(CAUSE_TIMEOUT),
+            "%s does not answer: it was given up after %d s",
+            part->number == 0 ? self->conf->primary.place
+                              : self->conf->backups[part->number - 1].place,
+            child->patience_ms / 1000);
+    else if (child->end == CHILD_CRASHED)
+        check_fail(self->checks, label, "please report this", "the look at it crashed");
+}
+
+static void
+look_side_by_side(struct patient *self)
+{
+    struct child children[BACKUPS_MAX + 1];
+    struct part parts[BACKUPS_MAX + 1];
+    bool has_workers = false;
+    size_t count = 0;
+
+    for (size_t i = 0; i <= self->conf->backup_count; i++) {
+        const bool is_worker = is_remote(self->conf, i);
+
+        if ((self->is_running && i > 0) || (is_worker && has_workers))
+            continue; /* the server reports its backups; one child checks all workers */
+        has_workers = has_workers || is_worker;
+        parts[count] = (struct part){ self, i };
+        children[count] = (struct child){ .about = &parts[count],
+            .patience_ms = is_worker ? WORKERS_MS : PLACE_MS };
+        child_start(&children[count], is_worker ? look_at_workers : look_at_part, &parts[count]);
+        count++;
+    }
+    children_hear(children, count, checks_hear, self->checks);
+    for (size_t i = 0; i < count; i++)
+        judge_end(self, &children[i]);
+}
+
+/* ---- the server's report ------------------------------------------------------------------ */
+
+static void
+tell_status(struct patient *self, const json_t *status, size_t number)
+{
+    const json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
+    const char *trouble = ask_trouble(backup), *state = "";
+    char label[CHECK_LABEL_BYTES];
+    json_int_t pending = 0;
+
+    label_place(self->conf, number, label);
+    json_unpack((json_t *) (uintptr_t) backup, "{s:s, s:I}", "state", &state, "pending", &pending);
+    if (!backup)
+        check_warn(self->checks, label, "knarr reload", "the server that runs does not have it");
+    else if (trouble)
+        check_fail(self->checks, label,
+            "do as the sentence says, or mend the place; the server "
+            "looks there again by itself",
+            "the server says: %s", trouble);
+    else
+        check_pass(self->checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT,
+            state, pending);
+}
+
+static void
+ask_server(struct patient *self)
+{
+    json_t *status = ask_status(self->conf);
+
+    for (size_t i = 1; status && i <= self->conf->backup_count; i++)
+        tell_status(self, status, i);
+    if (!status)
+        check_fail(self->checks, "Server",
+            "wait for the end of another command, or see the server's log",
+            "the process that uses the workspace does not answer, so no backup is looked at");
+    json_decref(status);
+}
+
+/* ---- two places --------------------------------------------------------------------------- */
+
+static bool
+are_one_place(const struct patient *self, size_t a, size_t b)
+{
+    const char *id = self->sights[a].place.marker.id;
+
+    return *id && strcmp(id, self->sights[b].place.marker.id) == 0;
+}
+
+/* Two buckets are compared with a test file. */
+static bool
+are_places_apart(struct patient *self)
+{
+    const struct conf *conf = self->conf;
+    bool is_apart = true;
+
+    for (size_t b = 1; b <= conf->backup_count; b++)
+        for (size_t a = 0; a < b; a++) {
+            const struct conf_backend *one = a == 0 ? &conf->primary : &conf->backups[a - 1];
+            const struct conf_backend *other = &conf->backups[b - 1];
+
+            if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
+                continue;
+            is_apart = false;
+            check_fail(self->checks, "Places",
+                "give each its own place; if one was copied from the other on purpose, remove the "
+                "file .knarr-place from the copy",
+                "'%s' and '%s' are one and the same place", one->name, other->name);
+        }
+    return is_apart;
+}
+
+/* Runs in a child process.  Skips places without a complete check, because they may hang. */
+static bool
+finish_places(void *context)
+{
+    struct patient *self = context;
+
+    self->checks->is_child = true;
+    if (!self->is_running && are_places_apart(self))
+        check_pass(self->checks, "Places", "each backend has its own");
+    for (size_t i = 0; i <= self->conf->backup_count; i++)
+        if (self->sights[i].is_seen)
+            scaffold_remove(&self->sights[i].scaffold,
+                i == 0 ? self->conf->primary.place : self->conf->backups[i - 1].place);
+    return true;
+}
+
+static void
+compare_disks(struct patient *self, size_t number)
+{
+    const struct conf_backend *primary = &self->conf->primary;
+    const struct conf_backend *backup = &self->conf->backups[number - 1];
+    char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES], ours[DISK_NAME_BYTES],
+        its[DISK_NAME_BYTES];
+
+    if (!primary->location.mounted || !backup->location.mounted)
+        return;
+    label_place(self->conf, number, name);
+    snprintf(label, sizeof label, "%.140s disk", name);
+    disk_of(&primary->location, ours);
+    disk_of(&backup->location, its);
+    if (strcmp(ours, its) == 0)
+        check_warn(self->checks, label, "choose a place on another disk, or a bucket",
+            "%s is on the disk of the primary (%s): who loses the disk loses both", backup->place,
+            its);
+}
+
+/* New files replace the backup's old files, so the space of the old files counts as free. */
+static void
+compare_sizes(struct patient *self, size_t number)
+{
+    const struct sight *sight = &self->sights[number];
+    const uint64_t wanted = self->sights[0].wanted_bytes[number - 1];
+    char label[CHECK_LABEL_BYTES], name[CHECK_LABEL_BYTES];
+    uint64_t room = sight->space.total_bytes;
+
+    if (!sight->is_seen || sight->space.free_bytes == UINT64_MAX)
+        return;
+    if (sight->own_bytes != UINT64_MAX)
+        room = sight->space.free_bytes + sight->own_bytes;
+    if (wanted <= room)
+        return;
+    label_place(self->conf, number, name);
+    snprintf(label, sizeof label, "%.140s room", name);
+    check_warn(self->checks, label, "choose a larger disk, or exclude files (\"excludes\")",
+        "it is to have %.3f GB of the primary's files, and there is room for %.3f GB",
+        (double) wanted / 1e9, (double) room / 1e9);
+}
+
+void
+look_at_places(struct patient *self)
+{
+    struct child last = { .patience_ms = PLACE_MS };
+
+    if (self->is_running)
+        ask_server(self);
+    look_side_by_side(self);
+    for (size_t i = 1; i <= self->conf->backup_count; i++) {
+        compare_disks(self, i);
+        if (!self->is_running)
+            compare_sizes(self, i);
+    }
+    child_start(&last, finish_places, self);
+    children_hear(&last, 1, checks_hear, self->checks);
+}

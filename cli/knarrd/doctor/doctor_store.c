@@ -1,0 +1,164 @@
+/*
+ * Checks only for object stores: features, speed, and unfinished uploads.
+ */
+
+#include "cli/knarrd/doctor/doctor_checks.h"
+
+#include "backends/s3/s3.h"
+#include "backends/waited.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+
+#define PROBE "/.knarr-doctor-speed"
+#define TWIN "/.knarr-doctor-twin"
+
+enum { SIZE = 4 << 20, MB = 1000000 };
+
+const char *
+fix_at_store(enum cause cause)
+{
+    switch (cause) {
+    case CAUSE_PERMISSION_DENIED:
+        return "correct the keys, or give them that right; docs/OPERATIONS.md has all they need";
+    case CAUSE_CONFIG: return "correct that setting";
+    case CAUSE_NO_SPACE: return "remove something there, or let the bucket have more";
+    case CAUSE_NETWORK:
+    case CAUSE_TIMEOUT:
+    case CAUSE_BUSY: return fix_of(cause);
+    default: return "ask whoever runs the service, with this sentence";
+    }
+}
+
+static uint64_t
+rate(uint64_t began_ns)
+{
+    const uint64_t took_us = (clock_ns() - began_ns) / 1000 + 1;
+
+    return SIZE / took_us; /* bytes per microsecond, which is MB per second */
+}
+
+void
+look_at_speed(struct patient *patient, const struct backend_kind *kind, struct backend *backend,
+    const char *label)
+{
+    char *bytes = memory_new(SIZE);
+    const struct change put = { .kind = PUT, .path = PROBE, .seq = 1, .size = SIZE, .mode = 0600 };
+    const struct change removal = { .kind = REMOVE, .path = PROBE, .seq = 2 };
+    struct reading reading = { .path = PROBE, .into = bytes, .length = SIZE };
+    struct report report;
+    struct entry entry;
+    uint64_t began_ns = clock_ns(), request_us, up = 0, down = 0;
+    enum outcome outcome;
+
+    backend_look(kind, backend, PROBE, &entry, &report); /* opens the connection */
+    request_us = (clock_ns() - began_ns) / 2000;         /* a missing file costs two requests */
+    began_ns = clock_ns();
+    outcome = backend_do(kind, backend, &put, bytes, &report);
+    up = rate(began_ns);
+    began_ns = clock_ns();
+    if (outcome == DONE)
+        outcome = backend_read(kind, backend, &reading, &report);
+    down = rate(began_ns);
+    if (outcome == DONE)
+        outcome = backend_do(kind, backend, &removal, NULL, &report);
+    if (outcome == DONE)
+        check_pass(patient->checks, label,
+            "%" PRIu64 ".%" PRIu64 " ms for a request, %" PRIu64 " MB/s up, %" PRIu64
+            " MB/s down, with one at a time",
+            request_us / 1000, request_us / 100 % 10, up, down);
+    else
+        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+    free(bytes);
+}
+
+/* Services allow 15 minutes, but a smaller difference already means a wrong clock. */
+enum { SKEW_WARN_S = 60 };
+
+static void
+judge(struct patient *patient, const struct s3_traits *traits, const char *label)
+{
+    if (!traits->checks_content)
+        check_warn(patient->checks, label, "use https, or a service that checks what it gets",
+            "it takes what came damaged on the way");
+    else if (traits->skew_s > SKEW_WARN_S || traits->skew_s < -SKEW_WARN_S)
+        check_warn(patient->checks, label, "set this machine's clock, best with NTP",
+            "its clock is %" PRId64 " s ahead of ours", traits->skew_s);
+    else
+        check_pass(patient->checks, label,
+            "uploads in parts, checksums%s; its clock is %" PRId64 " s ahead of ours",
+            traits->has_conditions
+                ? ", conditional writes"
+                : "; no conditional writes, so what may come late is looked at again",
+            traits->skew_s);
+}
+
+void
+look_at_service(struct patient *patient, const struct backend_args *args, const char *label)
+{
+    struct s3_traits traits;
+    struct report report;
+
+    if (s3_examine(args, &traits, &report) == DONE)
+        judge(patient, &traits, label);
+    else
+        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+}
+
+void
+look_for_uploads(struct patient *patient, const struct backend_args *args, const char *label)
+{
+    struct s3_uploads uploads;
+    struct report report;
+
+    if (s3_count_uploads(args, &uploads, &report) == DONE)
+        check_pass(patient->checks, label,
+            "%zu unfinished, and %zu that others began, or a crash; those older than a day are "
+            "ended",
+            uploads.noted, uploads.unnoted);
+    else
+        check_warn(patient->checks, label,
+            "let the keys list multipart uploads, or the parts of some may stay there, and cost",
+            "%s", report.text);
+}
+
+/* ---- one bucket behind two addresses ----------------------------------------------------- */
+
+static struct backend *
+open_store(const struct patient *patient, const struct conf_backend *conf)
+{
+    struct backend_args args;
+    struct backend *backend = NULL;
+    struct report report;
+
+    backend_args_of(patient->conf, conf, &args);
+    waited_kind(backend_kind_of(patient->conf, conf))->open(&backend, &args, &report);
+    return backend;
+}
+
+bool
+are_one_store(const struct patient *patient, const struct conf_backend *one,
+    const struct conf_backend *other)
+{
+    const struct change put = { .kind = PUT, .path = TWIN, .seq = 1, .mode = 0600 };
+    const struct change removal = { .kind = REMOVE, .path = TWIN, .seq = 2 };
+    const struct backend_kind *kind;
+    struct backend *here, *there;
+    struct report report;
+    struct entry entry;
+    bool is_one;
+
+    if (!one->bucket || !other->bucket || strcmp(one->bucket->name, other->bucket->name) != 0 ||
+        strcmp(one->bucket->prefix, other->bucket->prefix) != 0)
+        return false;
+    kind = waited_kind(backend_kind_of(patient->conf, one));
+    here = open_store(patient, one);
+    there = open_store(patient, other);
+    is_one = backend_do(kind, here, &put, "", &report) == DONE &&
+        backend_look(kind, there, TWIN, &entry, &report) == DONE;
+    backend_do(kind, here, &removal, NULL, &report);
+    kind->close(&here);
+    kind->close(&there);
+    return is_one;
+}

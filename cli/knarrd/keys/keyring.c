@@ -1,0 +1,124 @@
+#include "cli/knarrd/keys/keyring.h"
+
+#include "actors/worker/remote.h"
+#include "backends/waited.h"
+#include "base/log.h"
+#include "cli/knarrd/keys/keeper.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/places/patience.h"
+
+#include <stdio.h>
+
+static enum outcome
+find_shape(const struct backend_kind *kind, const struct backend_args *args, struct place *place,
+    struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome = kind->open(&backend, args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = place_find_shape(kind, backend, args, place, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* Encrypted files need the key that encrypted them.  A new key would only hide the loss. */
+static enum outcome
+check_unsealed(const struct conf *conf, const struct conf_backend *backend, struct report *report)
+{
+    const struct backend_kind *kind = waited_kind(place_kind(backend->kind));
+    struct backend_args args;
+    struct place place;
+    enum outcome outcome;
+    char *name;
+
+    backend_args_of(conf, backend, &args);
+    args.is_reader = true;
+    outcome = patient_look(kind, &args, NULL, PRIMARY_PATIENCE_MS, &place, report);
+    if (outcome == DONE && place.shape != SHAPE_SEALED && !place.is_empty)
+        outcome = find_shape(kind, &args, &place, report);
+    if (outcome != DONE || place.shape == SHAPE_UNKNOWN || place.shape == SHAPE_PLAIN)
+        return outcome;
+    name = keeper_of(conf)->name(conf);
+    outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s is missing, and what is stored at %.200s is encrypted: bring back the key that it was "
+        "encrypted with",
+        name, backend->place);
+    free(name);
+    return outcome;
+}
+
+enum outcome
+keyring_init(const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = keeper_of(conf)->make(conf, report);
+    char *name = keeper_of(conf)->name(conf);
+
+    if (outcome == DONE)
+        printf("There is a root key in %s. Keep a copy of it where you keep no data: without it, "
+               "nothing that is encrypted can be read again.\n",
+            name);
+    free(name);
+    return outcome;
+}
+
+enum outcome
+keyring_rotate(const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = keeper_of(conf)->rotate(conf, report);
+    char *name = keeper_of(conf)->name(conf);
+
+    if (outcome == DONE)
+        printf(
+            "There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
+            "Restart the server, and say `knarr plan --apply --wait`: then no file needs the old "
+            "one any more, as `knarr key audit` tells.\n",
+            name);
+    free(name);
+    return outcome;
+}
+
+static enum outcome
+read_keys(struct conf *conf, struct report *report)
+{
+    enum outcome outcome = keeper_of(conf)->read(conf, &conf->keys, report);
+
+    if (outcome == DONE)
+        conf->key_id = keys_id(conf->keys, 0);
+    return outcome;
+}
+
+enum outcome
+keyring_fetch(struct conf *conf, struct report *report)
+{
+    enum outcome outcome;
+
+    if (conf->keys || conf->key_provider != KEY_VAULT ||
+        !(conf->encrypts || (conf->allows_plain && conf->vault.address && conf->vault.token)))
+        return DONE;
+    outcome = read_keys(conf, report);
+    return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+enum outcome
+keyring_open(struct conf *conf, struct report *report)
+{
+    enum outcome outcome;
+    char *name;
+
+    if (!conf->encrypts || conf->keys)
+        return DONE;
+    outcome = check_unsealed(conf, &conf->primary, report);
+    if (outcome == DONE)
+        outcome = keeper_of(conf)->make(conf, report);
+    if (outcome == DONE)
+        outcome = read_keys(conf, report);
+    if (outcome != DONE)
+        return outcome;
+    name = keeper_of(conf)->name(conf);
+    LOG(WARN, "key_made", "in=%s advice=%s", log_quote(name),
+        log_quote("keep a copy where you keep no data: without it nothing can be read again"));
+    free(name);
+    return DONE;
+}

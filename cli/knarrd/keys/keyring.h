@@ -1,0 +1,25 @@
+#ifndef CLI_KNARRD_KEYS_KEYRING_H
+#define CLI_KNARRD_KEYS_KEYRING_H
+
+/*
+ * keyring - the configured root key.  A missing key is created at the first need, but never if
+ * files are already encrypted.
+ */
+
+#include "conf/conf.h"
+
+/*
+ * Fetches the keys from Vault; key files are read with the configuration.  DONE also if no key
+ * exists yet, or if none is necessary.
+ */
+enum outcome keyring_fetch(struct conf *, struct report *);
+/* Also creates a missing key.  Afterwards, a configuration with encryption has its keys. */
+enum outcome keyring_open(struct conf *, struct report *);
+/* `knarrd key init`.  ALREADY_EXISTS: there is a key. */
+enum outcome keyring_init(const struct conf *, struct report *);
+/* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */
+enum outcome keyring_rotate(const struct conf *, struct report *);
+/* `knarrd key audit`: counts the files of each place by root key. */
+enum outcome keyring_audit(const struct conf *, bool wants_json, struct report *);
+
+#endif

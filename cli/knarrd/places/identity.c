@@ -1,0 +1,313 @@
+#include "cli/knarrd/places/identity.h"
+
+#include "actors/openviking/redirectmap.h"
+#include "actors/worker/remote.h"
+#include "backends/sealed/sealed.h"
+#include "backends/waited.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "cli/knarrd/places/patience.h"
+#include "cli/knarrd/places/primary.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+const struct backend_kind *
+backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
+{
+    const struct backend_kind *kind = place_kind(backend->kind);
+
+    return conf->keys ? sealed_kind(kind) : kind;
+}
+
+static struct sealed_args
+sealed_args_of(const struct conf *conf, const struct conf_backend *backend)
+{
+    return (struct sealed_args){
+        .kind = place_kind(backend->kind),
+        .keys = conf->keys,
+        .is_plain = !backend->is_sealed,
+        .allows_other = conf->allows_plain,
+        .segments_from = conf->seals_whole ? UINT64_MAX : conf->segments_from,
+    };
+}
+
+void
+backend_args_of(const struct conf *conf, const struct conf_backend *backend,
+    struct backend_args *args)
+{
+    *args = (struct backend_args){
+        .name = backend->name,
+        .place = backend->place,
+        .max_bytes = backend->max_bytes,
+        .bucket = backend->bucket,
+        .is_careless = conf->durability == DURABILITY_PROCESS,
+        .is_primary = backend == &conf->primary,
+        .keeps_flushed = backend != &conf->primary, /* the journal has the primary's new data */
+        .sealed = sealed_args_of(conf, backend),
+    };
+}
+
+enum outcome
+places_know(const struct conf *conf, const char *directory, struct known_places *places,
+    struct report *report)
+{
+    struct catalog *catalog;
+    enum outcome outcome = catalog_open(&catalog, directory, report);
+
+    if (outcome == DONE)
+        primary_drop_unused_life(catalog, &places->primary);
+    places->count = (unsigned) conf->backup_count;
+    for (unsigned b = 0; b < places->count && outcome == DONE; b++) {
+        struct known_place *place = &places->backups[b];
+        struct catalog_backup row = { .place_id = "" };
+
+        catalog_backup_find(catalog, conf->backups[b].name, &row);
+        snprintf(place->name, sizeof place->name, "%s", conf->backups[b].name);
+        memcpy(place->id, row.place_id, sizeof place->id);
+        place->may_be_marked = primary_has_older_backup(catalog, place->name);
+    }
+    catalog_close(&catalog);
+    return outcome;
+}
+
+static const struct conf_backend *
+find_backup(const struct conf *conf, const char *name, struct report *report)
+{
+    for (size_t i = 0; i < conf->backup_count; i++)
+        if (strcmp(conf->backups[i].name, name) == 0)
+            return &conf->backups[i];
+    report_set(report, REFUSED, CAUSE_NOT_FOUND, "the configuration has no backup '%s'", name);
+    return NULL;
+}
+
+enum outcome
+identity_rename(const struct conf *conf, const char *directory, const char *from, const char *to,
+    struct report *report)
+{
+    struct catalog *catalog;
+    struct catalog_backup row, other;
+    enum outcome outcome = REFUSED;
+
+    if (find_backup(conf, to, report))
+        outcome = catalog_open(&catalog, directory, report);
+    if (outcome != DONE)
+        return outcome;
+    if (!catalog_backup_find(catalog, from, &row))
+        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "no backup was ever called '%s' here", from);
+    else if (catalog_backup_find(catalog, to, &other))
+        outcome =
+            report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "there is a backup '%s' already", to);
+    if (outcome == DONE) {
+        snprintf(row.name, sizeof row.name, "%s", to);
+        redirectmaps_are_old(catalog);
+        outcome = catalog_backup_update(catalog, &row, report);
+    }
+    catalog_close(&catalog);
+    return outcome;
+}
+
+/* Redirected files that only one backup has. */
+struct sole {
+    uint32_t id, *others;
+    size_t other_count;
+    uint64_t count, last;
+    char path[200]; /* an example */
+};
+
+static void
+take_other(void *context, const struct catalog_backup *row)
+{
+    struct sole *sole = context;
+
+    if (row->retired || row->id == sole->id)
+        return;
+    sole->others = memory_resize(sole->others, (sole->other_count + 1) * sizeof *sole->others);
+    sole->others[sole->other_count++] = row->id;
+}
+
+static void
+count_sole(void *context, const struct catalog_away *away)
+{
+    struct sole *sole = context;
+    bool is_kept = false;
+
+    sole->last = away->kept;
+    for (size_t i = 0; i < sole->other_count; i++)
+        is_kept |= catalog_is_keeper(away->keepers, sole->others[i]);
+    if (!away->is_away || is_kept || !catalog_is_keeper(away->keepers, sole->id))
+        return;
+    if (sole->count++ == 0)
+        snprintf(sole->path, sizeof sole->path, "%s", away->path);
+}
+
+static enum outcome
+check_sole(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+{
+    struct sole sole = { .id = row->id };
+
+    catalog_backups(catalog, take_other, &sole);
+    while (catalog_aways(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
+        ;
+    free(sole.others);
+    if (sole.count == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "redirected files are where '%s' was, and nowhere else: %" PRIu64
+        ", such as %s. Bring that "
+        "place back, or give them up with --force",
+        row->name, sole.count, log_quote(sole.path));
+}
+
+static enum outcome
+retire(struct catalog *catalog, struct catalog_backup *row, struct report *report)
+{
+    char retired[sizeof row->name];
+
+    snprintf(retired, sizeof retired, "%.100s retired as %u", row->name, row->id);
+    catalog_lag_delete_all(catalog, row->id);
+    memcpy(row->name, retired, sizeof row->name);
+    row->retired = true;
+    row->place_id[0] = '\0';
+    return catalog_backup_update(catalog, row, report);
+}
+
+static enum outcome
+look(const struct conf *conf, const struct conf_backend *backend, const struct marker *wanted,
+    struct place *place, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, backend, &args);
+    return patient_look(place_kind(backend->kind), &args, wanted,
+        wanted ? SCAN_PATIENCE_MS : PATIENCE_MS, place, report);
+}
+
+/* Refuses the place of another backup, and of the primary. */
+static enum outcome
+check_free(const struct known_places *places, const struct conf_backend *backend,
+    const struct marker *found, struct report *report)
+{
+    const bool is_ours =
+        found->workspace[0] && strcmp(found->workspace, places->primary.workspace) == 0;
+    const char *owner = NULL;
+
+    if (found->id[0] && strcmp(found->id, places->primary.id) == 0)
+        owner = "primary";
+    for (unsigned b = 0; b < places->count && found->id[0]; b++)
+        if (strcmp(places->backups[b].name, backend->name) != 0 &&
+            (strcmp(places->backups[b].id, found->id) == 0 ||
+                (is_ours && strcmp(places->backups[b].name, found->name) == 0)))
+            owner = places->backups[b].name;
+    if (!owner)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is the place of '%s'", backend->place,
+        owner);
+}
+
+static bool
+has_place(const struct known_places *places, const char *name, const char *id)
+{
+    for (unsigned b = 0; b < places->count && id[0]; b++)
+        if (strcmp(places->backups[b].name, name) == 0)
+            return strcmp(places->backups[b].id, id) == 0;
+    return false;
+}
+
+/* True if this run of the server has marked the place for the backup. */
+static bool
+is_in_use(const struct acceptance *self, const struct marker *primary, const struct marker *found)
+{
+    const struct life *ours = marker_last_life(primary), *last = marker_last_life(found);
+
+    return self->is_served && ours && last && ours->id == last->id &&
+        strcmp(found->name, self->name) == 0;
+}
+
+/* A known place keeps its id, so the catalog's data about the place stay valid. */
+enum outcome
+acceptance_mark(struct acceptance *self, const struct conf *conf, const struct known_places *places,
+    struct report *report)
+{
+    const struct conf_backend *backend = find_backup(conf, self->name, report);
+    struct marker wanted = places->primary;
+    struct place place;
+    enum outcome outcome = backend ? look(conf, backend, NULL, &place, report) : REFUSED;
+
+    if (outcome == DONE)
+        outcome = check_free(places, backend, &place.marker, report);
+    if (outcome != DONE)
+        return outcome;
+    if (is_in_use(self, &places->primary, &place.marker)) { /* the store has the lock there */
+        memcpy(self->place_id, place.marker.id, sizeof self->place_id);
+        return DONE;
+    }
+    memcpy(wanted.name, self->name, sizeof wanted.name);
+    if (has_place(places, self->name, place.marker.id))
+        memcpy(wanted.id, place.marker.id, sizeof wanted.id);
+    else
+        outcome = marker_make_id(wanted.id, report);
+    if (outcome == DONE)
+        outcome = look(conf, backend, &wanted, &place, report);
+    memcpy(self->place_id, wanted.id, sizeof self->place_id);
+    return outcome;
+}
+
+/*
+ * The backup is marked as retired.  The next journal finds it in the configuration, uses it again,
+ * and compares all files.
+ */
+static enum outcome
+note(const struct acceptance *self, struct catalog *catalog, struct report *report)
+{
+    struct catalog_backup row = { 0 }, accepted = { .retired = true };
+    const bool is_known = catalog_backup_find(catalog, self->name, &row);
+    enum outcome outcome = DONE;
+
+    if (is_known && strcmp(row.place_id, self->place_id) == 0) {
+        row.retired = true;
+        return catalog_backup_update(catalog, &row, report);
+    }
+    if (is_known && !self->is_forced)
+        outcome = check_sole(catalog, &row, report);
+    if (outcome == DONE && is_known)
+        outcome = retire(catalog, &row, report);
+    memcpy(accepted.name, self->name, sizeof accepted.name);
+    memcpy(accepted.place_id, self->place_id, sizeof accepted.place_id);
+    return outcome == DONE ? catalog_backup_add(catalog, &accepted, report) : outcome;
+}
+
+enum outcome
+acceptance_note(const struct acceptance *self, const char *directory, struct report *report)
+{
+    struct catalog *catalog;
+    enum outcome outcome = catalog_open(&catalog, directory, report);
+
+    if (outcome == DONE)
+        outcome = note(self, catalog, report);
+    catalog_close(&catalog);
+    return outcome;
+}
+
+enum outcome
+identity_accept(const struct conf *conf, const char *directory, const char *name, bool is_forced,
+    struct report *report)
+{
+    struct known_places *places = memory_new(sizeof *places);
+    struct acceptance acceptance = { .is_forced = is_forced };
+    struct place primary;
+    enum outcome outcome = look(conf, &conf->primary, NULL, &primary, report);
+
+    snprintf(acceptance.name, sizeof acceptance.name, "%s", name);
+    places->primary = primary.marker;
+    if (outcome == DONE)
+        outcome = places_know(conf, directory, places, report);
+    if (outcome == DONE)
+        outcome = acceptance_mark(&acceptance, conf, places, report);
+    if (outcome == DONE)
+        outcome = acceptance_note(&acceptance, directory, report);
+    free(places);
+    return outcome;
+}

@@ -1,0 +1,29 @@
+#ifndef CLI_KNARRD_PLACES_WORKSPACE_H
+#define CLI_KNARRD_PLACES_WORKSPACE_H
+
+/*
+ * workspace - the directory {workspace}/.knarr, used by one process at a time.
+ *
+ *     lock       a flock by the server, or by a command that changes the catalog;
+ *                contains the pid
+ *     journal/   catalog.db   knarr.sock
+ */
+
+#include "conf/conf.h"
+
+struct workspace {
+    char *directory; /* {workspace}/.knarr */
+    int lock;
+    int primary;  /* the primary's directory, locked against other workspaces; or -1 */
+    bool is_new;  /* workspace_close() removes the new directory */
+    uint64_t run; /* different for every call of workspace_open() */
+};
+
+/* Creates missing directories.  REFUSED: another process uses the workspace. */
+enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
+void workspace_close(struct workspace *);
+/* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */
+enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
+    struct report *);
+
+#endif

@@ -1,0 +1,310 @@
+#include "cli/knarrd/restore/restore_internal.h"
+
+#include "actors/worker/remote.h"
+#include "backends/waited.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/uri.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarrd/keys/keeper.h"
+#include "cli/knarrd/places/identity.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+bool
+restore_adds_only(const struct restore *self)
+{
+    return self->options->is_missing || self->options->is_newer;
+}
+
+/* ---- copying ----------------------------------------------------------------------------- */
+
+enum outcome
+restore_open(const struct conf *conf, const struct conf_backend *backend,
+    const struct backend_kind *kind, struct copier_side *side, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, backend, &args);
+    args.is_reader = backend != &conf->primary;
+    side->kind = kind;
+    return kind->open(&side->backend, &args, report);
+}
+
+void
+restore_close(struct copier_side *side)
+{
+    if (side->backend)
+        side->kind->close(&side->backend);
+}
+
+enum outcome
+restore_open_source(const struct conf *conf, const struct conf_backend *backup,
+    struct copier *copier, struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_of(conf, backup);
+    enum outcome outcome = restore_settle(conf, backup, report);
+
+    if (outcome == DONE)
+        outcome = restore_open(conf, backup, kind, &copier->source, report);
+    return outcome == DONE ? restore_open(conf, backup, waited_kind(kind), &copier->listed, report)
+                           : outcome;
+}
+
+static bool
+is_wanted(void *context, const char *path, const struct entry *entry)
+{
+    const struct restore *self = context;
+
+    return !restore_is_redirected(self, self->backup, path, entry) &&
+        !restore_is_removed(self, path);
+}
+
+static void
+has_copied(void *context, uint64_t bytes, bool is_end)
+{
+    struct restore *self = context;
+
+    if (is_end)
+        progress_add_file(&self->progress);
+    else
+        progress_add(&self->progress, bytes);
+}
+
+static void
+has_skipped(void *context, const char *path)
+{
+    const struct restore *self = context;
+
+    text_print(stdout, path);
+    printf(" is no account, and is left out. To copy it, too: knarr restore %s --missing --force\n",
+        self->backup->name);
+}
+
+static enum outcome
+check_room(const struct restore *self, uint64_t bytes, struct report *report)
+{
+    const struct copier_side *target = &self->copier.target;
+    char needed[TEXT_SIZE_BYTES], left[TEXT_SIZE_BYTES];
+    struct report untold;
+    struct space space;
+
+    if (!target->kind->space || target->kind->space(target->backend, &space, &untold) != DONE ||
+        bytes <= space.free_bytes)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NO_SPACE,
+        "the files of '%s' have %s, and there is room for %s at %.200s", self->backup->name,
+        text_size(bytes, needed), text_size(space.free_bytes, left), self->conf->primary.place);
+}
+
+/* An interruption loses no data, because every file appears complete. */
+static void
+on_interrupt(int number)
+{
+    static const char text[] = "\nInterrupted: the same command goes on from here.\n";
+
+    if (write(STDERR_FILENO, text, sizeof text - 1) < 0)
+        _exit(1);
+    _exit(128 + number);
+}
+
+/* Opens the places and counts the files. */
+static enum outcome
+prepare(struct restore *self, bool is_begun, struct report *report)
+{
+    const struct conf *conf = self->conf;
+    uint64_t files = 0, bytes = 0;
+    enum outcome outcome = restore_open_source(conf, self->backup, &self->copier, report);
+
+    if (outcome == DONE)
+        outcome = restore_open(conf, &conf->primary, backend_kind_of(conf, &conf->primary),
+            &self->copier.target, report);
+    if (outcome == DONE)
+        outcome = copier_count(&self->copier, &files, &bytes, report);
+    if (outcome == DONE && !is_begun && !restore_adds_only(self))
+        outcome = check_room(self, bytes, report);
+    progress_begin_files(&self->progress, files, bytes);
+    return outcome;
+}
+
+/* No server starts between restore_begin() and restore_end(). */
+static enum outcome
+copy_whole(struct restore *self, struct report *report)
+{
+    enum outcome outcome = restore_set_aside(self, report);
+
+    if (outcome == DONE)
+        outcome = restore_begin(self, report);
+    if (outcome == DONE)
+        outcome = restore_mark(self, &self->conf->primary, report);
+    if (outcome == DONE)
+        restore_from_others(self, false);
+    if (outcome == DONE)
+        outcome = copier_run(&self->copier, report);
+    progress_end(&self->progress);
+    if (outcome == DONE)
+        restore_from_others(self, true);
+    if (outcome == DONE)
+        outcome = restore_redirects(self, report);
+    if (outcome == DONE)
+        outcome = restore_expect(self, report);
+    return outcome == DONE ? restore_end(self, report) : outcome;
+}
+
+static enum outcome
+copy_more(struct restore *self, struct report *report)
+{
+    enum outcome outcome = copier_run(&self->copier, report);
+
+    progress_end(&self->progress);
+    if (outcome == DONE && self->options->is_newer && !self->options->uri &&
+        self->copier.failed == 0) /* otherwise the backup still has newer files */
+        outcome = restore_catch_up(self, report);
+    return outcome == DONE ? restore_expect(self, report) : outcome;
+}
+
+static void
+print_end(const struct restore *self, uint64_t began_ms)
+{
+    const struct copier *copier = &self->copier;
+    char files[TEXT_SIZE_BYTES], size[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+
+    printf("restored %s file%s, %s, from '%s' in %s\n", text_count(copier->files, files),
+        copier->files == 1 ? "" : "s", text_size(copier->bytes, size), self->backup->name,
+        text_duration(clock_ms() - began_ms, time));
+    fflush(stdout);
+}
+
+/* Another backup may have a good copy of a file that cannot be read. */
+static enum outcome
+tell_failed(const struct restore *self, struct report *report)
+{
+    const struct copier *copier = &self->copier;
+
+    if (copier->failed == 0)
+        return DONE;
+    return report_set(report, REFUSED, copier->first.cause,
+        "%" PRIu64 " file%s of '%s' could not be copied; the first: %s", copier->failed,
+        copier->failed == 1 ? "" : "s", self->backup->name, copier->first.text);
+}
+
+static enum outcome
+fill_primary(struct restore *self, struct report *report)
+{
+    const uint64_t began_ms = clock_ms();
+    bool is_begun;
+    enum outcome outcome = restore_check_primary(self, &is_begun, report);
+
+    if (outcome == DONE)
+        outcome = restore_open_catalog(self, report);
+    if (outcome == DONE)
+        outcome = prepare(self, is_begun, report);
+    signal(SIGINT, on_interrupt);
+    signal(SIGTERM, on_interrupt);
+    if (outcome == DONE)
+        outcome = (restore_adds_only(self) ? copy_more : copy_whole)(self, report);
+    if (outcome == DONE)
+        print_end(self, began_ms);
+    return outcome == DONE ? tell_failed(self, report) : outcome;
+}
+
+/* ---- the command ------------------------------------------------------------------------- */
+
+static enum outcome
+check_key(const struct conf *conf, struct report *report)
+{
+    char *name;
+
+    if (!conf->encrypts || conf->keys)
+        return DONE;
+    name = keeper_of(conf)->name(conf);
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s is missing, and the backup is encrypted with it: bring back your copy of the key",
+        name);
+    free(name);
+    return REFUSED;
+}
+
+enum outcome
+restore_open_workspace(struct restore *self, struct report *report)
+{
+    const enum outcome outcome = workspace_open(&self->workspace, self->conf, report);
+
+    if (outcome == DONE || report->cause != CAUSE_CONFLICT)
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "a server runs on %.200s: stop the server first", self->conf->workspace);
+}
+
+static enum outcome
+run(struct restore *self, struct report *report)
+{
+    enum outcome outcome = restore_find_backup(self, report);
+
+    if (outcome == DONE)
+        outcome = check_key(self->conf, report);
+    if (outcome == DONE)
+        outcome = restore_become_owner(self, true, report);
+    if (outcome == DONE)
+        outcome = restore_open_workspace(self, report);
+    if (outcome == DONE)
+        outcome = workers_visit(&self->workers, self->conf, false, report);
+    if (outcome == DONE)
+        outcome = restore_check_backup(self, report);
+    if (outcome == DONE)
+        outcome = (self->options->is_in_place ? restore_in_place : fill_primary)(self, report);
+    return outcome;
+}
+
+static void
+advise_root(const struct restore *self, struct report *report)
+{
+    const size_t used = strlen(report->text);
+
+    if (report->cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
+        snprintf(report->text + used, sizeof report->text - used, ". As root: knarr restore %s",
+            self->options->name);
+}
+
+void
+restore_leave(struct restore *self)
+{
+    restore_close(&self->copier.source);
+    restore_close(&self->copier.listed);
+    restore_close(&self->copier.target);
+    workers_leave(&self->workers);
+    catalog_close(&self->catalog);
+    workspace_close(&self->workspace);
+}
+
+enum outcome
+restore(struct conf *conf, const struct restore_options *options, struct report *report)
+{
+    struct restore self = { .conf = conf,
+        .options = options,
+        .workspace = { .lock = -1, .primary = -1 } };
+    char path[PATH_BYTES_MAX + 1] = "/";
+    enum outcome outcome = DONE;
+
+    if (options->uri)
+        outcome = uri_to_path(view_of(options->uri), view_of(conf->default_account),
+            view_of(conf->default_user), path, report);
+    self.copier = (struct copier){ .start = path,
+        .takes_newer = options->is_newer,
+        .is_whole = !options->is_missing && !options->is_newer,
+        .takes_foreign = options->is_forced,
+        .has_skipped = has_skipped,
+        .is_wanted = is_wanted,
+        .has_copied = has_copied,
+        .context = &self };
+    if (outcome == DONE)
+        outcome = run(&self, report);
+    if (outcome != DONE)
+        advise_root(&self, report);
+    restore_leave(&self);
+    return outcome;
+}

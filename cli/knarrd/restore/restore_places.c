@@ -1,0 +1,243 @@
+/*
+ * Checks the two places of a restore: the backup must have files, and the primary must have room
+ * for them.
+ */
+
+#include "cli/knarrd/restore/restore_internal.h"
+
+#include "actors/journal/journal.h"
+#include "actors/store/intake.h"
+#include "actors/worker/remote.h"
+#include "backends/waited.h"
+#include "base/disk.h"
+#include "base/memory.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/places/patience.h"
+#include "cli/knarrd/places/primary.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { ANSWER_MS = 10000, NAMES_BYTES = 400 };
+
+/* ---- the backup -------------------------------------------------------------------------- */
+
+enum outcome
+restore_find_backup(struct restore *self, struct report *report)
+{
+    const struct conf *conf = self->conf;
+    char names[NAMES_BYTES] = "";
+    size_t used = 0;
+
+    for (size_t i = 0; i < conf->backup_count && used < sizeof names; i++) {
+        if (strcmp(conf->backups[i].name, self->options->name) == 0) {
+            self->backup = &conf->backups[i];
+            return DONE;
+        }
+        used += (size_t) snprintf(names + used, sizeof names - used, "%s'%s'", i > 0 ? ", " : "",
+            conf->backups[i].name);
+    }
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no backup '%.100s' in %.100s%s%s",
+        self->options->name, conf->file, used > 0 ? "; there is " : "", names);
+}
+
+enum outcome
+restore_look(const struct conf *conf, const struct conf_backend *backup, struct place *place,
+    struct report *report)
+{
+    struct backend_args args;
+    enum outcome outcome;
+
+    backend_args_of(conf, backup, &args);
+    outcome = patient_look(place_kind(backup->kind), &args, NULL, ANSWER_MS, place, report);
+    return outcome == DONE ? place_check_shape(place, &args, report) : outcome;
+}
+
+enum outcome
+restore_check_backup(struct restore *self, struct report *report)
+{
+    const struct conf_backend *backup = self->backup;
+    struct place place;
+    enum outcome outcome;
+
+    if (!(place_kind(backup->kind)->traits & KEEPS_OVER_RESTART))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "'%s' is in the memory of the server, and is empty now", backup->name);
+    outcome = restore_look(self->conf, backup, &place, report);
+    self->found = place.marker;
+    if (outcome != DONE || (place.marker.id[0] && !place.is_empty))
+        return outcome;
+    if (place.is_empty)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "there are no files of '%s' at %.200s. Is its disk mounted?", backup->name,
+            backup->place);
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "the files at %.200s are no backup of a workspace: " PLACE_MARKER " is missing there",
+        backup->place);
+}
+
+enum outcome
+restore_settle(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_of(conf, backup);
+    struct backend_args args;
+    struct backend *backend;
+    enum outcome outcome;
+
+    if (!kind->directory)
+        return DONE;
+    backend_args_of(conf, backup, &args);
+    outcome = kind->open(&backend, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = intake_redo(kind, backend, &args, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* ---- the primary ------------------------------------------------------------------------- */
+
+enum outcome
+restore_look_at_primary(const struct restore *self, struct place *place, struct report *report)
+{
+    const struct conf_backend *primary = &self->conf->primary;
+    struct backend_args args;
+
+    backend_args_of(self->conf, primary, &args);
+    return patient_look(place_kind(primary->kind), &args, NULL, PRIMARY_PATIENCE_MS, place, report);
+}
+
+enum outcome
+restore_check_primary(const struct restore *self, bool *is_begun, struct report *report)
+{
+    char name[NAME_BYTES_MAX + 1];
+    struct place place;
+    const enum outcome outcome = restore_look_at_primary(self, &place, report);
+
+    restore_read_unfinished(self->workspace.directory, name);
+    *is_begun = strcmp(name, self->backup->name) == 0;
+    if (outcome != DONE || place.is_empty || *is_begun || restore_adds_only(self))
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+        "there are files at %.200s. Add what is missing there: `knarr restore %s --missing`; and "
+        "what is newer on '%s': `knarr restore %s --newer`",
+        self->conf->primary.place, self->backup->name, self->backup->name, self->backup->name);
+}
+
+/* ---- the workspace, and the marker ------------------------------------------------------- */
+
+/* True if the backup took part in the last run of the server. */
+static bool
+was_there(const struct known_primary *known, const struct marker *found)
+{
+    const struct life *last = marker_last_life(found);
+
+    return !last || known->life == 0 || last->id == known->life || last->id == known->next_life;
+}
+
+/*
+ * An older backup does not fit the catalog.  Other backups then have changes that the primary
+ * lacks, and the next start must not treat these backups as older copies.
+ */
+enum outcome
+restore_open_catalog(struct restore *self, struct report *report)
+{
+    struct known_primary known;
+    enum outcome outcome = primary_know(self->conf, &self->workspace, &known, report);
+
+    if (outcome != DONE || !known.is_known)
+        return outcome;
+    self->is_outdated = !restore_adds_only(self) && !was_there(&known, &self->found);
+    if (self->is_outdated)
+        return DONE;
+    memcpy(self->id, known.id, sizeof self->id);
+    return catalog_open(&self->catalog, self->workspace.directory, report);
+}
+
+enum outcome
+restore_set_aside(struct restore *self, struct report *report)
+{
+    char name[32];
+    enum outcome outcome = DONE;
+
+    if (self->is_outdated)
+        outcome = workspace_set_aside(&self->workspace, self->conf, name, sizeof name, report);
+    if (self->is_outdated && outcome == DONE)
+        printf("'%s' lacks the last changes, so .knarr was set aside as %s\n", self->backup->name,
+            name);
+    return outcome;
+}
+
+static enum outcome
+mark(const struct restore *self, const struct conf_backend *at, const struct marker *wanted,
+    struct report *report)
+{
+    struct backend_args args;
+    struct place place;
+
+    backend_args_of(self->conf, at, &args);
+    return place_mark(place_kind(at->kind), &args, wanted, &place, report);
+}
+
+/* The primary gets the lives of the backup, so the other backups recognise the primary. */
+enum outcome
+restore_mark(const struct restore *self, const struct conf_backend *at, struct report *report)
+{
+    struct marker wanted = self->found;
+    enum outcome outcome = DONE;
+
+    memcpy(wanted.id, self->id, sizeof wanted.id);
+    wanted.name[0] = '\0';
+    if (!wanted.id[0])
+        outcome = marker_make_id(wanted.id, report);
+    return outcome == DONE ? mark(self, at, &wanted, report) : outcome;
+}
+
+/* Runs that only the backup knows come before the primary's last run. */
+static void
+add_lives(struct marker *own, const struct marker *found)
+{
+    struct life last = own->lives[own->life_count - 1];
+
+    own->life_count--;
+    for (size_t i = 0; i < found->life_count; i++)
+        if (found->lives[i].id != last.id && !marker_find_life(own, found->lives[i].id))
+            marker_add_life(own, found->lives[i]);
+    last.since = last.since > found->seq ? last.since : found->seq;
+    marker_add_life(own, last);
+}
+
+/*
+ * The primary now has the newer files of the backup, and the marker must say so.  Otherwise the
+ * next start would not use the backup.
+ */
+enum outcome
+restore_catch_up(const struct restore *self, struct report *report)
+{
+    struct marker wanted;
+    struct place place;
+    const enum outcome outcome = restore_look_at_primary(self, &place, report);
+
+    if (outcome != DONE || place.marker.life_count == 0 || self->found.life_count == 0 ||
+        strcmp(place.marker.workspace, self->found.workspace) != 0)
+        return outcome;
+    wanted = place.marker;
+    if (marker_find_life(&self->found, marker_last_life(&wanted)->id)) { /* a reset primary */
+        wanted = self->found;
+        memcpy(wanted.id, place.marker.id, sizeof wanted.id);
+        wanted.name[0] = '\0';
+    } else {
+        add_lives(&wanted, &self->found);
+    }
+    return mark(self, &self->conf->primary, &wanted, report);
+}
+
+enum outcome
+restore_expect(struct restore *self, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    if (!self->catalog)
+        outcome = catalog_open(&self->catalog, self->workspace.directory, report);
+    return outcome == DONE ? journal_expect_restored(self->catalog, report) : outcome;
+}

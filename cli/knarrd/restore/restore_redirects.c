@@ -1,0 +1,215 @@
+/*
+ * Redirected files after a restore: the content stays on backups, and the primary gets a list of
+ * the files.
+ */
+
+#include "actors/openviking/redirectmap.h"
+#include "actors/openviking/sidecar.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
+#include "backends/tiered/tiered.h"
+#include "backends/waited.h"
+#include "base/memory.h"
+#include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/restore/foreign.h"
+#include "cli/knarrd/restore/restore_internal.h"
+#include "conf/policy.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MAP_NAME ".redirect.json"
+
+enum { PAGE = 1024 };
+
+static bool
+is_target(const struct restore *self, const struct conf_backend *backup, const char *path,
+    uint64_t size)
+{
+    const struct conf_targets *targets;
+
+    return plan_redirect(self->conf, path, size, &targets) &&
+        (targets->set >> (backup - self->conf->backups) & 1);
+}
+
+bool
+restore_is_redirected(const struct restore *self, const struct conf_backend *backup,
+    const char *path, const struct entry *entry)
+{
+    struct catalog_away away;
+
+    if (entry->is_directory)
+        return false;
+    if (self->catalog)
+        return catalog_away_get(self->catalog, path, &away) && away.is_away;
+    return is_target(self, backup, path, entry->size);
+}
+
+/* ---- the directories that a known file is in ------------------------------------------------ */
+
+struct making {
+    const struct sidecar_home *primary;
+    uint64_t last;
+    enum outcome outcome;
+    struct report *report;
+};
+
+static void
+make_directory(void *context, const struct catalog_away *away)
+{
+    struct making *making = context;
+    char *directory = view_dup(path_parent(view_of(away->path)));
+    const struct sidecar map = { making->primary, directory, MAP_NAME };
+
+    making->last = away->kept;
+    if (away->is_away && making->outcome == DONE)
+        making->outcome = sidecar_make_directory(&map, making->report);
+    free(directory);
+}
+
+static enum outcome
+make_directories(struct restore *self, const struct sidecar_home *primary, struct report *report)
+{
+    struct making making = { .primary = primary, .report = report };
+
+    while (catalog_aways(self->catalog, false, making.last, PAGE, make_directory, &making) == PAGE)
+        ;
+    redirectmaps_are_old(self->catalog);
+    return making.outcome;
+}
+
+/* ---- maps, where the catalog was lost ---------------------------------------------------- */
+
+/* {"/default/resources": {"big.mp4": ["b"]}} */
+static void
+add(json_t *maps, const char *path, const char *backup)
+{
+    char *directory = view_dup(path_parent(view_of(path)));
+    const char *name = path_name(view_of(path)).at;
+    json_t *text = json_string(name); /* NULL: the name is not UTF-8 */
+    json_t *map = json_object_get(maps, directory), *targets;
+
+    if (text && !map) {
+        map = json_object();
+        json_object_set_new(maps, directory, map);
+    }
+    targets = json_object_get(map, name);
+    if (text && !targets) {
+        targets = json_array();
+        json_object_set_new(map, name, targets);
+    }
+    json_array_append_new(targets, json_string(backup));
+    json_decref(text);
+    free(directory);
+}
+
+static bool
+is_on_primary(const struct sidecar_home *primary, const char *path)
+{
+    struct report untold;
+    struct entry entry;
+
+    return backend_look(primary->kind, primary->backend, path, &entry, &untold) == DONE;
+}
+
+static enum outcome
+find_redirected(struct restore *self, const struct conf_backend *backup,
+    const struct sidecar_home *primary, json_t *maps, struct report *report)
+{
+    struct walk *walk = memory_new(sizeof *walk);
+    struct copier_side side = { NULL, NULL };
+    enum outcome outcome = restore_open(self->conf, backup,
+        waited_kind(backend_kind_of(self->conf, backup)), &side, report);
+
+    if (outcome == DONE) {
+        walk_init(walk, side.kind, side.backend, "/", view_of(""));
+        while (walk_next(walk) == WALK_ENTRY)
+            if (foreign_is(side.kind, side.backend, walk))
+                walk_prune(walk);
+            else if (!walk->entry.is_directory &&
+                is_target(self, backup, walk->path, walk->entry.size) &&
+                !is_on_primary(primary, walk->path))
+                add(maps, walk->path, backup->name);
+        outcome = walk->outcome;
+        *report = walk->report;
+        walk_fini(walk);
+    }
+    restore_close(&side);
+    free(walk);
+    return outcome;
+}
+
+static enum outcome
+write_maps(json_t *maps, const struct sidecar_home *primary, struct report *report)
+{
+    enum outcome outcome = DONE;
+    const char *directory;
+    json_t *map;
+
+    json_object_foreach(maps, directory, map)
+    {
+        const struct sidecar file = { primary, directory, MAP_NAME };
+        char *text = redirectmap_print(json_incref(map));
+
+        if (outcome == DONE)
+            outcome = sidecar_make_directory(&file, report);
+        if (outcome == DONE)
+            outcome = sidecar_put(&file, view_of(text), report);
+        free(text);
+    }
+    return outcome;
+}
+
+struct targets {
+    const struct conf *conf;
+    uint64_t set;
+};
+
+static void
+add_targets(void *context, const struct policy *rule)
+{
+    struct targets *all = context;
+
+    all->set |= all->conf->redirect_targets[rule->index].set;
+}
+
+/* If a target does not answer, --missing can restore its files later. */
+static enum outcome
+make_maps(struct restore *self, const struct sidecar_home *primary, struct report *report)
+{
+    struct targets targets = { .conf = self->conf };
+    json_t *maps = json_object();
+    enum outcome outcome;
+
+    policies_each_rule(self->conf->redirects, add_targets, &targets);
+    for (size_t i = 0; i < self->conf->backup_count; i++) {
+        const struct conf_backend *backup = &self->conf->backups[i];
+
+        if ((targets.set >> i & 1) && find_redirected(self, backup, primary, maps, report) != DONE)
+            fprintf(stderr,
+                "knarrd: %s\nRedirected files on '%s' are not back: knarr restore %s --missing\n",
+                report->text, backup->name, backup->name);
+    }
+    outcome = write_maps(maps, primary, report);
+    json_decref(maps);
+    return outcome;
+}
+
+enum outcome
+restore_redirects(struct restore *self, struct report *report)
+{
+    const struct conf_backend *backend = &self->conf->primary;
+    struct sidecar_home primary = { .backend = NULL };
+    struct backend_args args;
+    enum outcome outcome;
+
+    if (self->catalog ? !catalog_has_aways(self->catalog) : !self->conf->redirects)
+        return DONE;
+    backend_args_of(self->conf, backend, &args);
+    args.wraps = waited_kind(backend_kind_of(self->conf, backend));
+    outcome = sidecar_open(&primary, &backend_tiered, &args, report);
+    if (outcome == DONE)
+        outcome = (self->catalog ? make_directories : make_maps)(self, &primary, report);
+    sidecar_close(&primary);
+    return outcome;
+}

@@ -1,0 +1,49 @@
+#ifndef CLI_KNARRD_SERVER_HTTP_H
+#define CLI_KNARRD_SERVER_HTTP_H
+
+/*
+ * http - starts, watches and stops the gateway.
+ *
+ *     listener ──inherited──▶ knarr-gateway ──ends──▶ the next gateway, within a second
+ *
+ * An error here never stops the server.  Without HTTP, the server serves all other clients, and the
+ * log has the reason.
+ */
+
+#include "conf/conf.h"
+
+#include <sys/types.h>
+
+struct http {
+    int listener; /* or -1 */
+    char *host;   /* address of the listener */
+    uint64_t port;
+    pid_t gateway;     /* or 0 */
+    uint64_t began_ms; /* start of the gateway, or of the last attempt to listen */
+    uint64_t again_ms; /* earliest time of the next start */
+    uint64_t delay_ms; /* delay of the next start */
+    bool is_told;      /* the log has the reason for missing HTTP */
+};
+
+void http_init(struct http *);
+
+/*
+ * Starts the gateway if necessary; for the supervisor's loop.  Returns the longest time until the
+ * next call in ms; -1: no limit.
+ */
+int http_keep(struct http *, const struct conf *);
+
+/* After a reload: starts another gateway, while the old gateway finishes its requests. */
+void http_replace(struct http *);
+
+/* Call after SIGCHLD. */
+void http_reap(struct http *);
+
+/*
+ * http_leave() asks the gateway to end.  http_stop() waits for the end, and kills the gateway after
+ * `by_ms`.
+ */
+void http_leave(struct http *);
+void http_stop(struct http *, uint64_t by_ms);
+
+#endif

@@ -1,0 +1,152 @@
+/*
+ * encryption: whether files are encrypted, and who keeps the root key.
+ */
+
+#include "base/memory.h"
+#include "conf/places.h"
+#include "conf/sections/sections.h"
+
+static const char *const provider_words[] = { "local", "vault", "volcengine_kms", NULL };
+
+static const struct key local_keys[] = {
+    { ROW_TEXT("key_file", conf, key_file, "~/.openviking/master.key"), .needs_restart = true },
+};
+static const struct object local = OBJECT("encryption.local", local_keys);
+
+static void
+read_local(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    read_object(self, json, spot, &local, target);
+}
+
+/* The table would show the token in messages about changes. */
+static void
+read_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    struct conf_vault *into = target;
+
+    if (!json_is_string(json))
+        complain(self, spot, "the value is not a text");
+    else
+        into->token = memory_print("%s", json_string_value(json));
+}
+
+static const struct key vault_keys[] = {
+    { ROW_TEXT("address", conf_vault, address, NULL) },
+    { ROW_READ("token", read_token) },
+    { ROW_TEXT("mount_point", conf_vault, mount_point, "transit") },
+    { ROW_TEXT("root_key_name", conf_vault, root_key_name, "openviking-root-key") },
+    { ROW_TEXT("kv_mount_point", conf_vault, kv_mount_point, "secret") },
+    { ROW_NUMBER("kv_version", conf_vault, kv_version, 1, 1, 2, NULL) },
+    { ROW_TEXT("encrypted_root_key_key", conf_vault, encrypted_root_key_key,
+        "openviking-encrypted-root-key") },
+    { ROW_UNUSED("key_name", "root_key_name is what counts") },
+};
+static const struct object vault = OBJECT("encryption.vault", vault_keys);
+
+static void
+read_vault(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    struct conf *conf = target;
+
+    read_object(self, json, spot, &vault, &conf->vault);
+}
+
+static const struct key encryption_keys[] = {
+    { ROW_FLAG("enabled", conf, encrypts, false), .needs_restart = true },
+    { ROW_WORD("provider", conf, key_provider, provider_words), .needs_restart = true },
+    { ROW_READ("local", read_local) },
+    { ROW_READ("vault", read_vault) },
+    { ROW_SEEN("volcengine_kms", KEY_OBJECT) },
+    { ROW_SEEN("api_key_hashing", KEY_OBJECT) },
+};
+static const struct object encryption = OBJECT("encryption", encryption_keys);
+
+/* Read the key file now, to report its errors together with the errors in ov.conf. */
+static void
+read_key(struct reader *self, const struct spot *spot)
+{
+    struct conf *conf = self->conf;
+    struct report report;
+
+    if (keys_read(conf->key_file, &conf->keys, &report) == DONE)
+        conf->key_id = keys_id(conf->keys, 0);
+    else if (report.cause != CAUSE_NOT_FOUND) /* the first start creates the file */
+        complain(self, spot, "%s", report.text);
+}
+
+/*
+ * The key is also necessary after encryption was turned off with legacy_plaintext: some files may
+ * still be encrypted.
+ */
+void
+settle_key(struct reader *self)
+{
+    const struct spot spot = { NULL, "encryption", 0 }, local_spot = { &spot, "local", 0 };
+    const struct spot file_spot = { &local_spot, "key_file", 0 };
+    char *given = self->conf->key_file,
+         *absolute = *given ? places_given(self->conf->file, given) : NULL;
+    struct shown shown;
+
+    self->conf->key_file = absolute;
+    if (self->conf->key_provider != KEY_LOCAL ||
+        !(self->conf->encrypts || self->conf->allows_plain)) {
+        free(given);
+        return;
+    }
+    if (!absolute)
+        complain(self, &file_spot, "%s is no path of a file", show_text(given, &shown));
+    else
+        read_key(self, &file_spot);
+    free(given);
+}
+
+/* Check only the settings. Clients also read this file, so only the server fetches the key. */
+static void
+check_vault(struct reader *self, const struct spot *above)
+{
+    const struct spot spot = { above, "vault", 0 };
+    const struct conf_vault *given = &self->conf->vault;
+    const struct spot address = { &spot, "address", 0 }, token = { &spot, "token", 0 };
+
+    if (!given->address)
+        complain(self, &address, "missing: where is Vault? \"https://vault.example.com:8200\"");
+    else if (strncmp(given->address, "http://", 7) != 0 &&
+        strncmp(given->address, "https://", 8) != 0)
+        complain(self, &address, "begins with neither https:// nor http://");
+    if (!given->token || !*given->token)
+        complain(self, &token, "missing: Vault answers nobody without one; $VAULT_TOKEN will do");
+}
+
+void
+read_encryption(struct reader *self, json_t *json)
+{
+    const struct spot spot = { NULL, "encryption", 0 }, provider = { &spot, "provider", 0 };
+    struct conf *conf = self->conf;
+
+    set_defaults(&encryption, conf);
+    set_defaults(&local, conf);
+    set_defaults(&vault, &conf->vault);
+    if (json)
+        read_object(self, json, &spot, &encryption, conf);
+    if (conf->encrypts && conf->key_provider == KEY_VAULT)
+        check_vault(self, &spot);
+    if (conf->encrypts && conf->key_provider == KEY_VOLCENGINE)
+        complain(self, &provider,
+            "volcengine_kms is not supported yet in this version; 'local' and 'vault' are");
+}
+
+/* Detects a new key in the same file. */
+static const struct key id_keys[] = {
+    { ROW_NUMBER("key", conf, key_id, 0, 0, UINT64_MAX, NULL), .needs_restart = true },
+};
+static const struct object id = OBJECT("encryption", id_keys);
+
+void
+compare_encryption(struct conf_changes *changes, const struct conf *was, const struct conf *is)
+{
+    compare_object(changes, "encryption", &encryption, was, is);
+    compare_object(changes, "encryption.local", &local, was, is);
+    compare_object(changes, "encryption.vault", &vault, &was->vault, &is->vault);
+    compare_object(changes, "encryption", &id, was, is);
+}

@@ -1,0 +1,99 @@
+/*
+ * server: the address of the HTTP API, and who may use the API. Settings for other parts of
+ * OpenViking are checked but have no effect.
+ */
+
+#include "base/memory.h"
+#include "conf/sections/sections.h"
+
+/* The table would show the secret in messages about changes. */
+static void
+read_root_key(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf *conf = target;
+
+    if (!json_is_string(value))
+        complain(self, spot, "the value is not a text in quotes");
+    else if (json_string_length(value) == 0)
+        complain(self, spot, "the key is empty; give one, or leave the setting out");
+    else
+        conf->http.root_key = memory_print("%s", json_string_value(value));
+}
+
+static void
+read_origins(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    const size_t count = json_array_size(value);
+    struct conf *conf = target;
+
+    if (!json_is_array(value)) {
+        complain(self, spot, "a list is needed: [...]");
+        return;
+    }
+    conf->http.origins = memory_new((count + 1) * sizeof *conf->http.origins);
+    for (size_t i = 0; i < count; i++) {
+        const char *origin = json_string_value(json_array_get(value, i));
+
+        if (!origin)
+            complain(self, &(struct spot){ spot, NULL, i }, "the value is not a text in quotes");
+        conf->http.origins[i] = memory_print("%s", origin ? origin : "");
+    }
+}
+
+static const char *const auth_words[] = { "dev", "api_key", "trusted", NULL };
+
+static const struct key server_keys[] = {
+    { ROW_TEXT("host", conf, http.host, "127.0.0.1") },
+    { ROW_NUMBER("port", conf, http.port, 1933, 0, 65535, "") },
+    { ROW_SEEN("workers", KEY_NUMBER), .least = 1, .most = 65535 },
+    { ROW_SEEN("timeout_keep_alive", KEY_NUMBER), .most = 604800, .unit = "seconds" },
+    { ROW_WORD("auth_mode", conf, http.auth, auth_words), .may_be_null = true },
+    { ROW_READ("root_api_key", read_root_key), .may_be_null = true },
+    { ROW_READ("cors_origins", read_origins) },
+    { ROW_TEXT("public_base_url", conf, http.public_url, NULL), .may_be_null = true },
+    { ROW_SEEN("observability", KEY_OBJECT), .may_be_null = true },
+    { ROW_SEEN("profile_enabled", KEY_FLAG) },
+    { ROW_SEEN("temp_upload", KEY_ANY) },
+    { ROW_SEEN("upload_signed_ttl_seconds", KEY_NUMBER), .most = UINT32_MAX, .unit = "seconds" },
+    { ROW_SEEN("user_config_defaults", KEY_ANY) },
+    { ROW_SEEN("with_bot", KEY_FLAG) },
+    { ROW_SEEN("bot_api_url", KEY_TEXT), .may_be_null = true },
+};
+static const struct object server = { "server", server_keys,
+    sizeof server_keys / sizeof *server_keys, .is_open = true };
+
+static bool
+is_loopback(const char *host)
+{
+    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+        strncmp(host, "127.", 4) == 0;
+}
+
+/* For `json` NULL, all settings keep their defaults. */
+void
+read_server(struct reader *self, json_t *json, const struct spot *spot)
+{
+    struct conf_http *http = &self->conf->http;
+    const json_t *mode = json_object_get(json, "auth_mode");
+    struct shown shown;
+
+    set_defaults(&server, self->conf);
+    if (json)
+        read_object(self, json, spot, &server, self->conf);
+    if (!mode || json_is_null(mode))
+        http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
+    if (http->auth == AUTH_KEY && !http->root_key)
+        complain(self, &(struct spot){ spot, "auth_mode", 0 },
+            "'api_key' needs a key: set server.root_api_key");
+    if (http->host && !is_loopback(http->host) &&
+        (http->auth == AUTH_DEV || (http->auth == AUTH_TRUSTED && !http->root_key)))
+        complain(self, &(struct spot){ spot, "host", 0 },
+            "%s can be reached by others: set server.root_api_key, or keep to 127.0.0.1",
+            show_text(http->host, &shown));
+}
+
+void
+compare_server(struct conf_changes *changes, const struct conf *was, const struct conf *is)
+{
+    compare_object(changes, "server", &server, was, is);
+}

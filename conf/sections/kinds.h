@@ -1,0 +1,34 @@
+#ifndef CONF_SECTIONS_KINDS_H
+#define CONF_SECTIONS_KINDS_H
+
+/*
+ * kinds - the values of "backend" in a backup, and the parameters of each kind.
+ */
+
+#include "conf/sections/stores.h"
+
+struct parameters {
+    char *local_dir, *workspace; /* local: two names for the same setting; NULL if not given */
+    char *place;                 /* flaky, in test builds */
+    uint64_t max_bytes;          /* memory */
+    enum refill refill;
+    struct store_parameters s3;
+};
+
+struct kind {
+    const char *name;                /* the name in the configuration */
+    const char *kind;                /* the name of the backend; NULL: not supported yet */
+    const struct object *parameters; /* NULL: not supported yet */
+};
+
+extern const struct kind kinds[];
+extern const size_t kind_count;
+
+/* NULL after a complaint about an unknown or unsupported kind. */
+const struct kind *kind_find(struct reader *, const struct spot *, const char *name);
+
+/* Set the kind, the place and the parameters of a backup. `json` is the object of the backup. */
+void parameters_settle(struct reader *, json_t *json, const struct spot *, const struct kind *,
+    struct conf_backend *);
+
+#endif

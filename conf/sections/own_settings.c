@@ -1,0 +1,137 @@
+/*
+ * storage.agfs.knarr: settings that OpenViking does not have. conf/settings.def has the numbers.
+ * This file has the words, the endpoints and read_consistency.
+ */
+
+#include "base/memory.h"
+#include "conf/endpoint.h"
+#include "conf/places.h"
+#include "conf/sections/sections.h"
+
+#include <string.h>
+
+static const char *const durability_words[] = { "power", "process", NULL };
+static const char *const level_words[] = { "debug", "info", "warn", "error", NULL };
+static const char *const format_words[] = { "text", "json", NULL };
+static const char *const plaintext_words[] = { "refuse", "allow", NULL };
+static const char *const envelope_words[] = { "auto", "v1", NULL };
+
+/* ---- "fresh", "any", or {"max_staleness_ms": N} --------------------------------- */
+
+enum { WEEK_MS = 604800000 };
+struct consistency {
+    uint64_t max_staleness_ms;
+};
+
+static const struct key consistency_keys[] = {
+    { ROW_NUMBER("max_staleness_ms", consistency, max_staleness_ms, 0, 0, WEEK_MS, "ms") },
+};
+static const struct object consistency_object = OBJECT("read_consistency", consistency_keys);
+
+static void
+read_consistency(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct consistency consistency = { 0 };
+    struct conf *conf = target;
+    struct shown shown;
+
+    if (json_is_object(value)) {
+        read_object(self, value, spot, &consistency_object, &consistency);
+        if (!json_object_get(value, "max_staleness_ms"))
+            complain(self, &(struct spot){ spot, "max_staleness_ms", 0 }, "missing");
+        conf->read_stale_ms = consistency.max_staleness_ms;
+        return;
+    }
+    if (json_is_string(value) && strcmp(json_string_value(value), "any") == 0)
+        conf->read_stale_ms = UINT64_MAX;
+    else if (!json_is_string(value) || strcmp(json_string_value(value), "fresh") != 0)
+        complain(self, spot, "%s is none of 'fresh', 'any' and {\"max_staleness_ms\": N}",
+            show_value(value, &shown));
+}
+
+/* ---- settings ----------------------------------------------------------------------- */
+
+static const struct key own_keys[] = {
+    { ROW_TEXT("endpoint", conf, endpoint, NULL), .needs_restart = true },
+    { ROW_TEXT("curve_dir", conf, curve_dir, NULL), .needs_restart = true },
+    { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
+    { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
+    { ROW_FLAG("http", conf, http.is_on, true) },
+    { ROW_READ("read_consistency", read_consistency) },
+    { ROW_WORD("durability", conf, durability, durability_words), .needs_restart = true },
+    { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
+    { ROW_WORD("log_format", conf, log_json, format_words) },
+    { ROW_WORD("legacy_plaintext", conf, allows_plain, plaintext_words), .needs_restart = true },
+    { ROW_WORD("envelope", conf, seals_whole, envelope_words), .needs_restart = true },
+    { ROW_NUMBER("envelope_segments_from_bytes", conf, segments_from, 8 << 20, 1 << 20, 64 << 20,
+          "bytes"),
+        .needs_restart = true },
+#define SETTING(type, name, initial, least, most, unit, doc) \
+    { ROW_NUMBER(#name, conf, settings.name, initial, least, most, unit) },
+#include "conf/settings.def"
+};
+static const struct object own = OBJECT("storage.agfs.knarr", own_keys);
+
+/* Check an endpoint and its directory of keys. */
+static void
+settle_listener(struct reader *self, const struct spot *parent, const char *endpoint_key,
+    char **endpoint, char **keys, const struct endpoint_terms *terms)
+{
+    const struct spot spot = { parent, terms->keys_key, 0 };
+    char *given = *endpoint, *directory = *keys;
+    struct shown shown;
+
+    *endpoint = endpoint_settle(self, &(struct spot){ parent, endpoint_key, 0 }, given, terms);
+    free(given);
+    if (!directory)
+        return;
+    *keys = places_given(self->conf->file, directory);
+    if (!*keys)
+        complain(self, &spot, "%s: nobody of that name has a home here",
+            show_text(directory, &shown));
+    else if (*endpoint && strncmp(*endpoint, "tcp://", 6) != 0)
+        complain(self, &spot,
+            "only tcp is encrypted; set an endpoint, for instance 'tcp://*:%s', or leave this out",
+            terms->port);
+    free(directory);
+}
+
+static bool
+has_workers(const struct conf *conf)
+{
+    for (size_t i = 0; i < conf->backup_count; i++)
+        if (conf->backups[i].kind && strcmp(conf->backups[i].kind, "remote") == 0)
+            return true;
+    return false;
+}
+
+void
+read_own_settings(struct reader *self, json_t *json, const struct spot *spot)
+{
+    struct conf *conf = self->conf;
+
+    set_defaults(&own, conf);
+    if (json)
+        read_object(self, json, spot, &own, conf);
+    settle_listener(self, spot, "endpoint", &conf->endpoint, &conf->curve_dir,
+        &(struct endpoint_terms){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
+    if (conf->worker_endpoint || has_workers(conf))
+        settle_listener(self, spot, "worker_endpoint", &conf->worker_endpoint,
+            &conf->worker_curve_dir,
+            &(struct endpoint_terms){ ".knarr/workers.sock", "worker_curve_dir",
+                conf->worker_curve_dir, "1935" });
+}
+
+/* read_consistency has its own function and no typed row, so the comparison needs this row. */
+static const struct key staleness_keys[] = {
+    { ROW_NUMBER("read_consistency.max_staleness_ms", conf, read_stale_ms, 0, 0, UINT64_MAX,
+        "ms") },
+};
+static const struct object staleness = OBJECT("read_consistency", staleness_keys);
+
+void
+compare_own_settings(struct conf_changes *changes, const struct conf *was, const struct conf *is)
+{
+    compare_object(changes, "storage.agfs.knarr", &staleness, was, is);
+    compare_object(changes, "storage.agfs.knarr", &own, was, is);
+}

@@ -1,0 +1,188 @@
+/*
+ * The place and the parameters of a backup.
+ */
+
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "conf/places.h"
+#include "conf/sections/kinds.h"
+
+/* ---- place ---------------------------------------------------------------------- */
+
+static const char *const relations[] = {
+    [SAME] = "is the same directory as",
+    [INSIDE] = "is inside",
+    [AROUND] = "contains",
+};
+
+static bool
+is_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backup,
+    const char *other, const struct location *location, const char *whose)
+{
+    enum relation relation = location_compare(&backup->location, location);
+
+    if (relation != APART)
+        complain(self, spot, "%s %s %s, the place of %s", backup->place, relations[relation], other,
+            whose);
+    return relation == APART;
+}
+
+static bool
+is_apart_from_backup(struct reader *self, const struct spot *spot, const struct conf_backend *one,
+    const struct conf_backend *backup)
+{
+    struct shown shown;
+    char *whose;
+    bool is_so;
+
+    if (!backup->location.name)
+        return true;
+    whose = memory_print("backup %s", show_text(backup->name, &shown));
+    is_so = is_apart(self, spot, one, backup->place, &backup->location, whose);
+    free(whose);
+    return is_so;
+}
+
+/* Report only the first overlap: a directory around the primary often contains the journal, too. */
+static void
+check_place(struct reader *self, const struct spot *spot, struct conf_backend *backup)
+{
+    const struct conf *conf = self->conf;
+    char *own = places_below(conf->workspace, ".knarr");
+    struct location journal;
+    bool go_on;
+
+    location_find(&journal, own, conf->workspace);
+    location_find(&backup->location, backup->place, conf->workspace);
+    go_on = strcmp(conf->primary.kind, "local") != 0 ||
+        is_apart(self, spot, backup, conf->primary.place, &conf->primary.location, "the primary");
+    go_on = go_on && is_apart(self, spot, backup, own, &journal, "the journal");
+    for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++)
+        go_on = is_apart_from_backup(self, spot, backup, &conf->backups[i]);
+    location_fini(&journal);
+    free(own);
+}
+
+/* local_dir and workspace are names of the same setting, so their values must be equal. */
+static const char *
+given_directory(struct reader *self, const struct spot *spot, const struct parameters *parameters)
+{
+    struct shown one, two;
+
+    if (parameters->local_dir && parameters->workspace &&
+        strcmp(parameters->local_dir, parameters->workspace) != 0)
+        complain(self, spot,
+            "local_dir and workspace are two names for one setting, and %s is not %s",
+            show_text(parameters->local_dir, &one), show_text(parameters->workspace, &two));
+    return parameters->local_dir ? parameters->local_dir : parameters->workspace;
+}
+
+static void
+settle_local(struct reader *self, const struct spot *item_spot, const struct spot *spot,
+    const struct parameters *parameters, struct conf_backend *backup)
+{
+    const char *given = given_directory(self, spot, parameters);
+    struct spot key = { spot, parameters->local_dir ? "local_dir" : "workspace", 0 };
+    char *beside = memory_print("_backups/%s", backup->name);
+    struct shown shown;
+
+    if (!given)
+        backup->place = places_below(self->conf->workspace, beside);
+    else if (*given)
+        backup->place = places_given(self->conf->file, given);
+    free(beside);
+    if (given && !*given)
+        complain(self, &key, "the directory is empty");
+    else if (!backup->place)
+        complain(self, &key, "%s: nobody of that name has a home here", show_text(given, &shown));
+    else if (!is_printable(backup->place))
+        complain(self, &key, "%s has bytes that cannot be printed",
+            show_text(backup->place, &shown));
+    else if (strlen(backup->place) >= PATH_BYTES_MAX)
+        complain(self, &key, "the directory's path is too long");
+    else
+        check_place(self, given ? &key : item_spot, backup);
+}
+
+/* ---- parameters ------------------------------------------------------------------- */
+
+static const struct kind *
+kind_named(const char *name)
+{
+    for (size_t i = 0; i < kind_count; i++)
+        if (strcmp(kinds[i].name, name) == 0)
+            return &kinds[i];
+    return NULL;
+}
+
+/* Parameters of another kind have no effect, so warn about them. */
+static void
+check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
+    const struct kind *kind, const char *used)
+{
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(json, name, value)
+    {
+        const struct kind *other = kind_named(name);
+        struct spot spot = { item_spot, name, 0 };
+
+        if (!other || (used && strcmp(name, used) == 0))
+            continue;
+        if (other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
+            complain(self, &spot, "belongs to backend '%s', but the backend is '%s': make them one",
+                name, kind->name);
+        else
+            warn_about(self, &spot, "has no effect: %s",
+                used ? "other parameters are used" : "it belongs to another backend");
+    }
+}
+
+static void *
+into_of(struct parameters *self, const struct kind *kind)
+{
+    return kind->parameters == &store_object ? (void *) &self->s3 : self;
+}
+
+static void
+parameters_init(struct parameters *self, const struct kind *kind)
+{
+    *self = (struct parameters){ 0 };
+    set_defaults(kind->parameters, into_of(self, kind));
+}
+
+static void
+parameters_fini(struct parameters *self)
+{
+    free(self->local_dir);
+    free(self->workspace);
+    free(self->place);
+}
+
+void
+parameters_settle(struct reader *self, json_t *json, const struct spot *item_spot,
+    const struct kind *kind, struct conf_backend *backup)
+{
+    const char *used = json_is_object(json_object_get(json, "backend_params")) ? "backend_params"
+        : json_is_object(json_object_get(json, kind->name))                    ? kind->name
+                                                                               : NULL;
+    struct spot spot = { item_spot, used ? used : kind->name, 0 };
+    struct parameters parameters;
+
+    parameters_init(&parameters, kind);
+    if (used)
+        read_object(self, json_object_get(json, used), &spot, kind->parameters,
+            into_of(&parameters, kind));
+    check_strays(self, json, item_spot, kind, used);
+    backup->kind = memory_print("%s", kind->kind);
+    backup->max_bytes = parameters.max_bytes;
+    backup->refill = parameters.refill;
+    if (strcmp(kind->kind, "local") == 0)
+        settle_local(self, item_spot, &spot, &parameters, backup);
+    else if (strcmp(kind->kind, "s3") == 0)
+        settle_store(self, &spot, &parameters.s3, backup);
+    else
+        backup->place = memory_print("%s", parameters.place ? parameters.place : backup->name);
+    parameters_fini(&parameters);
+}

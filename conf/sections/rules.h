@@ -1,0 +1,28 @@
+#ifndef CONF_SECTIONS_RULES_H
+#define CONF_SECTIONS_RULES_H
+
+/*
+ * rules - the policies in a configuration: excludes of backups, and redirects.
+ *
+ *     { "type": "FileExtensionPolicy", "extensions": ["(mp4|zip)"], "target": [...] }
+ *     { "type": "FileOverSizePolicy", "max_size_mb": 50, "target": [...] }
+ *
+ * Only redirects have a target. A target must exist, receive writes, and not exclude the redirected
+ * files. Otherwise, the message names both contradicting lines.
+ */
+
+#include "conf/policy.h"
+#include "conf/text/schema.h"
+
+/* `item` is a backup. The rules go to its `excludes`. */
+void read_excludes(struct reader *, json_t *item, const struct spot *item_spot,
+    struct conf_backend *);
+
+/* Read a list of rules. `list` is the name of the list for messages. */
+void read_rules(struct reader *, json_t *, const struct spot *, const char *list,
+    struct policies **into);
+
+/* Call this function after all backups have been read. `agfs` is storage.agfs. */
+void read_redirects(struct reader *, json_t *agfs, const struct spot *agfs_spot);
+
+#endif

@@ -1,0 +1,41 @@
+#ifndef CONF_SECTIONS_SECTIONS_H
+#define CONF_SECTIONS_SECTIONS_H
+
+/*
+ * sections - the objects of ov.conf, each with its own table.
+ *
+ *     read_top ──▶ server
+ *              ──▶ encryption
+ *              ──▶ storage ──▶ agfs ──▶ backups ──▶ items ──▶ excludes
+ *                                ├────▶ redirects
+ *                                └────▶ knarr
+ *
+ * The order follows the dependencies: first encryption and the workspace, then the primary, the
+ * backups and the redirects. For a missing object, `json` is NULL and the defaults apply.
+ */
+
+#include "conf/changes.h"
+#include "conf/text/schema.h"
+
+void read_top(struct reader *, json_t *);
+void read_worker(struct reader *, json_t *); /* for the configuration of a worker */
+void read_encryption(struct reader *, json_t *);
+void settle_key(struct reader *); /* after all other sections */
+void read_backups(struct reader *, json_t *, const struct spot *);
+void read_items(struct reader *, json_t *, const struct spot *);
+void read_item(struct reader *, json_t *, const struct spot *, void *unused);
+void read_own_settings(struct reader *, json_t *, const struct spot *);
+
+void read_server(struct reader *, json_t *, const struct spot *);
+
+/* Add the differences between two configurations to conf_changes; see conf/changes.h. */
+void compare_top(struct conf_changes *, const struct conf *was, const struct conf *is);
+void compare_encryption(struct conf_changes *, const struct conf *was, const struct conf *is);
+void compare_server(struct conf_changes *, const struct conf *was, const struct conf *is);
+void compare_backups(struct conf_changes *, const struct conf *was, const struct conf *is);
+void compare_own_settings(struct conf_changes *, const struct conf *was, const struct conf *is);
+/* `where` is the path of the object, "" for the file. `was` and `is` are the filled structs. */
+void compare_object(struct conf_changes *, const char *where, const struct object *,
+    const void *was, const void *is);
+
+#endif

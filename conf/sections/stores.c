@@ -1,0 +1,313 @@
+#include "conf/sections/stores.h"
+
+#include "base/memory.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#define HEADER_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+
+enum { MIB = 1 << 20, GIB = 1 << 30, HEADERS_MAX = 8 };
+
+static const char *const marker_words[] = { "none", "empty", "nonempty", NULL };
+
+/* The table would show the secret in messages. */
+static void
+read_secret(struct reader *self, json_t *json, const struct spot *spot, char **into)
+{
+    if (!json_is_string(json))
+        complain(self, spot, "the value is not a text");
+    else
+        *into = memory_print("%s", json_string_value(json));
+}
+
+static void
+read_secret_key(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    read_secret(self, json, spot, &((struct store_parameters *) target)->secret_key);
+}
+
+static void
+read_session_token(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    read_secret(self, json, spot, &((struct store_parameters *) target)->session_token);
+}
+
+/* knarr sets these headers itself, so a configuration cannot change them. */
+static bool
+is_header_ours(const char *name)
+{
+    static const char *const ours[] = { "authorization", "content-length", "content-md5", "expect",
+        "host", "range", "x-amz-content-sha256", "x-amz-copy-source", "x-amz-date",
+        "x-amz-meta-mode", "x-amz-meta-mtime", "x-amz-security-token" };
+
+    for (size_t i = 0; i < sizeof ours / sizeof *ours; i++)
+        if (strcasecmp(name, ours[i]) == 0)
+            return true;
+    return false;
+}
+
+static void
+read_headers(struct reader *self, json_t *json, const struct spot *spot, void *target)
+{
+    struct store_parameters *into = target;
+    const char *name;
+    json_t *value;
+    size_t count = 0;
+
+    if (!json_is_object(json) || json_object_size(json) > HEADERS_MAX) {
+        complain(self, spot, "the value is not an object of at most %d headers", HEADERS_MAX);
+        return;
+    }
+    into->headers = memory_new((2 * json_object_size(json) + 1) * sizeof *into->headers);
+    json_object_foreach(json, name, value)
+    {
+        const struct spot header = { spot, name, 0 };
+
+        if (!json_is_string(value) || strpbrk(json_string_value(value), "\r\n") ||
+            strspn(name, HEADER_BYTES) != strlen(name) || !*name)
+            complain(self, &header, "that is no header");
+        else if (is_header_ours(name))
+            complain(self, &header, "this one is knarr's own");
+        else {
+            into->headers[count] = memory_print("%s", name);
+            for (char *at = into->headers[count]; *at; at++)
+                *at = (char) tolower((unsigned char) *at);
+            into->headers[count + 1] = memory_print("%s", json_string_value(value));
+            count += 2;
+        }
+    }
+}
+
+static const struct key store_keys[] = {
+    { ROW_TEXT("bucket", store_parameters, bucket, NULL) },
+    { ROW_TEXT("region", store_parameters, region, "us-east-1") },
+    { ROW_TEXT("endpoint", store_parameters, endpoint, NULL) },
+    { ROW_TEXT("prefix", store_parameters, prefix, "") },
+    { ROW_TEXT("access_key", store_parameters, access_key, NULL) },
+    { ROW_READ("secret_key", read_secret_key) },
+    { ROW_FLAG("use_ssl", store_parameters, use_ssl, true) },
+    { ROW_FLAG("use_path_style", store_parameters, use_path_style, true) },
+    { ROW_WORD("directory_marker_mode", store_parameters, directory_marker_mode, marker_words),
+        .initial = MARKER_EMPTY },
+    { ROW_FLAG("disable_batch_delete", store_parameters, disable_batch_delete, false) },
+    { ROW_TEXT("normalize_encoding_chars", store_parameters, normalize_encoding_chars, "?#%+@") },
+    { ROW_FLAG("auto_detect_content_type", store_parameters, auto_detect_content_type, false) },
+    /* Caches of OpenViking, without effect here. */
+    { ROW_SEEN("cache_enabled", KEY_FLAG) },
+    { ROW_SEEN("cache_max_size", KEY_NUMBER), .most = UINT32_MAX },
+    { ROW_SEEN("cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
+    { ROW_SEEN("stat_cache_ttl", KEY_NUMBER), .most = UINT32_MAX },
+    /* Settings that OpenViking does not have. */
+    { ROW_READ("session_token", read_session_token) },
+    { ROW_TEXT("ca_file", store_parameters, ca_file, NULL) },
+    { ROW_READ("headers", read_headers) },
+    { ROW_NUMBER("part_bytes", store_parameters, part_bytes, 8 * MIB, 5 * MIB, 1 * GIB, "bytes") },
+    { ROW_NUMBER("connections", store_parameters, connections, 32, 1, 200, NULL) },
+    { ROW_NUMBER("connect_ms", store_parameters, connect_ms, 10000, 100, 3600000, "ms") },
+    { ROW_NUMBER("stall_ms", store_parameters, stall_ms, 30000, 1000, 3600000, "ms") },
+};
+const struct object store_object = OBJECT("an S3-compatible store", store_keys);
+
+/* The primary stays open during a reload, so changes need a restart. */
+static const struct key bucket_keys[] = {
+    { ROW_TEXT("bucket", bucket, name, NULL), .needs_restart = true },
+    { ROW_TEXT("region", bucket, region, NULL), .needs_restart = true },
+    { ROW_TEXT("endpoint", bucket, server, NULL), .needs_restart = true },
+    { ROW_TEXT("prefix", bucket, prefix, NULL), .needs_restart = true },
+    { ROW_TEXT("access_key", bucket, access_key, NULL), .needs_restart = true },
+    { ROW_FLAG("use_path_style", bucket, is_path_style, false), .needs_restart = true },
+    { ROW_WORD("directory_marker_mode", bucket, marker, marker_words), .needs_restart = true },
+    { ROW_FLAG("disable_batch_delete", bucket, deletes_singly, false), .needs_restart = true },
+    { ROW_TEXT("normalize_encoding_chars", bucket, escaped, NULL), .needs_restart = true },
+    { ROW_FLAG("auto_detect_content_type", bucket, tells_type, false), .needs_restart = true },
+    { ROW_TEXT("ca_file", bucket, ca_file, NULL), .needs_restart = true },
+    { ROW_NUMBER("part_bytes", bucket, part_bytes, 0, 0, 0, "bytes"), .needs_restart = true },
+    { ROW_NUMBER("connections", bucket, connections, 0, 0, 0, NULL), .needs_restart = true },
+    { ROW_NUMBER("connect_ms", bucket, connect_ms, 0, 0, 0, "ms"), .needs_restart = true },
+    { ROW_NUMBER("stall_ms", bucket, stall_ms, 0, 0, 0, "ms"), .needs_restart = true },
+};
+const struct object bucket_object = OBJECT("a bucket", bucket_keys);
+
+/* ---- checks and results --------------------------------------------------------------------- */
+
+static char *
+server_of(const struct store_parameters *given)
+{
+    const char *scheme = given->use_ssl ? "https" : "http", *endpoint = given->endpoint;
+    char *server;
+
+    if (!endpoint || !*endpoint)
+        return memory_print("%s://s3.%s.amazonaws.com", scheme, given->region);
+    server = strstr(endpoint, "://") ? memory_print("%s", endpoint)
+                                     : memory_print("%s://%s", scheme, endpoint);
+    while (server[strlen(server) - 1] == '/')
+        server[strlen(server) - 1] = '\0';
+    return server;
+}
+
+static void
+check_server(struct reader *self, const struct spot *above, const char *server)
+{
+    const struct spot spot = { above, "endpoint", 0 };
+    const char *colon = strstr(server, "://"), *host = colon ? colon + 3 : "";
+    struct shown shown;
+
+    if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
+        complain(self, &spot, "%s begins with neither https:// nor http://",
+            show_text(server, &shown));
+    else if (!*host || strpbrk(host, "/?# "))
+        complain(self, &spot, "%s is not the address of a server, like https://s3.example.com:9000",
+            show_text(server, &shown));
+}
+
+static void
+check_escaped(struct reader *self, const struct spot *above, const char *escaped)
+{
+    const struct spot spot = { above, "normalize_encoding_chars", 0 };
+
+    for (const char *at = escaped; *at; at++)
+        if (!isprint((unsigned char) *at) || *at == '/') {
+            complain(self, &spot, "only ASCII characters can be escaped, and '/' cannot");
+            return;
+        }
+}
+
+static void
+trim_slashes(char *prefix)
+{
+    const size_t before = strspn(prefix, "/");
+    size_t length = strlen(prefix) - before;
+
+    memmove(prefix, prefix + before, length + 1);
+    while (length > 0 && prefix[length - 1] == '/')
+        prefix[--length] = '\0';
+}
+
+static void
+check_given(struct reader *self, const struct spot *spot, struct store_parameters *given)
+{
+    if (!given->bucket || !*given->bucket)
+        complain(self, &(struct spot){ spot, "bucket", 0 }, "missing: in which bucket?");
+    else if (strpbrk(given->bucket, "/?#% "))
+        complain(self, &(struct spot){ spot, "bucket", 0 }, "that is no name of a bucket");
+    if (!given->access_key && !given->secret_key)
+        /* from the environment, or later from a file or the role of this machine */
+        credentials_find(given);
+    if (!given->access_key != !given->secret_key)
+        complain(self, &(struct spot){ spot, given->access_key ? "secret_key" : "access_key", 0 },
+            "missing: both keys are needed, or none to use those of the AWS tools");
+    check_escaped(self, spot, given->normalize_encoding_chars);
+}
+
+/* ---- overlaps -------------------------------------------------------------------------------- */
+
+/* The server without the scheme and without a standard port. */
+static struct view
+host_of(const char *server)
+{
+    const char *host = strstr(server, "://");
+    struct view found = view_of(host ? host + 3 : server);
+    const char *colon = strrchr(found.at, ':');
+
+    if (colon && (strcmp(colon, ":443") == 0 || strcmp(colon, ":80") == 0))
+        found.length = (size_t) (colon - found.at);
+    return found;
+}
+
+static bool
+is_same_bucket(const struct bucket *a, const struct bucket *b)
+{
+    const struct view one = host_of(a->server), other = host_of(b->server);
+
+    return one.length == other.length && strncasecmp(one.at, other.at, one.length) == 0 &&
+        strcmp(a->name, b->name) == 0;
+}
+
+static bool
+leads_into(const char *prefix, const char *other)
+{
+    const size_t length = strlen(other);
+
+    return length == 0 ||
+        (strncmp(prefix, other, length) == 0 && (!prefix[length] || prefix[length] == '/'));
+}
+
+/* With nested places, the outer backend would treat the inner files as leftovers. */
+static bool
+is_apart(struct reader *self, const struct spot *above, const struct conf_backend *backend,
+    const struct conf_backend *other, const char *whose)
+{
+    const struct spot spot = { above, "prefix", 0 };
+    struct shown place, other_place;
+    bool into, out_of;
+
+    if (!other->bucket || !is_same_bucket(backend->bucket, other->bucket))
+        return true;
+    into = leads_into(backend->bucket->prefix, other->bucket->prefix);
+    out_of = leads_into(other->bucket->prefix, backend->bucket->prefix);
+    if (into || out_of)
+        complain(self, &spot, "%s %s %s, the place of %s", show_text(backend->place, &place),
+            into && out_of ? "is the same as"
+                : into     ? "is inside"
+                           : "contains",
+            show_text(other->place, &other_place), whose);
+    return !into && !out_of;
+}
+
+/* The primary is read first. The current backup is always the last in the list. */
+static void
+check_apart(struct reader *self, const struct spot *spot, const struct conf_backend *backend)
+{
+    const struct conf *conf = self->conf;
+    bool go_on =
+        backend != &conf->primary && is_apart(self, spot, backend, &conf->primary, "the primary");
+
+    for (size_t i = 0; go_on && i + 1 < conf->backup_count; i++) {
+        struct shown shown;
+        char *whose = memory_print("backup %s", show_text(conf->backups[i].name, &shown));
+
+        go_on = is_apart(self, spot, backend, &conf->backups[i], whose);
+        free(whose);
+    }
+}
+
+void
+settle_store(struct reader *self, const struct spot *spot, struct store_parameters *given,
+    struct conf_backend *backend)
+{
+    struct bucket *bucket = bucket_new();
+
+    check_given(self, spot, given);
+    trim_slashes(given->prefix);
+    *bucket = (struct bucket){
+        .name = given->bucket ? given->bucket : memory_print("%s", ""),
+        .region = given->region,
+        .server = server_of(given),
+        .prefix = given->prefix,
+        .access_key = given->access_key,
+        .secret_key = given->secret_key,
+        .session_token = given->session_token,
+        .keys_file = given->keys_file,
+        .keys_profile = given->keys_profile,
+        .ca_file = given->ca_file,
+        .escaped = given->normalize_encoding_chars,
+        .headers = given->headers,
+        .marker = (enum bucket_marker) given->directory_marker_mode,
+        .is_path_style = given->use_path_style,
+        .deletes_singly = given->disable_batch_delete,
+        .tells_type = given->auto_detect_content_type,
+        .part_bytes = given->part_bytes,
+        .copy_bytes = UINT64_C(5) * GIB,
+        .connections = given->connections,
+        .connect_ms = given->connect_ms,
+        .stall_ms = given->stall_ms,
+        .holders = 1,
+    };
+    check_server(self, spot, bucket->server);
+    free(given->endpoint);
+    backend->bucket = bucket;
+    backend->place = memory_print("%s/%s/%s", bucket->server, bucket->name, bucket->prefix);
+    check_apart(self, spot, backend);
+}

@@ -1,0 +1,33 @@
+#ifndef CONF_SECTIONS_STORES_H
+#define CONF_SECTIONS_STORES_H
+
+/*
+ * stores - the parameters of an S3-compatible object store: storage.agfs.s3 for the primary, "s3"
+ * for a backup.
+ */
+
+#include "conf/text/schema.h"
+
+struct store_parameters {
+    char *bucket, *region, *endpoint, *prefix, *access_key, *secret_key, *session_token;
+    char *keys_file, *keys_profile; /* as in struct bucket */
+    char *ca_file, *normalize_encoding_chars;
+    char **headers; /* as in struct bucket */
+    bool use_ssl, use_path_style, disable_batch_delete, auto_detect_content_type;
+    int directory_marker_mode; /* enum bucket_marker */
+    uint64_t part_bytes, connections, connect_ms, stall_ms;
+};
+
+extern const struct object store_object; /* for struct store_parameters */
+
+/* The same settings in struct bucket, for the comparison of two buckets. Without secrets. */
+extern const struct object bucket_object;
+
+/* Set the bucket and the place of the backend. Takes ownership of all parameters. */
+void settle_store(struct reader *, const struct spot *, struct store_parameters *,
+    struct conf_backend *);
+
+/* conf/sections/credentials.c: find credentials in the environment or in a file, like the AWS tools. */
+void credentials_find(struct store_parameters *);
+
+#endif

@@ -1,0 +1,20 @@
+#ifndef CONF_TEXT_EXPAND_H
+#define CONF_TEXT_EXPAND_H
+
+/*
+ * expand - $NAME and ${NAME} in the raw text, with values from the environment.
+ *
+ * In a JSON string, a value must not contain quotes, backslashes or control characters. Outside of
+ * strings, a value must be a complete JSON value. So a variable cannot add a key or close an object
+ * unnoticed. References to unset variables stay unchanged, with a warning. Line numbers stay the
+ * same.
+ */
+
+#include "conf/text/problems.h"
+
+enum { CONF_BYTES_MAX = 1 << 20 };
+
+/* Returns text on the heap with a NUL at the end, and *length. NULL: the result is too large. */
+char *expand(struct reader *, struct view text, size_t *length);
+
+#endif

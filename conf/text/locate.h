@@ -1,0 +1,25 @@
+#ifndef CONF_TEXT_LOCATE_H
+#define CONF_TEXT_LOCATE_H
+
+/*
+ * locate - the line of a JSON value in the text.
+ *
+ * The JSON library does not store positions, so each message scans the text again. The text must be
+ * valid JSON.
+ */
+
+#include "conf/text/problems.h"
+
+/*
+ * The line of a key or of a list element, from 1. If the spot does not exist, the line of the
+ * nearest existing parent.
+ */
+unsigned locate_line(struct view text, const struct spot *);
+
+/* The line of a byte in any text. */
+unsigned locate_offset(struct view text, size_t offset);
+
+/* Complain about each duplicate key in an object. */
+void locate_duplicates(struct reader *);
+
+#endif

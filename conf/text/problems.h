@@ -1,0 +1,64 @@
+#ifndef CONF_TEXT_PROBLEMS_H
+#define CONF_TEXT_PROBLEMS_H
+
+/*
+ * problems - errors and warnings, collected while a configuration is read.
+ *
+ * A spot is a position in the JSON: a chain of keys and indexes on the stack of the reading
+ * functions. NULL is the root.
+ *
+ *     storage.agfs.backups.items[1].name
+ */
+
+#include "base/view.h"
+#include "conf/conf.h"
+
+#include <jansson.h>
+
+struct spot {
+    const struct spot *above;
+    const char *key; /* NULL: an element of a list */
+    size_t index;
+};
+
+/* The state during the reading of a configuration. */
+struct reader {
+    struct conf *conf;
+    struct view text; /* valid JSON, variables expanded */
+    struct conf_problems *problems;
+    void (*read_top)(struct reader *, json_t *); /* reads the outermost object */
+    size_t errors;                               /* problems that are not warnings */
+    size_t unlisted;                             /* problems beyond PROBLEMS_MAX */
+};
+
+enum { PROBLEMS_MAX = 200 };
+
+void complain(struct reader *, const struct spot *, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void warn_about(struct reader *, const struct spot *, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* The same with a known line (0: the whole file). */
+void complain_line(struct reader *, unsigned line, const struct spot *, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+void warn_line(struct reader *, unsigned line, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* The position of a spot, for messages about other spots: "line 14, storage.agfs". free() it. */
+char *spot_line(const struct reader *, const struct spot *);
+
+/* Sort the problems by line, and add the number of unlisted problems. */
+void problems_finish(struct reader *);
+
+/* A value for messages: in quotes, printable, and shortened. */
+struct shown {
+    char text[96];
+};
+
+const char *show_text(const char *text, struct shown *);
+const char *show_value(const json_t *value, struct shown *);
+
+/* True without control characters. */
+bool is_printable(const char *text);
+
+#endif

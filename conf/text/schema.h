@@ -1,0 +1,83 @@
+#ifndef CONF_TEXT_SCHEMA_H
+#define CONF_TEXT_SCHEMA_H
+
+/*
+ * schema - a table for each object of the configuration, with a row for each key, and a function
+ * that reads an object by its table.
+ *
+ * A row contains the type of the key, the position of the value in the target struct, the default,
+ * and the valid range. Defaults are set first, so a missing key keeps its default, and so does null
+ * where null is allowed.
+ */
+
+#include "conf/text/problems.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum key_type {
+    KEY_TEXT,   /* into a char *, on the heap */
+    KEY_NUMBER, /* into a uint64_t */
+    KEY_FLAG,   /* into a bool */
+    KEY_WORD,   /* the index in `words`, into an enum, an int or a bool */
+    KEY_READ,   /* with the function `read` */
+    KEY_OBJECT, /* an object, read elsewhere or not at all */
+    KEY_LIST,   /* a list, read elsewhere or not at all */
+    KEY_ANY,    /* for other parts of OpenViking, not checked */
+    KEY_UNUSED, /* known but without effect; causes a warning */
+};
+
+enum { NOWHERE = -1 };
+
+struct key {
+    const char *name;
+    enum key_type type;
+    bool may_be_null;
+    long into;    /* offset, or NOWHERE */
+    size_t bytes; /* for KEY_WORD: size of the enum, int or bool */
+    uint64_t initial, least, most;
+    const char *unit;
+    const char *text; /* KEY_TEXT: the default; KEY_UNUSED: why it has no effect */
+    const char *const *words;
+    void (*read)(struct reader *, json_t *, const struct spot *, void *target);
+    bool needs_restart; /* a running server cannot change the setting */
+};
+
+struct object {
+    const char *what; /* for messages: "a backup" */
+    const struct key *keys;
+    size_t count;
+    bool is_open; /* OpenViking may have more keys, so an unknown key causes only a warning */
+};
+
+#define OBJECT(what, keys)                               \
+    {                                                    \
+        what, keys, sizeof(keys) / sizeof *(keys), false \
+    }
+
+/* For rows: { ROW_FLAG("enabled", encryption, is_enabled, false), .may_be_null = true } */
+#define ROW_AT(type, field) \
+    .into = (long) offsetof(struct type, field), .bytes = sizeof(((struct type *) 0)->field)
+#define ROW_TEXT(key, type_, field, initially) \
+    .name = key, .type = KEY_TEXT, ROW_AT(type_, field), .text = initially
+#define ROW_NUMBER(key, type_, field, initially, least_, most_, unit_)                            \
+    .name = key, .type = KEY_NUMBER, ROW_AT(type_, field), .initial = initially, .least = least_, \
+    .most = most_, .unit = unit_
+#define ROW_FLAG(key, type_, field, initially) \
+    .name = key, .type = KEY_FLAG, ROW_AT(type_, field), .initial = initially
+#define ROW_WORD(key, type_, field, words_) \
+    .name = key, .type = KEY_WORD, ROW_AT(type_, field), .words = words_
+#define ROW_READ(key, function) .name = key, .type = KEY_READ, .into = NOWHERE, .read = function
+#define ROW_UNUSED(key, why) .name = key, .type = KEY_UNUSED, .into = NOWHERE, .text = why
+/* A value that is not stored: KEY_ANY, KEY_OBJECT, KEY_LIST, or a type that is only checked. */
+#define ROW_SEEN(key, type_) .name = key, .type = type_, .into = NOWHERE
+
+void read_object(struct reader *, json_t *, const struct spot *, const struct object *,
+    void *target);
+void set_defaults(const struct object *, void *target);
+
+/* Call `each` for the elements of a list; complain if `json` is no list. */
+void read_list(struct reader *, json_t *, const struct spot *,
+    void (*each)(struct reader *, json_t *, const struct spot *, void *target), void *target);
+
+#endif

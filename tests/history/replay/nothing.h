@@ -1,0 +1,17 @@
+#ifndef TESTS_HISTORY_REPLAY_NOTHING_H
+#define TESTS_HISTORY_REPLAY_NOTHING_H
+
+/*
+ * nothing - checks removals that were answered "done" without a seq.
+ *
+ * Such an answer means that the path did not exist, and the removal leaves no other trace. The
+ * answer is wrong if a write of the path was acknowledged earlier, and no operation that began
+ * before the answer can have removed the file since.
+ */
+
+#include "tests/history/history.h"
+#include "tests/history/verdict.h"
+
+void nothing_check(const struct history *, struct verdict *);
+
+#endif

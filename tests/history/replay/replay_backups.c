@@ -1,0 +1,246 @@
+#include "tests/history/replay/replay_internal.h"
+
+#include "base/memory.h"
+#include "base/names/path.h"
+
+#include <string.h>
+
+bool
+version_is_denied(const struct version *version)
+{
+    return !version->is_sure && version->by && version->by->fate == FATE_UNKNOWN &&
+        version->by->proof == PROOF_NOT_APPLIED;
+}
+
+int64_t
+version_find(const struct node *node, const struct found *found, int64_t begin, int64_t end)
+{
+    const int64_t step = begin <= end ? 1 : -1;
+
+    for (int64_t i = begin; i != end + step; i += step) {
+        const struct version *version = &node->versions[i];
+        if (!version->is_misplaced && !version_is_denied(version) &&
+            value_is(version->value, found))
+            return i;
+    }
+    return -1;
+}
+
+const char *
+found_kind(const struct found *found)
+{
+    if (!found)
+        return "nothing";
+    return found->is_directory ? "a directory" : "a file";
+}
+
+static size_t
+backup_number(struct replay *self, const char *name)
+{
+    size_t i = 0;
+
+    while (i < self->backup_count && strcmp(self->backups[i], name) != 0)
+        i++;
+    if (i == self->backup_count && i < BACKUPS_MAX)
+        self->backups[self->backup_count++] = memory_copy(name, strlen(name));
+    return i;
+}
+
+/* Unanswered operations may have any order, until a snapshot of the primary shows the order. */
+static bool
+may_have_come_later(const struct node *node, size_t version, size_t seen)
+{
+    for (size_t i = version; i <= seen; i++)
+        if (i < node->told || !node->versions[i].by || node->versions[i].by->fate != FATE_UNKNOWN)
+            return false;
+    return true;
+}
+
+/* Returns the newest version that matches `found`. */
+static int64_t
+see_copy(struct replay *self, struct node *node, const char *name, const struct found *found)
+{
+    const size_t backup = backup_number(self, name);
+    const int64_t last = (int64_t) node->version_count - 1;
+    int64_t oldest, newest = version_find(node, found, last, 0);
+
+    if (backup == BACKUPS_MAX || node->now.is_anything)
+        return last;
+    if (newest < 0) {
+        verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there is %s (%llu bytes)",
+            node->path, name, found_kind(found), (unsigned long long) (found ? found->size : 0));
+        return last;
+    }
+    oldest = newest < node->seen[backup] ? -1 : version_find(node, found, node->seen[backup], last);
+    if (oldest < 0 && may_have_come_later(node, (size_t) newest, node->seen[backup]))
+        oldest = newest;
+    if (oldest < 0) {
+        verdict_add(self->verdict, RULE_WENT_BACK, "%s on %s: there is %s, older than once seen",
+            node->path, name, found_kind(found));
+        return newest;
+    }
+    node->seen[backup] = (uint32_t) oldest;
+    return newest;
+}
+
+/*
+ * A torn file is allowed only at a path that was absent, and is not longer than a later write.
+ * Returns the version in which the path was absent, or -1. Tearing an existing file would lose
+ * data.
+ */
+static int64_t
+see_torn(const struct node *node, const struct found *found)
+{
+    uint64_t most = 0;
+    bool is_coming = false;
+
+    for (int64_t i = (int64_t) node->version_count - 1; i >= 0 && !found->is_directory; i--) {
+        const struct value *value = node->versions[i].value;
+        if (value->kind == VALUE_FILE) {
+            is_coming = true;
+            most = value->size > most ? value->size : most;
+        }
+        if (value->kind == VALUE_ABSENT && !version_is_denied(&node->versions[i]) && is_coming &&
+            found->size <= most)
+            return i;
+    }
+    return -1;
+}
+
+/*
+ * After a power cut: the newest version that matches `found`, or -1, which satisfies no
+ * acknowledgement.
+ */
+static int64_t
+see_remains(const struct node *node, const struct found *found)
+{
+    const int64_t last = (int64_t) node->version_count - 1;
+    const int64_t newest = node->now.is_anything ? last : version_find(node, found, last, 0);
+
+    return newest < 0 ? see_torn(node, found) : newest;
+}
+
+/* If the version's operation did not happen, use the earlier version with the same value. */
+static uint32_t
+acked_version(const struct node *node, size_t acks)
+{
+    uint32_t version = node->acked[acks];
+
+    while (version > 0 &&
+        (version_is_denied(&node->versions[version]) ||
+            node->versions[version].value != node->versions[node->acked[acks]].value))
+        version--;
+    return version;
+}
+
+/*
+ * A renamed file is acknowledged at the new name. The old name may keep an older version until its
+ * removal.
+ */
+static bool
+may_have_moved(const struct node *node, uint32_t version)
+{
+    for (size_t i = version; i < node->version_count; i++)
+        if (node->versions[i].by && node->versions[i].by->kind == OP_RENAME &&
+            node->versions[i].value->kind == VALUE_ABSENT)
+            return true;
+    return false;
+}
+
+/*
+ * A directory that was created for a file arrives with the file, or later if the file was renamed.
+ */
+static bool
+is_for_moved(const struct world *world, const struct node *node, const struct op *by)
+{
+    const char *path = !by ? NULL : by->kind == OP_RENAME ? by->to : by->path;
+    const struct node *file = NULL;
+    uint32_t version = 0;
+
+    if (path && path_is_under(view_of(path), view_of(node->path)))
+        file = world_find(world, path);
+    while (file && version < file->version_count && file->versions[version].by != by)
+        version++;
+    return file && may_have_moved(file, version);
+}
+
+static void
+check_acks(struct replay *self, const struct node *node, const int64_t *newest, size_t count)
+{
+    for (size_t k = 1; k <= BACKUPS_MAX; k++) {
+        const uint32_t wanted = acked_version(node, k);
+        const struct op *by = node->versions[wanted].by;
+        size_t have = 0;
+
+        for (size_t i = 0; i < count; i++)
+            have += newest[i] >= (int64_t) wanted;
+        if (wanted > 0 && have < k && !may_have_moved(node, wanted) &&
+            !is_for_moved(&self->world, node, node->acked_by[k]))
+            verdict_add(self->verdict, RULE_ACKS, "%s: %zu acknowledged %s (seq %llu), %zu have it",
+                node->path, k, by ? op_names[by->kind] : "it",
+                (unsigned long long) (by ? by->seq : 0), have);
+    }
+}
+
+void
+replay_see_backups(struct replay *self, const struct sighting *seen, size_t count,
+    const struct snapshot *snapshots)
+{
+    int64_t newest[BACKUPS_MAX];
+
+    replay_run_until(self, seen->at_ns);
+    for (struct node *node = self->world.first; node; node = node->next_in_world) {
+        if (!*node->path)
+            continue;
+        for (size_t i = 0; i < count; i++) {
+            const struct found *found = snapshot_find(&snapshots[i], node->path);
+            newest[i] = seen->is_after_cut ? see_remains(node, found)
+                                           : see_copy(self, node, seen[i].who, found);
+        }
+        check_acks(self, node, newest, count);
+    }
+    for (size_t i = 0; i < count && !seen->is_after_cut; i++)
+        for (size_t j = 0; j < snapshots[i].count; j++)
+            if (!world_find(&self->world, snapshots[i].at[j].path))
+                verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: nothing explains it",
+                    snapshots[i].at[j].path, seen[i].who);
+}
+
+void
+replay_see_busy(struct replay *self, const char *backup, const struct snapshot *copy)
+{
+    for (size_t i = 0; i < copy->count; i++) {
+        const struct found *found = &copy->at[i];
+        const struct node *node = world_find(&self->world, found->path);
+
+        if (!node || version_find(node, found, (int64_t) node->version_count - 1, 0) < 0)
+            verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there was %s (%llu bytes)",
+                found->path, backup, found_kind(found), (unsigned long long) found->size);
+    }
+}
+
+static void
+differ(struct replay *self, const char *backup, const char *path, const char *how)
+{
+    verdict_add(self->verdict, RULE_DIFFERS, "%s on %s: %s", path, backup, how);
+}
+
+void
+replay_compare(struct replay *self, const struct snapshot *primary, const char *backup,
+    const struct snapshot *copy)
+{
+    for (size_t i = 0; i < primary->count; i++) {
+        const struct found *a = &primary->at[i], *b = snapshot_find(copy, a->path);
+        if (!b)
+            differ(self, backup, a->path, "it is missing");
+        else if (a->is_directory != b->is_directory)
+            differ(self, backup, a->path, "it is of another kind");
+        else if (a->size != b->size || strcmp(a->hash, b->hash) != 0)
+            differ(self, backup, a->path, "its content is another");
+        else if (a->mode != b->mode)
+            differ(self, backup, a->path, "its mode is another");
+    }
+    for (size_t i = 0; i < copy->count; i++)
+        if (!snapshot_find(primary, copy->at[i].path))
+            differ(self, backup, copy->at[i].path, "it is there and not on the primary");
+}

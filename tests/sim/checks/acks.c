@@ -1,0 +1,96 @@
+#include "tests/sim/checks/acks.h"
+
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "tests/history/payload.h"
+#include "tests/sim/checks/look.h"
+#include "tests/sim/world.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Requests of this life. A request may still run after its client has left without an answer. */
+static struct {
+    bool is_under_way, is_disturbed;
+} asked[DEEDS_MAX];
+
+static const struct step *
+step_of(size_t deed)
+{
+    return &world->script.deeds[deed].step;
+}
+
+static bool
+overlaps(const char *one, const char *other)
+{
+    return path_overlaps(view_of(one), view_of(other));
+}
+
+/* A rename has two paths. Other steps have one path. */
+static bool
+touches(const struct step *step, const char *path)
+{
+    return overlaps(step->path, path) || (step->kind == OP_RENAME && overlaps(step->to, path));
+}
+
+static bool
+disturbs(const struct step *one, const struct step *other)
+{
+    return touches(one, other->path) || (other->kind == OP_RENAME && touches(one, other->to));
+}
+
+void
+acks_asked(size_t deed)
+{
+    const struct step *step = step_of(deed);
+
+    asked[deed].is_under_way = true;
+    for (size_t i = 0; i < deed; i++)
+        if (asked[i].is_under_way && disturbs(step, step_of(i)))
+            asked[i].is_disturbed = asked[deed].is_disturbed = true;
+}
+
+/* A backup may have dropped the file already. Files in memory disappear with their backup. */
+static bool
+may_be_gone(void)
+{
+    const struct settings *settings = &world->settings;
+
+    for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
+        if (settings_may_lack(settings, i) ||
+            (settings_forget(settings, i) && !settings_has(settings, i)))
+            return true;
+    return false;
+}
+
+static unsigned
+count_copies(const struct step *step, uint64_t id)
+{
+    char *path = memory_print("/default/resources/" SIM_TOP "%s", step->path);
+    char *bytes = memory_new(step->size + 1);
+    unsigned count = 0;
+
+    payload_fill(id, 0, bytes, step->size);
+    for (unsigned i = 1; i <= SCRIPT_BACKUPS_MAX; i++)
+        count += look_has(i, path, bytes, step->size);
+    free(path);
+    free(bytes);
+    return count;
+}
+
+void
+acks_told(size_t deed, uint64_t acked)
+{
+    const struct step *step = step_of(deed);
+    unsigned count;
+
+    asked[deed].is_under_way = false;
+    if (acked == 0 || world->rotten || may_be_gone() || asked[deed].is_disturbed ||
+        step->kind != OP_PUT || step->is_chmod)
+        return;
+    count = count_copies(step, deed + 1);
+    if (count < acked)
+        world_complain("I2 acknowledged", "%s: %" PRIu64 " backups are said to have it, but %u do",
+            step->path, acked, count);
+}

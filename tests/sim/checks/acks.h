@@ -1,0 +1,18 @@
+#ifndef TESTS_SIM_CHECKS_ACKS_H
+#define TESTS_SIM_CHECKS_ACKS_H
+
+/*
+ * acks - checks that a file is on as many backups as the acknowledgement says.
+ *
+ * Only for files without concurrent changes, because their content is known. The final state shows
+ * whether the backups keep the file after a power cut.
+ */
+
+#include <stddef.h>
+#include <stdint.h>
+
+void acks_asked(size_t deed);
+/* The answer arrived, and says that `acked` backups have the change. */
+void acks_told(size_t deed, uint64_t acked);
+
+#endif

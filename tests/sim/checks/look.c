@@ -1,0 +1,127 @@
+#include "tests/sim/checks/look.h"
+
+#include "base/crypto/seal.h"
+#include "base/memory.h"
+#include "tests/sim/bucket/http.h"
+#include "tests/sim/bucket/objects.h"
+#include "tests/sim/checks/cache.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/world.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { ROOT_BYTES = 32 };
+
+static void
+print_root(unsigned place, char root[ROOT_BYTES])
+{
+    if (place == 0)
+        strcpy(root, SIM_PRIMARY);
+    else
+        snprintf(root, ROOT_BYTES, "/d%u/copy", place);
+}
+
+/* Takes no simulated time. NULL if the first start has not created keys. */
+static struct keys *
+read_keys(void)
+{
+    void (*const took)(uint64_t) = sim_disk_took;
+    const struct disk *const was = disk;
+    struct keys *keys = NULL;
+    struct report report;
+
+    sim_disk_took = NULL;
+    disk = &sim_disk;
+    keys_read(SETTINGS_KEY_FILE, &keys, &report);
+    disk = was;
+    sim_disk_took = took;
+    return keys;
+}
+
+static bool
+read_stored(unsigned place, const char *path, struct bytes *content)
+{
+    char root[ROOT_BYTES], *whole;
+    bool is_there;
+
+    if (settings_forget(&world->settings, place))
+        return cache_read(place, path, content);
+    if (settings_is_in_bucket(&world->settings, place)) {
+        requests_pass();
+        return objects_read(place, path, content);
+    }
+    print_root(place, root);
+    whole = memory_print("%s%s", root, path);
+    is_there = sim_disk_read(whole, content);
+    free(whole);
+    return is_there;
+}
+
+/* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
+static bool
+read_file(struct keys *keys, unsigned place, const char *path, struct bytes *content)
+{
+    struct bytes stored = { 0 };
+    struct report report;
+    bool is_there = read_stored(place, path, keys ? &stored : content);
+
+    if (is_there && keys)
+        is_there = seal_open(keys, path, (struct view){ stored.at, stored.length }, content,
+                       &report) == DONE;
+    bytes_free(&stored);
+    return is_there;
+}
+
+static void
+open_all(struct snapshot *snapshot, unsigned place)
+{
+    struct keys *keys = read_keys();
+
+    for (size_t i = 0; i < snapshot->count; i++) {
+        struct found *found = &snapshot->at[i];
+        struct bytes content = { 0 };
+
+        if (found->is_directory)
+            continue;
+        strcpy(found->hash, "closed");
+        if (keys && read_file(keys, place, found->path, &content)) {
+            found->size = content.length;
+            hash_print(content.at ? content.at : "", content.length, found->hash);
+        }
+        bytes_free(&content);
+    }
+    keys_free(&keys);
+}
+
+void
+look_at(unsigned place, struct snapshot *snapshot)
+{
+    char root[ROOT_BYTES];
+
+    print_root(place, root);
+    if (settings_forget(&world->settings, place)) {
+        cache_snapshot(snapshot, place);
+    } else if (settings_is_in_bucket(&world->settings, place)) {
+        requests_pass();
+        objects_snapshot(snapshot, place);
+    } else {
+        sim_disk_snapshot(snapshot, root);
+    }
+    if (settings_seals(&world->settings, place))
+        open_all(snapshot, place);
+}
+
+bool
+look_has(unsigned place, const char *path, const void *bytes, size_t length)
+{
+    const bool is_sealed = settings_seals(&world->settings, place);
+    struct keys *keys = is_sealed ? read_keys() : NULL;
+    struct bytes content = { 0 };
+    const bool has = (keys || !is_sealed) && read_file(keys, place, path, &content) &&
+        content.length == length && (length == 0 || memcmp(content.at, bytes, length) == 0);
+
+    bytes_free(&content);
+    keys_free(&keys);
+    return has;
+}

@@ -1,0 +1,15 @@
+#ifndef TESTS_SIM_CHECKS_LOOK_H
+#define TESTS_SIM_CHECKS_LOOK_H
+
+/*
+ * look - the decrypted content of a place. Place 0 is the primary.
+ */
+
+#include "tests/history/snapshot.h"
+
+/* In an encrypted place, a file that cannot be decrypted has the hash "closed". */
+void look_at(unsigned place, struct snapshot *);
+/* Does the place have the file with exactly these bytes? */
+bool look_has(unsigned place, const char *path, const void *bytes, size_t length);
+
+#endif

@@ -1,0 +1,139 @@
+#include "tests/sim/checks/visit.h"
+
+#include "base/memory.h"
+#include "tests/sim/pieces.h"
+#include "tests/sim/runtime/host.h"
+#include "tests/sim/world.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define URI "viking://resources/"
+#define PLACE "/default/resources/"
+
+enum { VISIT_ID = 7, PAGE_ENTRIES = 500 };
+
+static struct snapshot seen;
+static size_t next_file;     /* to be read */
+static struct bytes content; /* of that file, so far */
+static bool is_listed, waits;
+
+static void
+ask_list(void)
+{
+    char *after = seen.count > 0 ? world->visit_after : "";
+
+    sim_say(view_of("op"),
+        &(struct message){ .tag = LIST,
+            .list = { .id = VISIT_ID,
+                .uri = view_of(URI SIM_TOP),
+                .after = view_of(after),
+                .limit = PAGE_ENTRIES } },
+        NULL);
+}
+
+/* False when all files have been read. */
+static bool
+ask_file(void)
+{
+    while (next_file < seen.count && seen.at[next_file].is_directory)
+        next_file++;
+    if (next_file == seen.count)
+        return false;
+    content.length = 0;
+    pieces_read(view_of("op"), VISIT_ID, seen.at[next_file].path + strlen(PLACE));
+    return true;
+}
+
+void
+visit_begin(void)
+{
+    ask_list();
+}
+
+void
+visit_again(void)
+{
+    if (!waits)
+        return;
+    waits = false;
+    if (is_listed)
+        ask_file();
+    else
+        ask_list();
+}
+
+static void
+add_entry(const struct message_entry *entry)
+{
+    struct found found = { .is_directory = entry->is_directory,
+        .mode = (unsigned) entry->mode,
+        .size = entry->size,
+        .hash = "-" };
+
+    found.path = memory_print(PLACE "%.*s", (int) (entry->uri.length - strlen(URI)),
+        entry->uri.at + strlen(URI));
+    snapshot_add(&seen, &found);
+}
+
+static bool
+hear_page(struct envelope *envelope)
+{
+    const struct message_page *page = &envelope_message(envelope)->page;
+    struct view entries = body_view(envelope_body(envelope));
+    struct message m;
+
+    while (message_next(&entries, &m))
+        if (m.tag == ENTRY)
+            add_entry(&m.entry);
+    snprintf(world->visit_after, sizeof world->visit_after, "%.*s", VIEW(page->next));
+    is_listed = !page->more;
+    if (!is_listed)
+        ask_list();
+    return is_listed && !ask_file();
+}
+
+static bool
+hear_content(struct envelope *envelope)
+{
+    struct found *found = &seen.at[next_file];
+
+    if (!pieces_hear(view_of("op"), found->path + strlen(PLACE), envelope, &content))
+        return false;
+    if (content.length != found->size)
+        world_complain("I5 size", "%s is listed with %zu bytes, and has %zu", found->path,
+            (size_t) found->size, content.length);
+    if (settings_is_in_bucket(&world->settings, 0))
+        found->mode = (unsigned) envelope_message(envelope)->content.mode; /* not in listings */
+    hash_print(content.at ? content.at : "", content.length, found->hash);
+    next_file++;
+    return !ask_file();
+}
+
+static bool
+hear_failure(const struct message_answer *m)
+{
+    waits = m->outcome == RETRY;
+    if (!waits && is_listed)
+        world_complain("I5 unreadable", "%s: %.*s", seen.at[next_file].path, VIEW(m->reason));
+    return !waits;
+}
+
+bool
+visit_hear(struct envelope *envelope)
+{
+    const struct message *m = envelope_message(envelope);
+    bool is_over = false;
+
+    if (m->tag == PAGE && m->page.id == VISIT_ID)
+        is_over = hear_page(envelope);
+    else if (m->tag == CONTENT)
+        is_over = hear_content(envelope);
+    else if (m->tag == ANSWER && m->answer.id == VISIT_ID)
+        is_over = hear_failure(&m->answer);
+    if (is_over) {
+        snapshot_sort(&seen);
+        world_keep(&world->visited, &seen);
+    }
+    return is_over;
+}

@@ -1,0 +1,167 @@
+#include "tests/sim/disk/disk_internal.h"
+
+#include <errno.h>
+
+enum { SYNC_NS = 200000 };
+
+/* ---- bytes ------------------------------------------------------------------------------- */
+
+ssize_t
+sim_pread(int fd, void *into, size_t bytes, off_t offset)
+{
+    const struct node *node = disk_node(fd);
+    const uint64_t at = (uint64_t) offset;
+
+    disk_take_time(node, CALL_NS);
+    if (node_is_directory(node))
+        return disk_fail(EISDIR);
+    if (at >= node->seen.size)
+        return 0;
+    if (bytes > node->seen.size - at)
+        bytes = node->seen.size - at;
+    node_read(node, into, bytes, at);
+    return (ssize_t) bytes;
+}
+
+ssize_t
+sim_pwrite(int fd, const void *from, size_t bytes, off_t offset)
+{
+    struct node *node = disk_node(fd);
+    const uint64_t end = (uint64_t) offset + bytes;
+    const uint64_t more = end > node->seen.size ? end - node->seen.size : 0;
+
+    if (disk_refuses(node, "write", "") || !disk_has_room(node, more))
+        return -1;
+    if (bytes > 1 && random_chance(disks->random, disk_device(node)->short_per_mille))
+        bytes = 1 + random_below(disks->random, bytes - 1);
+    node_write(node, from, bytes, (uint64_t) offset);
+    disks->devices[node->device].used_bytes += more;
+    return (ssize_t) bytes;
+}
+
+ssize_t
+sim_pwritev(int fd, const struct iovec *from, int count, off_t offset)
+{
+    ssize_t written = 0;
+
+    for (int i = 0; i < count; i++) {
+        const ssize_t put = sim_pwrite(fd, from[i].iov_base, from[i].iov_len, offset + written);
+
+        if (put < 0)
+            return written > 0 ? written : -1;
+        written += put;
+        if ((size_t) put < from[i].iov_len)
+            break;
+    }
+    return written;
+}
+
+ssize_t
+sim_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
+{
+    char some[4 * PAGE_BYTES];
+    const ssize_t got =
+        sim_pread(from, some, bytes < sizeof some ? bytes : sizeof some, *from_offset);
+    const ssize_t put = got > 0 ? sim_pwrite(to, some, (size_t) got, *to_offset) : got;
+
+    if (put > 0) {
+        *from_offset += put;
+        *to_offset += put;
+    }
+    return put;
+}
+
+int
+sim_truncate(int fd, off_t bytes)
+{
+    struct node *node = disk_node(fd);
+
+    if (disk_refuses(node, "truncate", ""))
+        return -1;
+    node_resize(node, (uint64_t) bytes);
+    return 0;
+}
+
+int
+sim_allocate(int fd, off_t offset, off_t bytes)
+{
+    struct node *node = disk_node(fd);
+    const uint64_t end = (uint64_t) (offset + bytes);
+
+    if (disk_refuses(node, "allocate", "") ||
+        !disk_has_room(node, end > node->seen.size ? end - node->seen.size : 0))
+        return -1;
+    if (end > node->seen.size)
+        node_resize(node, end);
+    return 0;
+}
+
+/* Makes no data durable. Pages are written back at random anyway. */
+int
+sim_writeout(int fd, off_t offset, off_t bytes, bool waits)
+{
+    (void) offset, (void) bytes, (void) waits;
+    disk_take_time(disk_node(fd), CALL_NS);
+    return 0;
+}
+
+/* ---- syncs -------------------------------------------------------------------------------- */
+
+static bool
+is_failed(struct node *node, const char *call)
+{
+    const bool is_bad = disk_refuses(node, call, "") ||
+        random_chance(disks->random, disk_device(node)->failed_syncs_per_mille);
+
+    disk_take_time(node, SYNC_NS);
+    if (is_bad)
+        errno = EIO;
+    return is_bad;
+}
+
+int
+sim_datasync(int fd)
+{
+    struct node *node = disk_node(fd);
+
+    if (is_failed(node, "datasync")) {
+        node_drop(node);
+        disks->devices[node->device].losses++;
+        return -1;
+    }
+    if (node_is_directory(node))
+        names_sync(node);
+    node_sync(node, false);
+    return 0;
+}
+
+int
+sim_sync(int fd)
+{
+    struct node *node = disk_node(fd);
+
+    if (is_failed(node, "sync")) {
+        node_drop(node);
+        disks->devices[node->device].losses++;
+        return -1;
+    }
+    if (node_is_directory(node))
+        names_sync(node);
+    node_sync(node, true);
+    return 0;
+}
+
+int
+sim_syncfs(int fd)
+{
+    struct node *node = disk_node(fd);
+
+    if (is_failed(node, "syncfs")) {
+        device_drop(node->device);
+        disks->devices[node->device].losses++;
+        disk_tells_loss(fd);
+        return disk_fail(EIO);
+    }
+    device_sync(node->device);
+    return disk_tells_loss(fd) ? disk_fail(EIO) : 0;
+}

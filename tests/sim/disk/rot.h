@@ -1,0 +1,22 @@
+#ifndef TESTS_SIM_DISK_ROT_H
+#define TESTS_SIM_DISK_ROT_H
+
+/*
+ * rot - data on a backup's disk changes after a successful sync.
+ *
+ * Rot strikes the files of clients, except files that exist only on backups and so have no other
+ * copy. Operators find rot in the usual way, with `knarr verify --content`.
+ */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* One file gets other bytes with the same time, a shorter size or another name, or disappears. */
+void rot_strike(unsigned backup, uint64_t chance);
+
+/* Remove changed and unexpected files. `plan --apply` does the rest. */
+void rot_remove(void);
+/* Complain if `verify` reports a difference. */
+void rot_check(void);
+
+#endif

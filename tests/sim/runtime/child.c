@@ -1,0 +1,48 @@
+/*
+ * Replaces the processes that inspect places (cli/knarrd/places/child.c). A world has one process, so the
+ * work runs immediately.
+ */
+
+#include "cli/knarrd/places/child.h"
+
+#include "base/memory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void *
+child_share(size_t bytes)
+{
+    return memory_new(bytes);
+}
+
+void
+child_beat(void)
+{
+}
+
+void
+child_start(struct child *self, bool (*work)(void *), void *context)
+{
+    FILE *const before = stdout;
+
+    self->heard = NULL;
+    stdout = open_memstream(&self->heard, &self->length);
+    self->end = work(context) ? CHILD_SAID_YES : CHILD_SAID_NO;
+    fclose(stdout);
+    stdout = before;
+}
+
+void
+children_hear(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
+{
+    for (size_t i = 0; i < count; i++) {
+        char *rest = at[i].heard, *line;
+
+        while ((line = strsep(&rest, "\n")))
+            if (*line)
+                hear(context, line);
+        free(at[i].heard);
+    }
+}
