@@ -447,8 +447,8 @@ def wrong_settings(place, service):
         place.configure([store(service, s3=wrong)])
         place.start()
         place.write(ROOT + "a", "kept")
-        until(lambda: place.status("store").get("reason"), "a reason")
-        has(json.dumps(place.status("store")), *said)
+        # At first, the status may still have the reason from the last start.
+        until(lambda: all(part in place.status("store").get("reason", "") for part in said), "the reason has %s" % (said,))
         same(place.stop(), 0)
     place.configure([store(service)])
     place.start()
