@@ -12,8 +12,10 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <uthash.h>
 
 enum {
@@ -39,6 +41,7 @@ struct guest {
 struct door {
     void *socket; /* not owned */
     pthread_t thread;
+    int bell; /* an eventfd; wakes the thread for a first guest whose event another thread read */
     pthread_mutex_t lock; /* protects the fields below */
     zsock_t *ear;         /* receives the monitor's events */
     struct guest *guests;
@@ -104,6 +107,8 @@ on_accepted(struct door *self, int descriptor)
         return;
     }
     forget(self, descriptor);
+    if (!self->guests)
+        eventfd_write(self->bell, 1);
     guest = memory_new(sizeof *guest);
     guest->descriptor = descriptor;
     guest->since_ms = clock_ms();
@@ -152,18 +157,20 @@ static void *
 thread_main(void *arg)
 {
     struct door *self = arg;
-    struct pollfd told = { (int) zsock_fd(self->ear), POLLIN, 0 };
+    struct pollfd told[] = { { (int) zsock_fd(self->ear), POLLIN, 0 }, { self->bell, POLLIN, 0 } };
     bool is_over = false, has_guests;
+    eventfd_t rings;
 
     while (!is_over) {
         pthread_mutex_lock(&self->lock);
         hear_all(self);
+        eventfd_read(self->bell, &rings);
         show_out(self);
         is_over = self->is_over;
         has_guests = self->guests != NULL;
         pthread_mutex_unlock(&self->lock);
         if (!is_over)
-            poll(&told, 1, has_guests ? LOOK_MS : -1);
+            poll(told, 2, has_guests ? LOOK_MS : -1);
     }
     return NULL;
 }
@@ -183,7 +190,8 @@ door_open(void *socket, size_t connections_max)
         ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_MONITOR_STOPPED);
     assert(!failed);
     self->ear = zsock_new(ZMQ_PAIR);
-    assert(self->ear);
+    self->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    assert(self->ear && self->bell >= 0);
     zsock_set_rcvhwm(self->ear, 0);
     failed = zsock_connect(self->ear, "%s", endpoint) || pthread_mutex_init(&self->lock, NULL) ||
         pthread_create(&self->thread, NULL, thread_main, self);
@@ -261,5 +269,6 @@ door_close(struct door **door)
         forget(self, self->guests->descriptor);
     pthread_mutex_destroy(&self->lock);
     zsock_destroy(&self->ear);
+    close(self->bell);
     free(self);
 }
