@@ -482,21 +482,18 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
 static void
 what_cannot_be_read_is_not_all_right(void)
 {
-    struct inbox *reader = inbox_open("reader");
-
     journal_begin();
     journal_say((struct message){ .tag = REARRANGE, .rearrange = { .request = 1, .begin = true } });
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(reader)->tag == WALK);
+    check(journal_hear(to_reader)->tag == WALK);
     journal_say((struct message){ .tag = WALKED,
         .walked = { .ticket = envelope_message(journal_heard)->walk.ticket,
             .outcome = REFUSED,
             .cause = CAUSE_PERMISSION_DENIED,
             .reason = view_of("as the test wants") } });
-    check(journal_hear(reader)->tag == WALK);
+    check(journal_hear(to_reader)->tag == WALK);
     journal_end();
-    inbox_close(&reader);
 }
 
 static const struct test tests[] = {

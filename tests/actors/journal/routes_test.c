@@ -8,8 +8,6 @@ enum { LATER_MS = 600000 };
 /* As bits of ROUTED's sets. */
 enum { BACKUP = 1, OPERATORS = 2 };
 
-static struct inbox *reader;
-
 /* A journal with a backup, and an operator's own copy. */
 static void
 begin_filling(bool is_filled)
@@ -21,7 +19,6 @@ begin_filling(bool is_filled)
         { "own", memory, "", .serves_reads = true, .is_fresh = true },
     };
 
-    reader = inbox_open("reader");
     journal_begin_with(backups, 2, 1);
 }
 
@@ -29,13 +26,6 @@ static void
 begin(void)
 {
     begin_filling(false);
-}
-
-static void
-end(void)
-{
-    journal_end();
-    inbox_close(&reader);
 }
 
 /* ---- changes, advanced step by step ---------------------------------------------------------- */
@@ -128,7 +118,7 @@ who_lacks_a_change_may_not_answer_until_it_has_it(void)
     check(who("/b", 0, 0) == (BACKUP | OPERATORS));
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
-    end();
+    journal_end();
 }
 
 /* A client that has seen a change on the primary must not see the older state. */
@@ -160,7 +150,7 @@ who_lacks_what_the_primary_may_show_may_not_answer(void)
         check(!(routed.copies & BACKUP) == rows[i].is_concerned);
         check(routed.seq == (rows[i].is_concerned ? 1 : 2));
         check(who(rows[i].asked, LATER_MS, 0) == (BACKUP | OPERATORS));
-        end();
+        journal_end();
     }
 }
 
@@ -174,7 +164,7 @@ a_change_above_the_path_counts_too(void)
     check(who("/d/a", 0, 0) == OPERATORS);
     catch_up();
     check(who("/d/a", 0, 0) == (BACKUP | OPERATORS));
-    end();
+    journal_end();
 }
 
 static void
@@ -194,7 +184,7 @@ who_may_be_older_says_how_old(void)
     catch_up();
     check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && !lack_of(0));
     check(ask("/a", 0, 0).seq == second);
-    end();
+    journal_end();
 }
 
 static void
@@ -211,7 +201,7 @@ a_change_that_is_asked_for_is_in_every_answer(void)
     check(who("/b", UINT64_MAX, second) == BACKUP);
     catch_up();
     check(who("/a", UINT64_MAX, second) == BACKUP);
-    end();
+    journal_end();
 }
 
 /* Even if a newer change has replaced the change in the ledger. */
@@ -229,7 +219,7 @@ a_change_that_is_on_its_way_is_lacking(void)
     check(who("/d/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && lack_of(0)->seq == first - 1);
     applied(1, attempt);
     check(who("/d/a", UINT64_MAX, first) == BACKUP);
-    end();
+    journal_end();
 }
 
 /* The removal of a tree drops the pending changes in the tree, so their age is unknown. */
@@ -246,7 +236,7 @@ a_change_that_a_later_one_covers_is_lacking(void)
     check(who("/d/a", LATER_MS, 0) == OPERATORS);
     check(who("/d/a", UINT64_MAX, 0) == (BACKUP | OPERATORS));
     check(lack_of(0)->seq == 0 && lack_of(0)->stale_ms == UINT64_MAX);
-    end();
+    journal_end();
 }
 
 static void
@@ -264,7 +254,7 @@ a_change_that_nobody_made_yet_is_told(void)
     applied(0, attempt);
     check(journal_hear(to_router)->tag == COMMITTED);
     check(!ask("/a", 0, made + 1).ahead);
-    end();
+    journal_end();
 }
 
 static void
@@ -274,7 +264,7 @@ an_operators_own_copy_answers_whatever_it_has(void)
     change(PUT, "/a", "");
     check(who("/a", 0, 0) == OPERATORS);
     check(lack_of(1)->seq == 0 && lack_of(1)->stale_ms == UINT64_MAX);
-    end();
+    journal_end();
 }
 
 /* The reader finds exactly one file on the primary. */
@@ -285,7 +275,7 @@ find(const char *path)
     char packed[64];
     struct body body;
 
-    check(journal_hear(reader)->tag == WALK);
+    check(journal_hear(to_reader)->tag == WALK);
     body_copy(&body, (struct view){ packed, message_pack(&found, packed, sizeof packed) });
     journal_say_with(
         (struct message){ .tag = WALKED,
@@ -315,7 +305,7 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
     check(who("/a", 0, 0) == OPERATORS);
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
-    end();
+    journal_end();
 }
 
 /* The copy may have been read before the primary had the change. */
@@ -336,7 +326,7 @@ a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
     applied(1, copying);
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
-    end();
+    journal_end();
 }
 
 /* The backup's file may be older than the policy. */
@@ -351,7 +341,7 @@ who_shall_not_have_a_file_may_not_answer(void)
     catch_up();
     check(who("/a.log", 0, 0) == OPERATORS && who("/a.log", LATER_MS, 0) == OPERATORS);
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
-    end();
+    journal_end();
     journal_excludes = "";
 }
 

@@ -11,7 +11,7 @@ enum { PATIENCE_MS = 60000, SOON_MS = 100, TOLD_MAX = 16 };
 char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
-struct inbox *to_supervisor, *to_router, *to_primary, *to_backup;
+struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
 struct loan journal_loan = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 static struct actor *journal;
 static struct envelope *told[TOLD_MAX]; /* from the previous journal */
@@ -105,6 +105,7 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     args.conf = conf;
     to_supervisor = inbox_open("supervisor");
     to_router = inbox_open("router");
+    to_reader = inbox_open("reader");
     to_primary = inbox_open("store/0");
     to_backup = inbox_open("store/1");
     journal = actor_start(&journal_actor, "journal", &args, &report);
@@ -207,6 +208,7 @@ journal_stop(void)
     zsock_destroy(&mouth);
     inbox_close(&to_supervisor);
     inbox_close(&to_router);
+    inbox_close(&to_reader);
     inbox_close(&to_primary);
     inbox_close(&to_backup);
     conf_free(&conf);
