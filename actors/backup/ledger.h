@@ -88,6 +88,7 @@ struct order {
     bool is_barrier;
     bool removes;            /* a recorded removal: remove files that the primary does not have */
     bool compares;           /* no change is pending: an equal copy stays unchanged */
+    bool sets_aside;         /* see ledger_newer() */
     bool is_awaited;         /* a client still waits for this change */
     const struct body *body; /* of a PUT; NULL: the content is fetched, or empty */
 };
@@ -169,6 +170,12 @@ uint64_t ledger_ended(struct ledger *, unsigned backup, uint64_t attempt, enum o
  */
 bool ledger_differs(struct ledger *, unsigned backup, uint64_t attempt, const char **path,
     uint64_t *size);
+
+/*
+ * A comparison has found a newer file on the backup, and no change of the path explains the file.
+ * End the attempt, and enqueue a comparison that sets the file aside.
+ */
+void ledger_newer(struct ledger *, unsigned backup, uint64_t attempt);
 
 /* Get the tree to walk and where to continue, or false. One tree per backup at a time. */
 bool ledger_walk(struct ledger *, unsigned backup, const char **path, const char **after);

@@ -66,6 +66,7 @@ struct mark {
     bool is_barrier; /* the replaced mark is in flight */
     bool removes;    /* see REMOVES */
     bool compares;   /* see COMPARES */
+    bool sets_aside; /* see ledger_newer() */
     bool is_exact;   /* covers exactly the changes of the path up to seq */
     bool is_newest;  /* is in backup.marks */
     /*

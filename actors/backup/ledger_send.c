@@ -65,6 +65,7 @@ order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct or
             mark->kind == LAG_PRUNE || has_busy_ancestor(b, mark->path),
         .removes = mark->removes,
         .compares = mark->compares,
+        .sets_aside = mark->sets_aside,
         .is_awaited = mark->links != NULL,
         .body = mark->body,
     };
@@ -424,28 +425,57 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     return applied_seq;
 }
 
+/* End a comparison that has found a difference. Returns its mark; NULL: the attempt goes on. */
+static struct mark *
+end_comparison(struct backup *b, uint64_t attempt)
+{
+    struct sent *sent = find_sent(b, attempt);
+    struct mark *mark = sent ? sent->mark : NULL;
+
+    if (!mark || !mark->compares || mark->is_detached)
+        return NULL;
+    HASH_DEL(b->sent, sent);
+    free(sent);
+    ledger_note_success(b);
+    return mark;
+}
+
+/* Returns the mark of the path, or NULL if the mark is in the catalog. */
+static struct mark *
+send_again(struct ledger *ledger, struct backup *b, struct mark *mark)
+{
+    if (!mark->is_newest)
+        return fail_to_state(ledger, b, mark); /* the newer mark may not bring the content */
+    mark->is_dirty = true;
+    mark->state = QUEUED;
+    ledger_enqueue(b, mark, false);
+    return mark;
+}
+
+void
+ledger_newer(struct ledger *ledger, unsigned backup, uint64_t attempt)
+{
+    struct backup *b = &ledger->backups[backup];
+    struct mark *mark = end_comparison(b, attempt);
+
+    if (!mark)
+        return;
+    mark->sets_aside = true;
+    send_again(ledger, b, mark);
+}
+
 bool
 ledger_differs(struct ledger *ledger, unsigned backup, uint64_t attempt, const char **path,
     uint64_t *size)
 {
     struct backup *b = &ledger->backups[backup];
-    struct sent *sent = find_sent(b, attempt);
-    struct mark *mark = sent ? sent->mark : NULL;
+    struct mark *mark = end_comparison(b, attempt);
 
-    if (!mark || !mark->compares || mark->is_detached)
+    if (!mark)
         return false;
-    HASH_DEL(b->sent, sent);
-    free(sent);
-    ledger_note_success(b);
     mark->compares = mark->is_exact = false;
     b->filling.copied++;
-    if (mark->is_newest) {
-        mark->is_dirty = true;
-        mark->state = QUEUED;
-        ledger_enqueue(b, mark, false);
-    } else {
-        mark = fail_to_state(ledger, b, mark); /* the newer mark may not bring the content */
-    }
+    mark = send_again(ledger, b, mark);
     *path = mark ? mark->path : NULL;
     *size = mark ? mark->size : 0;
     return true;

@@ -86,6 +86,8 @@ on_extra(void *arg, struct envelope *envelope)
         hold_aside(self, backup, path, m->size);
     else if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
         ledger_overtaken(self->ledger, backup, m->attempt);
+    else if (m->is_newer)
+        ledger_newer(self->ledger, backup, m->attempt);
     else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
         ledger_resync(self->ledger, backup, path, journal_done_seq(self));
     else if (!m->is_directory && strchr(path + 1, '/'))

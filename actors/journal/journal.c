@@ -205,6 +205,7 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
             .awaited = order->is_awaited,
             .removes = order->removes,
             .compares = order->compares,
+            .sets_aside = order->sets_aside,
         },
     };
     struct body body;

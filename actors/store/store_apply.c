@@ -137,6 +137,7 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->is_awaited = m->awaited;
     apply->removes = m->removes;
     apply->compares = m->compares;
+    apply->sets_aside = m->sets_aside;
     apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){

@@ -5,8 +5,12 @@
  *     FETCH of no bytes ──▶ CHUNK  equal copy        done
  *                                  different mode    set the mode
  *                                  different file    CONFLICT; the journal orders a copy
- *                                  newer file        the same, after store_aside.c
+ *                                  newer file        EXTRA; the journal orders a second comparison
+ *                                  newer, again      store_aside.c, and then CONFLICT
  *                                  gone on primary   done
+ *
+ * A client may just have renamed an older file to the path. Only the journal knows of that change,
+ * so the first comparison sets nothing aside.
  */
 
 #include "actors/store/store_internal.h"
@@ -54,6 +58,24 @@ compare_differs(struct apply *apply)
 }
 
 static void
+report_newer(struct apply *apply)
+{
+    const struct store *self = apply->store;
+    struct report report;
+
+    host_post(self->host, "journal",
+        &(struct message){ .tag = EXTRA,
+            .extra = { .store = self->number,
+                .attempt = apply->change.seq,
+                .path = view_of(apply->path),
+                .is_newer = true } },
+        NULL);
+    report_set(&report, RETRY, CAUSE_BUSY, "%s: %s changed during a comparison", self->opened.name,
+        path_excerpt(apply->path).text);
+    apply_end(apply, RETRY, &report);
+}
+
+static void
 set_mode(struct apply *apply)
 {
     fetch_stop(apply);
@@ -79,10 +101,12 @@ on_compared(struct lookup *lookup, enum outcome outcome, const struct report *re
         apply_end(apply, outcome, report);
         return;
     }
-    if (differs && is_newer_here(apply))
+    if (!differs || !is_newer_here(apply))
+        compare_differs(apply);
+    else if (apply->sets_aside)
         aside_start(apply);
     else
-        compare_differs(apply);
+        report_newer(apply);
 }
 
 /* A file that was removed meanwhile, or is excluded, needs no copy. */

@@ -40,7 +40,7 @@ struct apply {
     bool is_inlined, is_barrier, is_begun;
     bool is_sated; /* fetch more only after the earlier bytes are consumed */
     bool is_awaited, is_logged;
-    bool removes, compares;  /* as in APPLY */
+    bool removes, compares, sets_aside; /* as in APPLY */
     bool is_recall;          /* a recall to the primary: not recorded, so no flush waits for it */
     bool is_fetching;        /* waits for the reader; else, if not begun, for the backend */
     bool *has_ended;         /* set if the change ends while begin() runs; else NULL */

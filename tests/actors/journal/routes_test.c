@@ -283,9 +283,9 @@ find(const char *path)
         &body);
 }
 
-/* The data for the fill may have been read before the change. */
-static void
-the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(void)
+/* Start a fill. Returns the attempt that compares /a. */
+static uint64_t
+begin_comparison(void)
 {
     uint64_t attempt;
 
@@ -299,12 +299,50 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
     applied(1, attempt);
     check(journal_hear(to_backup)->tag == APPLY &&
         view_is(envelope_message(journal_heard)->apply.path, "/a"));
-    attempt = envelope_message(journal_heard)->apply.attempt;
+    return envelope_message(journal_heard)->apply.attempt;
+}
+
+/* The data for the fill may have been read before the change. */
+static void
+the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(void)
+{
+    const uint64_t attempt = begin_comparison();
+
     change(PUT, "/a", "");
     applied(1, attempt);
     check(who("/a", 0, 0) == OPERATORS);
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
+    journal_end();
+}
+
+/* The comparison finds a newer /a on the backup. True if the next order sets the file aside. */
+static bool
+is_set_aside(uint64_t attempt)
+{
+    journal_say((struct message){ .tag = EXTRA,
+        .extra = { .store = 1, .attempt = attempt, .path = view_of("/a"), .is_newer = true } });
+    journal_say((struct message){ .tag = APPLIED,
+        .applied = { .store = 1, .attempt = attempt, .outcome = RETRY, .cause = CAUSE_BUSY } });
+    check(journal_hear(to_backup)->tag == APPLY);
+    return envelope_message(journal_heard)->apply.sets_aside;
+}
+
+/* The rename puts an older file at /a on the primary, so the backup's file only looks newer. */
+static void
+only_a_newer_file_that_no_change_explains_is_set_aside(void)
+{
+    uint64_t attempt;
+
+    check(is_set_aside(begin_comparison()));
+    journal_end();
+    attempt = begin_comparison();
+    promise(RENAME, "/old", "/a");
+    check(!is_set_aside(attempt));
+    journal_end();
+    attempt = begin_comparison();
+    change(RENAME, "/old", "/a");
+    check(!is_set_aside(attempt));
     journal_end();
 }
 
@@ -346,6 +384,8 @@ who_shall_not_have_a_file_may_not_answer(void)
 }
 
 static const struct test tests[] = {
+    { "only a newer file that no change explains is set aside",
+        only_a_newer_file_that_no_change_explains_is_set_aside },
     { "who shall not have a file may not answer", who_shall_not_have_a_file_may_not_answer },
     { "a copy that is made anew does not stand for a change under way",
         a_copy_made_anew_does_not_stand_for_a_change_under_way },

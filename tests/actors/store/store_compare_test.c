@@ -28,8 +28,8 @@ primary_has(uint64_t attempt, const char *content, uint32_t mode, uint64_t mtime
 }
 
 /* The backup has "old", with the mode 0644 and the time WRITTEN_NS. */
-static const struct message_applied *
-compare(uint32_t mode, uint64_t mtime_ns)
+static void
+begin_comparison(uint32_t mode, uint64_t mtime_ns)
 {
     set_up();
     start(1, "local", 0, 1);
@@ -44,6 +44,12 @@ compare(uint32_t mode, uint64_t mtime_ns)
         "");
     check(fetched(2, "/f")->length == 0);
     primary_has(2, "", mode, mtime_ns);
+}
+
+static const struct message_applied *
+compare(uint32_t mode, uint64_t mtime_ns)
+{
+    begin_comparison(mode, mtime_ns);
     return applied(2);
 }
 
@@ -82,7 +88,33 @@ another_file_is_to_be_copied(void)
     stop();
 }
 
+/* A client may just have renamed an older file to the path. */
+static void
+the_first_comparison_only_reports_a_newer_file(void)
+{
+    begin_comparison(0644, WRITTEN_NS - 1);
+    check(extra(2)->is_newer);
+    check(applied(2)->cause == CAUSE_BUSY);
+    check(holds("/f", "old") && !stands("/f.aside-19700101-000000-000000007"));
+    apply((struct message_apply){ .attempt = 3,
+              .kind = PUT,
+              .path = view_of("/f"),
+              .compares = true,
+              .sets_aside = true },
+        "");
+    fetched(3, "/f");
+    primary_has(3, "", 0644, WRITTEN_NS - 1);
+    fetched(3, "/f");
+    primary_has(3, "new", 0644, WRITTEN_NS - 1);
+    check(extra(3)->set_aside);
+    check(applied(3)->cause == CAUSE_CONFLICT);
+    check(holds("/f.aside-19700101-000000-000000007", "old"));
+    stop();
+}
+
 static const struct test tests[] = {
+    { "the first comparison only reports a newer file",
+        the_first_comparison_only_reports_a_newer_file },
     { "an equal copy stays", an_equal_copy_stays },
     { "another mode is set, and nothing is copied", another_mode_is_set_and_nothing_is_copied },
     { "another file is to be copied", another_file_is_to_be_copied },
