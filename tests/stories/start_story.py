@@ -43,7 +43,9 @@ def fails(place, code, *parts):
 
 def guide(place):
     place.write_conf(GUIDE)
-    has(place.knarr("doctor", name="openviking-server"), "1 warning(s)")  # both are on one disk
+    said = place.knarr("doctor", name="openviking-server")
+    is_port_taken = "Address already in use" in said  # other programs may use the default port
+    has(said, "on the disk of the primary", "%d warning(s)" % (1 + is_port_taken))
     place.start("openviking-server")
     place.knarr("write", "viking://resources/multiwrite-check.txt", "--content",
                 "multi-write check", "--wait", name="openviking")
