@@ -232,6 +232,46 @@ disk_write_all(int fd, const void *from, size_t bytes, off_t offset)
     return 0;
 }
 
+/* The length of the leading blocks that are all holes, or all data. */
+static size_t
+measure_run(const char *at, size_t bytes, off_t offset, bool is_hole)
+{
+    size_t run = 0;
+
+    while (run < bytes) {
+        const size_t to_border = DISK_HOLE_BYTES - ((size_t) offset + run) % DISK_HOLE_BYTES;
+        const size_t block = to_border < bytes - run ? to_border : bytes - run;
+        const bool is_zero = block == DISK_HOLE_BYTES && at[run] == 0 &&
+            memcmp(at + run, at + run + 1, block - 1) == 0;
+
+        if (is_zero != is_hole)
+            break;
+        run += block;
+    }
+    return run;
+}
+
+/* If the file system cannot make the hole, the zeros are written. */
+int
+disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset)
+{
+    const char *at = from;
+
+    while (bytes > 0) {
+        const size_t hole = measure_run(at, bytes, offset, true);
+        const size_t run = hole > 0 ? hole : measure_run(at, bytes, offset, false);
+        const bool is_skipped = hole > 0 && disk->truncate(fd, offset) == 0 &&
+            disk->truncate(fd, offset + (off_t) hole) == 0;
+
+        if (!is_skipped && disk_write_all(fd, at, run, offset) != 0)
+            return -1;
+        at += run;
+        bytes -= run;
+        offset += (off_t) run;
+    }
+    return 0;
+}
+
 /* Skip `bytes` written bytes, and empty parts. */
 static void
 advance(struct iovec **from, int *count, size_t bytes)

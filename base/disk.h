@@ -80,6 +80,12 @@ int disk_rename(int from_dir, const char *from, int to_dir, const char *to);
 /* Complete or failed: these functions continue after EINTR and after short reads and writes. */
 int disk_write_all(int fd, const void *from, size_t bytes, off_t offset);
 int disk_writev_all(int fd, struct iovec *from, int count, off_t offset); /* changes `from` */
+/*
+ * Like disk_write_all, for a file without content from `offset` on. Aligned blocks of
+ * DISK_HOLE_BYTES zeros become holes. The first hole releases space that was reserved after it.
+ */
+enum { DISK_HOLE_BYTES = 64 << 10 };
+int disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset);
 /* short only at the end of the file */
 ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 

@@ -1,6 +1,7 @@
 /*
  * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file is
  * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat.
+ * Long runs of zeros become holes.
  *
  * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
  * and the end, marks the place dirty again.
@@ -131,7 +132,7 @@ write_on(const struct backend *self, struct upload *upload, const void *bytes, s
     const int fd = upload->temporary.fd;
     off_t full;
 
-    if (disk_write_all(fd, bytes, length, (off_t) upload->written) != 0)
+    if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
         return -1;
     upload->written += length;
     full = (off_t) (upload->written / STEP_BYTES * STEP_BYTES) - begin;

@@ -393,6 +393,7 @@ full_disk_is_survived(void)
         free(place);
         return;
     }
+    memset(bytes, 'x', BYTES); /* zeros would take no space */
     scene = (struct scene){ .kind = backend_kind_find("local"), .place = place, .seq = 1 };
     check(scene.kind->open(&scene.backend, &args, &scene.report) == DONE);
     check(put(&scene, "/kept", "old") == DONE);

@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <stdatomic.h>
+#include <string.h>
 
 enum { PIECE = 1 << 20 /* chunk_bytes */ };
 
@@ -34,10 +35,11 @@ static void
 a_client_is_not_to_blame_for_a_slow_store(void)
 {
     const struct clock_source shifted = { shifted_ns, clock_source->wall_ns };
-    static const char bytes[PIECE];
+    static char bytes[PIECE];
     struct disk slow = disk_real;
     void *client;
 
+    memset(bytes, 'x', sizeof bytes); /* zeros would become a hole, without a write */
     clock_real = clock_source;
     clock_source = &shifted;
     slow.pwrite = pwrite_when_it_can;
