@@ -1,11 +1,13 @@
 #include "base/names/uri.h"
 
 #include "base/clock.h"
+#include "base/memory.h"
 #include "base/names/calendar.h"
 
 #include <ctype.h>
 #include <openssl/evp.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define SCHEME "viking://"
 #define VARIABLE "{calendar:"
@@ -77,6 +79,73 @@ unsafe(struct view uri, const char *what, struct report *report)
         told(uri, text), what);
 }
 
+/* ---- escapes ---------------------------------------------------------------- */
+
+/* The byte of the "%XX" at position i; -1 without such a text. */
+static int
+escape_at(struct view text, size_t i)
+{
+    if (i + 2 >= text.length || text.at[i] != '%' || !isxdigit((unsigned char) text.at[i + 1]) ||
+        !isxdigit((unsigned char) text.at[i + 2]))
+        return -1;
+    return (int) strtol((const char[]){ text.at[i + 1], text.at[i + 2], '\0' }, NULL, 16);
+}
+
+/* Neither '/' nor '.' has an escape, so an escape cannot change the structure of a path. */
+static bool
+has_own_escape(int byte)
+{
+    return byte > 0 && strchr("#?\\:{%", byte);
+}
+
+static bool
+needs_escape(struct view names, size_t i, enum uri_escaping escaping)
+{
+    const char *at = names.at + i;
+
+    if (*at == '%')
+        return escaping == ESCAPE_TO_WRITE ? escape_at(names, i) >= 0
+                                           : has_own_escape(escape_at(names, i));
+    if (escaping == ESCAPE_PERCENT)
+        return false;
+    if (*at == ':')
+        return i >= 1 && isalpha((unsigned char) at[-1]) && (i == 1 || at[-2] == '/');
+    if (*at == '{')
+        return names.length - i >= strlen(VARIABLE) && memcmp(at, VARIABLE, strlen(VARIABLE)) == 0;
+    return *at == '\\' || (escaping == ESCAPE_TO_WRITE && (*at == '#' || *at == '?'));
+}
+
+char *
+uri_escape(struct view names, enum uri_escaping escaping)
+{
+    char *escaped = memory_new(3 * names.length + 1), *end = escaped;
+
+    for (size_t i = 0; i < names.length; i++)
+        if (needs_escape(names, i, escaping))
+            end += snprintf(end, 4, "%%%02X", (unsigned char) names.at[i]);
+        else
+            *end++ = names.at[i];
+    return escaped;
+}
+
+char *
+uri_unescape(struct view text)
+{
+    char *names = memory_new(text.length + 1), *end = names;
+
+    for (size_t i = 0; i < text.length; i++) {
+        const int byte = escape_at(text, i);
+
+        if (has_own_escape(byte)) {
+            *end++ = (char) byte;
+            i += 2;
+        } else {
+            *end++ = text.at[i];
+        }
+    }
+    return names;
+}
+
 /* ---- parts ------------------------------------------------------------------ */
 
 static enum outcome
@@ -89,7 +158,7 @@ check_part(struct view uri, struct view part, struct report *report)
     if (view_is(part, ".") || view_is(part, ".."))
         return unsafe(uri, "'.' and '..' are not followed", report);
     if (memchr(part.at, '\\', part.length))
-        return unsafe(uri, "backslash", report);
+        return unsafe(uri, "backslash; in a name, use %5C", report);
     if (part.length >= 2 && isalpha((unsigned char) part.at[0]) && part.at[1] == ':')
         return unsafe(uri, "drive prefix", report);
     return DONE;
@@ -114,13 +183,10 @@ shorten(struct view part, char into[NAME_BYTES_MAX + 1])
 }
 
 static enum outcome
-add_part(struct building *self, struct view part, struct report *report)
+add_name(struct building *self, struct view part, struct report *report)
 {
     char room[NAME_BYTES_MAX + 1];
-    enum outcome outcome = check_part(self->uri, part, report);
 
-    if (outcome != DONE)
-        return outcome;
     part = shorten(part, room);
     if (self->length + 1 + part.length > PATH_BYTES_MAX)
         return invalid(self->uri, "longer than 4000 bytes", report);
@@ -129,6 +195,22 @@ add_part(struct building *self, struct view part, struct report *report)
     self->length += part.length;
     self->path[self->length] = '\0';
     return DONE;
+}
+
+static enum outcome
+add_part(struct building *self, struct view part, struct report *report)
+{
+    enum outcome outcome = check_part(self->uri, part, report);
+    char *name;
+
+    if (outcome != DONE)
+        return outcome;
+    if (!memchr(part.at, '%', part.length))
+        return add_name(self, part, report);
+    name = uri_unescape(part);
+    outcome = add_name(self, view_of(name), report);
+    free(name);
+    return outcome;
 }
 
 static enum outcome
@@ -301,11 +383,10 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
 /* ---- permissions ------------------------------------------------------------ */
 
 static bool
-has_escape(struct view uri)
+has_foreign_escape(struct view uri)
 {
-    for (size_t i = 0; i + 2 < uri.length; i++)
-        if (uri.at[i] == '%' && isxdigit((unsigned char) uri.at[i + 1]) &&
-            isxdigit((unsigned char) uri.at[i + 2]))
+    for (size_t i = 0; i < uri.length; i++)
+        if (escape_at(uri, i) >= 0 && !has_own_escape(escape_at(uri, i)))
             return true;
     return false;
 }
@@ -316,9 +397,9 @@ permits_name(enum uri_use use, struct view uri, struct report *report)
     if (use == URI_REMOVAL || use == URI_DIRECTORY)
         return DONE;
     if (use == URI_FILE && (memchr(uri.at, '?', uri.length) || memchr(uri.at, '#', uri.length)))
-        return invalid(uri, "'?' and '#' cannot be written", report);
-    if (use == URI_FILE && has_escape(uri))
-        return invalid(uri, "percent-encoded bytes cannot be written", report);
+        return invalid(uri, "'?' and '#' cannot be written; use %3F and %23", report);
+    if (use == URI_FILE && has_foreign_escape(uri))
+        return invalid(uri, "percent-encoded bytes cannot be written; use %25 for '%'", report);
     if (uri.at[uri.length - 1] == '/')
         return invalid(uri, "a file's name does not end with '/'", report);
     return DONE;
@@ -381,6 +462,7 @@ bool
 path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1])
 {
     struct view rest = path, account, below, scope;
+    char *escaped;
 
     if (path_is_internal(path) || !path_next(&rest, &account))
         return false;
@@ -389,8 +471,13 @@ path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1])
         return false;
     if (below.length > 0)
         below = (struct view){ below.at + 1, below.length - 1 };
+    escaped = uri_escape(below, ESCAPE_TO_READ);
+    if (strlen(SCHEME) + strlen(escaped) <=
+        URI_BYTES_MAX) /* else at least a listing has the path */
+        below = view_of(escaped);
     memcpy(uri, SCHEME, strlen(SCHEME));
     memcpy(uri + strlen(SCHEME), below.at, below.length);
     uri[strlen(SCHEME) + below.length] = '\0';
+    free(escaped);
     return true;
 }

@@ -13,6 +13,12 @@
  * as {calendar:today} (base/names/calendar.h) may be anywhere and become dates. A part longer than 255
  * bytes is shortened: at most 246 bytes of whole UTF-8 characters, "_", and the first 8 hexadecimal
  * digits of the SHA-256 of the part. Source: OpenViking v0.4.16, behaviour.
+ *
+ * Six escapes stand for signs that a name may have and a URI may not:
+ *
+ *     %23 #     %3F ?     %5C \     %3A : in "C:"     %7B { in "{calendar:"     %25 %
+ *
+ * Every other percent sign is a part of the name, as in OpenViking: "a%20b" has five characters.
  */
 
 #include "base/names/path.h"
@@ -35,8 +41,8 @@ enum uri_use { URI_FILE, URI_DIRECTORY, URI_REMOVAL, URI_PUT_BACK /* an earlier 
  * write a file in place of a scope or of a user's directory. Below agent, clients can only create
  * skills, endpoints, tools and payments, and files in these directories.
  *
- * As in OpenViking, URI_FILE refuses '?', '#' and percent escapes, but directories may have these
- * signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
+ * As in OpenViking, URI_FILE refuses '?', '#' and percent escapes other than the six above, but
+ * directories may have these signs. Such files can exist, so URI_PUT_BACK accepts the signs, too.
  */
 enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct report *);
 
@@ -46,7 +52,17 @@ bool path_is_scope(struct view path);
 /* True if a directory at the top of a place is an account because it has this entry. */
 bool name_shows_account(struct view name, bool is_directory);
 
-/* False for paths without a URI: "/", internal names, unknown scopes. */
+/* False for paths without a URI: "/", internal names, unknown scopes. Uses ESCAPE_TO_READ. */
 bool path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1]);
+
+enum uri_escaping {
+    ESCAPE_PERCENT, /* only a '%' that would begin one of the six escapes */
+    ESCAPE_TO_READ, /* also the signs that no request accepts */
+    ESCAPE_TO_WRITE /* also the signs that URI_FILE refuses */
+};
+
+/* Names, with or without slashes, as a part of a URI; and back. The caller frees the result. */
+char *uri_escape(struct view names, enum uri_escaping);
+char *uri_unescape(struct view);
 
 #endif

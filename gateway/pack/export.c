@@ -48,7 +48,7 @@ struct export
     bool has_files;
     struct pack_entry entry;
     struct reader reader;
-    char uri[URI_BYTES_MAX + 1];
+    char uri[URI_BYTES_MAX + 1], path[URI_BYTES_MAX + 1]; /* of the entry */
 };
 
 static bool
@@ -116,10 +116,15 @@ add_record(struct export *self, const char *uri, uint32_t mode, uint64_t mtime_n
 static bool
 is_importable(struct export *self, const struct request *request, const char *uri)
 {
+    char *names = uri_unescape(view_of(uri));
+    char *imported = uri_escape(view_of(names), ESCAPE_PERCENT);
     struct report refusal;
+    const enum outcome outcome = request_may_create(request, imported,
+        uri[strlen(uri) - 1] == '/' ? URI_DIRECTORY : URI_PUT_BACK, &refusal);
 
-    if (request_may_create(request, uri, uri[strlen(uri) - 1] == '/' ? URI_DIRECTORY : URI_PUT_BACK,
-            &refusal) == DONE)
+    free(imported);
+    free(names);
+    if (outcome == DONE)
         return true;
     report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "knarr could not import this package again. Rename or remove the file first: %.400s",
@@ -267,15 +272,17 @@ next_record(struct export *self)
     self->entry = (struct pack_entry){ .mode = (uint32_t) strtoul(record, &rest, 8) };
     self->entry.mtime_ns = strtoull(rest, &rest, 10);
     snprintf(self->uri, sizeof self->uri, "%s", rest + 1);
-    length = strlen(self->uri);
-    self->entry.path = self->uri + strlen(self->base);
+    name = uri_unescape(view_of(self->uri + strlen(self->base)));
+    length = (size_t) snprintf(self->path, sizeof self->path, "%s", name);
+    free(name);
+    self->entry.path = self->path;
     self->reader = (struct reader){ .uri = self->uri, .length = UINT64_MAX };
-    if (self->uri[length - 1] != '/')
+    if (self->path[length - 1] != '/')
         return true;
     name = member_name(self, self->entry.path);
     zip_add_directory(&self->zip, name, self->entry.mode);
     free(name);
-    self->uri[length - 1] = '\0';
+    self->path[length - 1] = '\0';
     self->entry.is_directory = true;
     name = self->entry.path;
     self->entry.path = NULL;
@@ -494,7 +501,7 @@ pack_export(struct request *request)
             "only a directory of resources or user can be exported: %s", uri);
     } else {
         name = strrchr(uri, '/') + 1;
-        export = export_new(request, memory_print("%s/", uri), memory_copy(name, strlen(name)));
+        export = export_new(request, memory_print("%s/", uri), uri_unescape(view_of(name)));
         answer_export(request, export,
             is_importable(export, request, export->base) &&
                 list_tree(export, request, export->base));

@@ -99,6 +99,17 @@ problem_of(const struct import *self)
     return NULL;
 }
 
+/* The URI of a path of the package. The caller frees the result. */
+static char *
+uri_below(const char *root, const char *path)
+{
+    char *names = uri_escape(view_of(path), ESCAPE_PERCENT);
+    char *uri = memory_print("%s%s%s", root, *path && strcmp(root, SCHEME) != 0 ? "/" : "", names);
+
+    free(names);
+    return uri;
+}
+
 /* Checks all names before the first write, because the server refuses some names. */
 static enum outcome
 check_names(const struct import *self, struct report *report)
@@ -109,8 +120,7 @@ check_names(const struct import *self, struct report *report)
 
     for (size_t i = 0; i < manifest->count && outcome == DONE; i++) {
         const struct pack_entry *entry = &manifest->entries[i];
-        char *uri = memory_print("%s%s%s", self->target,
-            *entry->path && strcmp(self->target, SCHEME) != 0 ? "/" : "", entry->path);
+        char *uri = uri_below(self->target, entry->path);
         char path[PATH_BYTES_MAX + 1], canonical[URI_BYTES_MAX + 1];
 
         outcome =
@@ -170,7 +180,7 @@ make_tree(struct import *self, const char *root)
 
     for (size_t i = 0; i < manifest->count; i++) {
         const char *path = manifest->entries[i].path;
-        char *uri = memory_print("%s%s%s", root, *path ? "/" : "", path);
+        char *uri = uri_below(root, path);
         const enum knarr_outcome outcome = make_entry(self, i, uri, 0);
 
         free(uri);
@@ -232,10 +242,9 @@ static enum knarr_outcome
 merge_tree(struct import *self)
 {
     const struct manifest *manifest = &self->package.manifest;
-    const char *slash = strcmp(self->target, SCHEME) == 0 ? "" : "/";
 
     for (size_t i = 0; i < manifest->count; i++) {
-        char *uri = memory_print("%s%s%s", self->target, slash, manifest->entries[i].path);
+        char *uri = uri_below(self->target, manifest->entries[i].path);
         /* The root and the scopes exist. */
         const enum knarr_outcome outcome =
             !*manifest->entries[i].path || is_scope(uri) ? KNARR_DONE : merge_entry(self, i, uri);
@@ -383,8 +392,7 @@ pack_import(struct request *request)
         return;
     if (open_package(&self, false)) {
         canonical = request_canonical(request, parent);
-        self.target = memory_print("%s%s%s", canonical, strcmp(canonical, SCHEME) == 0 ? "" : "/",
-            self.package.manifest.name);
+        self.target = uri_below(canonical, self.package.manifest.name);
         free(canonical);
         problem = problem_of(&self);
         if (problem)

@@ -5,6 +5,7 @@
  * keeps only the end in memory.
  */
 
+#include "base/names/uri.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
 #include "gateway/text.h"
@@ -35,7 +36,10 @@ add_type(struct bytes *into, const struct knarr_entry *entry)
 static void
 add_name(struct bytes *into, const struct knarr_entry *entry)
 {
-    xml_add_text(into, strrchr(entry->uri, '/') + 1);
+    char *name = uri_unescape(view_of(strrchr(entry->uri, '/') + 1));
+
+    xml_add_text(into, name);
+    free(name);
 }
 
 static void

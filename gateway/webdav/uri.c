@@ -3,6 +3,7 @@
 #include "gateway/webdav/webdav.h"
 
 #include "base/memory.h"
+#include "base/names/uri.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -13,14 +14,12 @@ char *
 webdav_uri(const struct request *request, const char *path)
 {
     const char *rest = path + strlen(WEBDAV_ROOT);
-    struct bytes uri = { NULL, 0, 0 };
-    char *canonical;
+    char *names = uri_escape(view_of(rest + (*rest == '/')), ESCAPE_PERCENT);
+    char *uri = memory_print(SCHEME "%s", names);
+    char *canonical = request_canonical(request, uri);
 
-    rest += *rest == '/';
-    bytes_add(&uri, view_of(SCHEME));
-    bytes_add(&uri, (struct view){ rest, strlen(rest) + 1 });
-    canonical = request_canonical(request, uri.at);
-    bytes_free(&uri);
+    free(uri);
+    free(names);
     return canonical;
 }
 
@@ -58,7 +57,7 @@ webdav_destination(struct request *request)
 void
 webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
 {
-    const char *path = uri + strlen(SCHEME);
+    char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
     char escaped[4];
 
     xml_add(into, WEBDAV_ROOT "/");
@@ -71,6 +70,7 @@ webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
     }
     if (is_directory && *path)
         xml_add(into, "/");
+    free(path);
 }
 
 enum presence

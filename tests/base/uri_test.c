@@ -39,7 +39,10 @@ a_uri_leads_to_its_path(void)
         { "viking://~", "/default/user/ada" },
         { "viking://~/", "/default/user/ada" },
         { "viking://~/memories/x.md", "/default/user/ada/memories/x.md" },
-        { "viking://resources/100%25?a#b", "/default/resources/100%25?a#b" },
+        { "viking://resources/100%20?a#b", "/default/resources/100%20?a#b" },
+        { "viking://resources/100%25%3fa%23b%5C", "/default/resources/100%?a#b\\" },
+        { "viking://resources/%2523", "/default/resources/%23" },
+        { "viking://resources/%2e%2e/a%2Fb%00/%2", "/default/resources/%2e%2e/a%2Fb%00/%2" },
         { "viking://resources/a b\xff", "/default/resources/a b\xff" },
         { "viking://resources/...", "/default/resources/..." },
         { "viking://resources/{calendar:today}/a", "/default/resources/2026/05/07/a" },
@@ -216,6 +219,7 @@ some_places_are_not_for_clients_to_change(void)
         { "viking://resources/what?", DIRECTORY_YES | REMOVAL_YES },
         { "viking://resources/a#b", DIRECTORY_YES | REMOVAL_YES },
         { "viking://resources/a%2fb", DIRECTORY_YES | REMOVAL_YES },
+        { "viking://resources/C%23%3F%2520", ALL },
         { "viking://resources/100%", ALL },
         { "viking://resources/5%xy", ALL },
     };
@@ -256,6 +260,9 @@ a_path_has_the_uri_that_leads_to_it(void)
         const char *path, *uri;
     } rows[] = {
         { "/default/resources/a.txt", "viking://resources/a.txt" },
+        { "/default/resources/C# a%20b?", "viking://resources/C# a%20b?" },
+        { "/default/resources/a\\b/c:d/ab:/%23", "viking://resources/a%5Cb/c%3Ad/ab:/%2523" },
+        { "/default/resources/{calendar:day}{", "viking://resources/%7Bcalendar:day}{" },
         { "/default/user/ada", "viking://user/ada" },
         { "/default/resources", "viking://resources" },
         { "/default", "viking://" },
@@ -277,7 +284,32 @@ a_path_has_the_uri_that_leads_to_it(void)
     }
 }
 
+/* All names of up to five signs that matter. */
+static void
+every_name_has_a_uri_to_write_and_a_uri_to_read(void)
+{
+    static const char signs[] = "%235C:\\#?";
+    enum { SIGNS = sizeof signs - 1, NAMES = SIGNS * SIGNS * SIGNS * SIGNS * SIGNS };
+
+    for (unsigned number = 1; number < NAMES; number++) {
+        char name[8] = "", expected[32], uri[URI_BYTES_MAX + 1], *escaped;
+
+        for (unsigned i = 0, rest = number; rest > 0; i++, rest /= SIGNS)
+            name[i] = signs[rest % SIGNS];
+        snprintf(expected, sizeof expected, "/default/resources/%s", name);
+        escaped = uri_escape(view_of(name), ESCAPE_TO_WRITE);
+        snprintf(uri, sizeof uri, "viking://resources/%s", escaped);
+        free(escaped);
+        check(resolve(view_of(uri)) == DONE && strcmp(path, expected) == 0);
+        check(uri_permits(URI_FILE, view_of(uri), view_of(path), &report) == DONE);
+        check(path_to_uri(view_of(expected), uri));
+        check(resolve(view_of(uri)) == DONE && strcmp(path, expected) == 0);
+    }
+}
+
 static const struct test tests[] = {
+    { "every name has a uri to write and a uri to read",
+        every_name_has_a_uri_to_write_and_a_uri_to_read },
     { "a uri leads to its path", a_uri_leads_to_its_path },
     { "what leads nowhere is refused", what_leads_nowhere_is_refused },
     { "a nul or a control byte cannot hide", a_nul_or_a_control_byte_cannot_hide },

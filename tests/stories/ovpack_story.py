@@ -251,7 +251,7 @@ def many_entries(place):
 
 def unwritable_names(place):
     """Such files are older than the server.  Only the file directly below user could not be restored."""
-    for path in ("resources/d/C# notes", "resources/d/what?/a", "resources/d/a%20b", "user/b.txt"):
+    for path in ("resources/d/C# notes", "resources/d/what?/a", "resources/d/a%20b", "resources/d/%23/%5C", "user/b.txt"):
         os.makedirs(os.path.dirname(place.path("data/viking/default", path)), exist_ok=True)
         with open(place.path("data/viking/default", path), "w") as file:
             file.write(path)

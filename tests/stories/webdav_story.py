@@ -45,6 +45,15 @@ def unseen_statuses(place):
     statuses(place, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
 
 
+def escapes(place):
+    """In a path of WebDAV, the escapes of a viking:// URI are ordinary text."""
+    serve(place)
+    same(ask(place, "PUT", "/webdav/resources/C%2523", b"1").status, 201)
+    same(on_primary(place), {b"C%23": b"1"})
+    body = dav(place, "PROPFIND", "", Depth="1").body
+    same((b"/resources/C%2523<" in body, b">C%23<" in body), (True, True), body)
+
+
 def make_many(place, count, name):
     """Files that are there before the server."""
     top = place.path("data/viking/default/resources/many")
@@ -161,6 +170,7 @@ def shallow_copy(place):
 stories = [
     ("each answer has the status that clients expect", statuses),
     ("the same where only the server sees the files", unseen_statuses),
+    ("a name with an escape stays as it is", escapes),
     ("a long listing comes whole", long_listing),
     ("a copy that is interrupted leaves no half target", half_copy),
     ("the next gateway ends what a killed one has begun", recovery),
