@@ -31,7 +31,8 @@
  *     LINK         `to` is a file with the content and mode of the file at path. The
  *                  source stays. Parents and occupants of `to` are treated as in PUT.
  *                  Uses the cheapest of hard link, server-side copy, and copy.
- *     CHMOD        path has this mode (NOT_FOUND if path is missing).
+ *     CHMOD        path has this mode (NOT_FOUND if path is missing). A kind may also
+ *                  give a directory the time mtime_ns, if not 0.
  *     STUB         path is a stub: a file with this size, mode and time whose content
  *                  is stored elsewhere. Only some kinds support STUB (backends/tiered/tiered.h).
  *

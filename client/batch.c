@@ -14,7 +14,8 @@ struct batch {
     struct knarr *session;
     struct knarr_file *files;
     size_t count;
-    struct message request; /* the fields that are equal for all files */
+    struct message request; /* of a read: the fields that are equal for all files */
+    struct knarr_wish wish; /* of a write */
     struct span span;
     bool is_answered[KNARR_BATCH_FILES];
     struct report report;
@@ -35,10 +36,9 @@ send_request(struct batch *self, const struct knarr_file *file)
         message.read.length = file->length;
         return session_say(self->session, &message, NULL, &self->report);
     }
-    message.write.id = self->span.last;
-    message.write.uri = view_of(file->uri);
-    message.write.size = file->length;
-    message.write.mode = file->mode;
+    self->wish.mode = file->mode;
+    self->wish.mtime_ns = file->mtime_ns;
+    message = write_message(self->span.last, file->uri, file->length, &self->wish);
     body_copy(&body, (struct view){ file->bytes, file->length });
     return session_say(self->session, &message, &body, &self->report);
 }
@@ -140,22 +140,12 @@ void
 knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
     const struct knarr_wish *wished)
 {
-    const struct knarr_wish wish = wish_of(wished);
-
     run(&(struct batch){
         .session = session,
         .files = files,
         .count = count,
-        .request = {
-            .tag = WRITE,
-            .write = {
-                .how = wish.how,
-                .offset = wish.offset,
-                .acks = wish.acks,
-                .wait = wish.wait,
-                .timeout_ms = wish.timeout_ms,
-            },
-        },
+        .request = { .tag = WRITE },
+        .wish = wish_of(wished),
     });
 }
 

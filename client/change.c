@@ -13,6 +13,22 @@ wish_of(const struct knarr_wish *wish)
     return wish ? *wish : nothing_special;
 }
 
+/* Older servers know PUT_BACK, but not PUT_DATED. */
+struct message
+write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_wish *wish)
+{
+    if (wish->mtime_ns == 0)
+        return (struct message){ .tag = WRITE,
+            .write = { id, view_of(uri), wish->how, wish->offset, size, wish->mode, wish->acks,
+                wish->wait, wish->timeout_ms } };
+    if (wish->acks == KNARR_ACKS_CONFIGURED && !wish->wait && wish->timeout_ms == 0)
+        return (struct message){ .tag = PUT_BACK,
+            .put_back = { id, view_of(uri), wish->how, size, wish->mode, wish->mtime_ns } };
+    return (struct message){ .tag = PUT_DATED,
+        .put_dated = { id, view_of(uri), wish->how, size, wish->mode, wish->mtime_ns, wish->acks,
+            wish->wait, wish->timeout_ms } };
+}
+
 enum outcome
 change_ended(struct knarr *self, struct envelope *envelope, struct ending *ending)
 {
@@ -144,7 +160,12 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct kna
         },
     };
 
-    return request(self, &message, &message.mode.id, result);
+    if (wish.mtime_ns == 0)
+        return request(self, &message, &message.mode.id, result);
+    message = (struct message){ .tag = MODE_DATED,
+        .mode_dated = { 0, view_of(uri), mode, wish.mtime_ns, wish.acks, wish.wait,
+            wish.timeout_ms } };
+    return request(self, &message, &message.mode_dated.id, result);
 }
 
 enum knarr_outcome

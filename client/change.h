@@ -12,4 +12,8 @@ struct knarr_wish wish_of(const struct knarr_wish *);
 /* Copy the ANSWER to the result. Any other message is a protocol error. */
 enum outcome change_ended(struct knarr *, struct envelope *, struct ending *);
 
+/* The request for a write; `mode` and `mtime_ns` come from the wish. */
+struct message write_message(uint64_t id, const char *uri, uint64_t size,
+    const struct knarr_wish *);
+
 #endif

@@ -89,8 +89,9 @@ struct knarr_wish { /* options of a change; NULL: all defaults */
     bool wait;           /* wait for every backup that receives the file by its policies */
     uint64_t timeout_ms; /* for acks and wait; 0: as configured */
     /*
-     * For knarr_put: the old modification time of a restored file; 0: the present time. With an old
-     * time, acks, wait and timeout_ms are as configured.
+     * The modification time, since the epoch. For knarr_put and knarr_write with KNARR_REPLACE or
+     * KNARR_CREATE; 0: the present time. For knarr_chmod of a directory on a local primary; 0:
+     * unchanged.
      */
     uint64_t mtime_ns;
 };
@@ -157,6 +158,8 @@ struct knarr_file { /* a small file in a batch */
     void *bytes;   /* of a write: the content; of a read: room for the content */
     size_t length; /* of `bytes` */
     uint32_t mode; /* of a write; 0: the default, or the present mode */
+    /* of a write: as in knarr_wish */
+    uint64_t mtime_ns;
     struct knarr_result result;
 };
 

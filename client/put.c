@@ -76,32 +76,7 @@ fill(struct source *source, struct body *chunk, size_t room, struct report *repo
 static struct message
 first_message(const struct put *self)
 {
-    if (self->wish.mtime_ns > 0)
-        return (struct message){
-            .tag = PUT_BACK,
-            .put_back = {
-                .id = self->id,
-                .uri = view_of(self->uri),
-                .how = self->wish.how,
-                .size = self->size,
-                .mode = self->wish.mode,
-                .mtime_ns = self->wish.mtime_ns,
-            },
-        };
-    return (struct message){
-        .tag = WRITE,
-        .write = {
-            .id = self->id,
-            .uri = view_of(self->uri),
-            .how = self->wish.how,
-            .offset = self->wish.offset,
-            .size = self->size,
-            .mode = self->wish.mode,
-            .acks = self->wish.acks,
-            .wait = self->wish.wait,
-            .timeout_ms = self->wish.timeout_ms,
-        },
-    };
+    return write_message(self->id, self->uri, self->size, &self->wish);
 }
 
 static struct message

@@ -187,6 +187,22 @@ on_put_back(void *arg, struct envelope *envelope)
 }
 
 void
+on_put_dated(void *arg, struct envelope *envelope)
+{
+    const struct message_put_dated *m = &envelope_message(envelope)->put_dated;
+    const struct message_write write = { .id = m->id,
+        .uri = m->uri,
+        .how = m->how,
+        .size = m->size,
+        .mode = m->mode,
+        .acks = m->acks,
+        .wait = m->wait,
+        .timeout_ms = m->timeout_ms };
+
+    begin_write(arg, envelope, &write, m->mtime_ns);
+}
+
+void
 on_truncate(void *arg, struct envelope *envelope)
 {
     const struct message_truncate *m = &envelope_message(envelope)->truncate;
@@ -253,16 +269,38 @@ on_move(void *arg, struct envelope *envelope)
     change_claim(r);
 }
 
-void
-on_mode(void *arg, struct envelope *envelope)
+static void
+begin_mode(struct router *self, struct envelope *envelope, const struct message_mode *m,
+    uint64_t mtime_ns)
 {
-    const struct message_mode *m = &envelope_message(envelope)->mode;
-    struct request *r = request_new(arg, envelope, m->id);
+    struct request *r = request_new(self, envelope, m->id);
 
     if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")))
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->mode = (uint32_t) m->mode;
+    r->mtime_ns = mtime_ns;
+    r->tag = MODE;
     change_claim(r);
+}
+
+void
+on_mode(void *arg, struct envelope *envelope)
+{
+    begin_mode(arg, envelope, &envelope_message(envelope)->mode, 0);
+}
+
+void
+on_mode_dated(void *arg, struct envelope *envelope)
+{
+    const struct message_mode_dated *m = &envelope_message(envelope)->mode_dated;
+    const struct message_mode mode = { .id = m->id,
+        .uri = m->uri,
+        .mode = m->mode,
+        .acks = m->acks,
+        .wait = m->wait,
+        .timeout_ms = m->timeout_ms };
+
+    begin_mode(arg, envelope, &mode, m->mtime_ns);
 }

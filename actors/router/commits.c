@@ -87,6 +87,10 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
         *mtime_ns = r->old.mtime_ns;
         return DONE;
     }
+    if (kind == CHMOD) {
+        *mtime_ns = r->old.is_directory ? r->mtime_ns : clock_wall_ns();
+        return DONE;
+    }
     if (!r->is_staged) {
         *mtime_ns = r->mtime_ns ? r->mtime_ns : clock_wall_ns();
         return DONE;

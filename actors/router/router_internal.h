@@ -84,7 +84,7 @@ struct request {
     char *uri, *to_uri; /* as the client wrote them, for error messages */
     char *path, *to;
     uint64_t how, offset, size, acks, timeout_ms;
-    uint64_t mtime_ns; /* from a PUT_BACK; else 0 */
+    uint64_t mtime_ns; /* from the client; else 0 */
     uint32_t mode;
     bool waits, recursive;
     bool keeps_mode;  /* the client gave no mode: keep the mode of the existing file */
@@ -264,11 +264,13 @@ enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOWS };
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
 void on_put_back(void *, struct envelope *);
+void on_put_dated(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
 void on_delete(void *, struct envelope *);
 void on_make(void *, struct envelope *);
 void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
+void on_mode_dated(void *, struct envelope *);
 
 /* tiers.c */
 void granted_offload(struct request *);

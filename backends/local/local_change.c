@@ -133,6 +133,21 @@ copy_with_mode(struct backend *self, int dir, const struct change *change, struc
     return outcome;
 }
 
+/* The time of a directory is no promise, so a failure does not fail the change. */
+static void
+date_directory(int dir, const struct change *change)
+{
+    const int fd = disk->openat(dir, name_of(change->path),
+        O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+
+    if (fd < 0)
+        return;
+    local_set_time(fd,
+        &(struct timespec){ (time_t) (change->mtime_ns / 1000000000),
+            (long) (change->mtime_ns % 1000000000) });
+    disk->close(fd);
+}
+
 static enum outcome
 set_mode(struct backend *self, int dir, int fd, const struct change *change, struct report *report)
 {
@@ -145,6 +160,8 @@ set_mode(struct backend *self, int dir, int fd, const struct change *change, str
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: %s is neither a file nor a directory", self->name,
             path_excerpt(change->path).text);
+    if (S_ISDIR(found.st_mode) && change->mtime_ns > 0)
+        date_directory(dir, change);
     if (mode_of(&found) == mode || self->keeps.has_no_modes)
         return DONE;
     if (S_ISREG(found.st_mode) && found.st_nlink > 1)

@@ -5,7 +5,8 @@
  * every page would make a long listing quadratic. So the sorted names of the last listed directory
  * are kept until the last page. The snapshot is reused while the directory's modification time is
  * unchanged. That time is coarse. If the time was younger than SETTLED_MS plus the place's
- * resolution when the names were read, the time is no proof, and the names are read again.
+ * resolution when the names were read, the time is no proof, and the names are read again. A CHMOD
+ * can set the time back, so the time of the last status change must be unchanged, too.
  *
  * A large directory that changes constantly would still be read for every page. So a later page of
  * a large directory may use a snapshot whose age is at most STALE_FACTOR times the duration of the
@@ -33,7 +34,7 @@ enum {
 
 struct snapshot {
     ino_t directory;
-    struct timespec mtime;
+    struct timespec mtime, ctime;
     bool is_settled;
     uint64_t read_ns, cost_ns;
     char from[NAME_BYTES_MAX + 1]; /* has only names greater than this */
@@ -148,6 +149,12 @@ nanoseconds(const struct timespec *time)
     return (uint64_t) time->tv_sec * UINT64_C(1000000000) + (uint64_t) time->tv_nsec;
 }
 
+static bool
+is_old(const struct keeps *keeps, const struct timespec *time)
+{
+    return clock_wall_ns() > nanoseconds(time) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
+}
+
 /* Returns NULL with errno on failure. */
 static struct snapshot *
 snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, const char *after)
@@ -157,8 +164,8 @@ snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, 
     self->read_ns = clock_ns();
     self->directory = directory->st_ino;
     self->mtime = directory->st_mtim;
-    self->is_settled = clock_wall_ns() >
-        nanoseconds(&self->mtime) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
+    self->ctime = directory->st_ctim;
+    self->is_settled = is_old(keeps, &self->mtime) && is_old(keeps, &self->ctime);
     memcpy(self->from, after, strlen(after) + 1);
     if (take_all(self, dir) != 0) {
         const int error = errno;
@@ -179,7 +186,8 @@ snapshot_serves(const struct snapshot *self, const struct stat *directory, const
         return false;
     if (self->upto[0] && (self->count == 0 || strcmp(after, name_at(self, self->count - 1)) >= 0))
         return false;
-    if (self->is_settled && nanoseconds(&self->mtime) == nanoseconds(&directory->st_mtim))
+    if (self->is_settled && nanoseconds(&self->mtime) == nanoseconds(&directory->st_mtim) &&
+        nanoseconds(&self->ctime) == nanoseconds(&directory->st_ctim))
         return true;
     return after[0] && self->count >= LARGE_MIN &&
         clock_ns() - self->read_ns < STALE_FACTOR * self->cost_ns;

@@ -190,7 +190,7 @@ put_back(struct restoring *all, const struct file *file, struct knarr_result *re
 {
     struct piece piece = { .all = all, .file = file };
     struct knarr_entry found = { .size = 0 };
-    struct knarr_wish wish = { .how = file->how };
+    struct knarr_wish wish = { .how = file->how, .acks = KNARR_ACKS_CONFIGURED };
     char uri[URI_BYTES_MAX + 1];
 
     knarr_list_copy(all->reader->knarr, all->backup, file->path, true, take_entry, &found, result);
