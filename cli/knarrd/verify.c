@@ -15,6 +15,7 @@
 #include "cli/knarrd/places/child.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"
+#include "cli/knarrd/verify_progress.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -369,6 +370,7 @@ pass_over_unknown(struct comparison *self)
 static void
 compare(struct comparison *self)
 {
+    verify_progress_measure(self->primary.waited, self->primary.walked);
     step(self, &self->primary);
     step(self, &self->copy);
     while (self->outcome == DONE && (self->primary.has_next || self->copy.has_next)) {
@@ -378,6 +380,8 @@ compare(struct comparison *self)
         if (which > 0 && pass_over_unknown(self))
             continue;
         self->files += which <= 0 && !walk->entry.is_directory;
+        if (which <= 0)
+            verify_progress_add(&walk->entry);
         if (which != 0 ? counts(self, &walk->entry) : !is_clear(self))
             doubt(self, walk->path);
         if (which <= 0)

@@ -8,6 +8,7 @@
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
 #include "cli/knarrd/places/workers.h"
+#include "cli/knarrd/verify_progress.h"
 
 #include <stdio.h>
 
@@ -44,6 +45,7 @@ hear(void *context, const char *line)
 {
     struct all *all = context;
 
+    verify_progress_clear();
     if (all->told)
         json_array_append_new(all->told, json_loads(line, 0, NULL));
     else
@@ -57,8 +59,11 @@ hear_one(struct all *all, const char *trouble)
     struct child child = { .patience_ms = SILENCE_MS, .is_long = true };
 
     all->trouble = trouble;
+    child.on_beat = verify_progress_draw;
+    verify_progress_begin();
     child_start(&child, visit_one, all);
     children_hear(&child, 1, hear, all);
+    verify_progress_clear();
     if (child.end == CHILD_LEFT)
         return hear_one(all, "it does not answer");
     if (child.end == CHILD_CRASHED)

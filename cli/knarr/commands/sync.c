@@ -8,7 +8,6 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
-#include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -67,40 +66,20 @@ run_status(struct call *call)
     return print_status(call);
 }
 
-static bool
-add_pending(void *context, const struct knarr_lag *lag)
-{
-    uint64_t *pending = context;
-
-    *pending += lag->pending;
-    return true;
-}
-
-static void
-show_pending(struct knarr *knarr)
-{
-    struct knarr_result result;
-    uint64_t pending = 0;
-
-    if (!text_is_terminal(stderr))
-        return;
-    if (knarr_status(knarr, NULL, NULL, add_pending, NULL, &pending, &result) == KNARR_DONE)
-        fprintf(stderr, "\r%" PRIu64 " still to be done\033[K", pending);
-    knarr_result_clear(&result);
-}
-
-/* Waits for the backups, and shows the number of pending changes. */
+/* Waits for the backups, and shows their progress. */
 static void
 wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
 {
+    struct progress progress;
+
+    progress_begin(&progress, "", 0);
     knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
     while (strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0) { /* some still lack changes */
         knarr_result_clear(result);
-        show_pending(knarr);
+        delay_show(&progress, knarr, NULL);
         knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
     }
-    if (text_is_terminal(stderr))
-        fputs("\r\033[K", stderr);
+    progress_end(&progress);
 }
 
 static void
@@ -159,10 +138,11 @@ run_wait(struct call *call)
     if (what && !is_seq && strncmp(what, "viking://", strlen("viking://")) != 0)
         return call_usage(call, "'%s' is neither the number of a change nor a URI", what);
     call->is_wait = true;
-    call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on };
+    call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };
     if (!call_connect(call))
         return call->status;
     knarr_sync_wait(call->knarr, seq, is_seq ? NULL : what, options.on, timeout_ms, &result);
+    delay_end();
     return receipt_end(what ? what : "", &result);
 }
 

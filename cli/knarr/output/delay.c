@@ -13,6 +13,56 @@
 enum { PATIENCE_S = 1, LOOK_MS = 100, BACKUPS_MAX = 64 };
 
 static pid_t child;
+static bool may_have_drawn;
+
+struct backlog {
+    const char *backup;
+    uint64_t files, bytes;
+    bool is_filling; /* the bytes of the older files are unknown */
+};
+
+static bool
+add_backlog(void *context, const struct knarr_lag *lag)
+{
+    struct backlog *sum = context;
+
+    if (sum->backup && strcmp(sum->backup, lag->backup) != 0)
+        return true;
+    sum->files += lag->pending;
+    sum->bytes += lag->pending_bytes;
+    sum->is_filling |= strcmp(lag->state, "filling") == 0 || lag->older > 0;
+    return true;
+}
+
+/* New changes raise the totals, so the counts never go back. */
+void
+delay_show(struct progress *progress, struct knarr *knarr, const char *backup)
+{
+    struct backlog left = { .backup = backup };
+    struct knarr_result result;
+
+    if (!text_is_terminal(stderr))
+        return;
+    if (knarr_status(knarr, NULL, NULL, add_backlog, NULL, &left, &result) == KNARR_DONE &&
+        left.files > 0) {
+        if (left.is_filling)
+            left.bytes = progress->total = progress->done = 0;
+        if (progress->total_files < progress->files + left.files)
+            progress->total_files = progress->files + left.files;
+        if (progress->total < progress->done + left.bytes)
+            progress->total = progress->done + left.bytes;
+        progress_set(progress, progress->total_files - left.files, progress->total - left.bytes);
+    }
+    knarr_result_clear(&result);
+}
+
+/* The line may be from the other process. */
+static void
+clear_line(void)
+{
+    if (text_is_terminal(stderr))
+        fputs("\r\033[K", stderr);
+}
 
 /*
  * The last printed cause of each backup.  Reasons are not compared: a reason contains a path, and
@@ -28,6 +78,7 @@ say(const struct knarr_copy *copy)
 {
     const size_t length = strlen(copy->backup);
 
+    clear_line();
     fputs("knarr: still waiting for ", stderr);
     if (strncmp(copy->reason, copy->backup, length) != 0 || copy->reason[length] != ':') {
         text_print(stderr, copy->backup);
@@ -57,14 +108,19 @@ watch(const struct delay *delay, const char *endpoint, const struct knarr_identi
 {
     struct told told = { { "" } };
     struct knarr_result result;
+    struct progress progress;
     struct knarr *knarr;
 
     sleep(PATIENCE_S);
     knarr = knarr_open(endpoint, identity, &result);
+    progress_begin(&progress, "", 0);
+    progress.is_due = true;
     while (knarr) {
         knarr_sync_wait(knarr, delay->seq, delay->uri, delay->backup, LOOK_MS, &result);
         tell(&told, &result);
         knarr_result_clear(&result);
+        if (delay->shows_progress)
+            delay_show(&progress, knarr, delay->backup);
         sleep(PATIENCE_S);
     }
 }
@@ -74,6 +130,7 @@ delay_watch(const struct delay *delay, const char *endpoint, const struct knarr_
 {
     const pid_t parent = getpid();
 
+    may_have_drawn = delay->shows_progress;
     fflush(NULL);
     child = fork();
     if (child != 0)
@@ -92,4 +149,6 @@ delay_end(void)
     kill(child, SIGKILL);
     waitpid(child, NULL, 0);
     child = 0;
+    if (may_have_drawn)
+        clear_line();
 }

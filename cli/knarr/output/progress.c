@@ -3,8 +3,6 @@
 #include "base/clock.h"
 #include "cli/knarr/output/text.h"
 
-#include <inttypes.h>
-
 enum { PATIENCE_MS = 500, REDRAW_MS = 100, BAR_CELLS = 20, LABEL_CELLS = 24 };
 
 void
@@ -33,24 +31,49 @@ draw_rest(const struct progress *self, uint64_t rate)
         fprintf(stderr, "  %s", text_duration((self->total - self->done) / rate * 1000, left));
 }
 
+/* "41 of 79 MiB" */
+static void
+draw_bytes(uint64_t done, uint64_t total)
+{
+    static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB" };
+    double unit_bytes = 1;
+    size_t unit = 0;
+    int digits;
+
+    for (; (double) total >= 1024 * unit_bytes; unit++)
+        unit_bytes *= 1024;
+    digits = unit > 0 && (double) total < 10 * unit_bytes;
+    fprintf(stderr, "  %.*f of %.*f %s", digits, (double) done / unit_bytes, digits,
+        (double) total / unit_bytes, units[unit]);
+}
+
 /*
  * Small files cost time by number, large files by size.  The remaining time is estimated from both.
+ * Files can grow during the work, so a count may pass its total.
  */
 static void
 draw_files(const struct progress *self, uint64_t spent_ms)
 {
-    const double files = (double) self->files / (double) self->total_files;
-    const double bytes = self->total > 0 ? (double) self->done / (double) self->total : files;
-    const double part = (files + (bytes < 1 ? bytes : 1)) / 2;
-    char size[TEXT_SIZE_BYTES], total[TEXT_SIZE_BYTES];
-    char count[TEXT_SIZE_BYTES], total_count[TEXT_SIZE_BYTES];
+    const uint64_t files = self->files < self->total_files ? self->files : self->total_files;
+    const uint64_t bytes = self->done < self->total ? self->done : self->total;
+    const double by_files = (double) files / (double) self->total_files;
+    const double by_bytes = self->total > 0 ? (double) bytes / (double) self->total : by_files;
+    const double part = (by_files + by_bytes) / 2;
+    char text[TEXT_SIZE_BYTES];
 
-    fprintf(stderr, "\r%s of %s files  %s of %s", text_count(self->files, count),
-        text_count(self->total_files, total_count), text_size(self->done, size),
-        text_size(self->total, total));
-    if (spent_ms > 0 && part > 0)
-        fprintf(stderr, "  %" PRIu64 " files/s  %s", self->files * 1000 / spent_ms,
-            text_duration((uint64_t) ((double) spent_ms * (1 - part) / part), size));
+    fprintf(stderr, "\r%s", text_count(files, text));
+    if (self->total_files == PROGRESS_UNKNOWN) {
+        fputs(" files\033[K", stderr);
+        return;
+    }
+    fprintf(stderr, " of %s files", text_count(self->total_files, text));
+    if (self->total > 0)
+        draw_bytes(bytes, self->total);
+    if (spent_ms > 0 && part > 0.001) { /* an earlier estimate is noise */
+        fprintf(stderr, "  %s files/s", text_count(files * 1000 / spent_ms, text));
+        fprintf(stderr, "  %s",
+            text_duration((uint64_t) ((double) spent_ms * (1 - part) / part), text));
+    }
     fputs("\033[K", stderr);
 }
 
@@ -84,7 +107,7 @@ draw(const struct progress *self, uint64_t now_ms)
 void
 progress_begin_files(struct progress *self, uint64_t total_files, uint64_t total)
 {
-    progress_begin(self, "", total);
+    progress_begin(self, total_files > 0 ? "" : NULL, total);
     self->total_files = total_files;
 }
 
@@ -100,13 +123,24 @@ progress_add(struct progress *self, uint64_t bytes)
 {
     uint64_t now_ms = clock_ms();
 
+    if (self->whole)
+        self = self->whole;
     self->done += bytes;
-    if (!self->label || !text_is_terminal(stderr) || now_ms - self->began_ms < PATIENCE_MS ||
+    if (!self->label || !text_is_terminal(stderr) ||
+        (!self->is_due && now_ms - self->began_ms < PATIENCE_MS) ||
         now_ms - self->shown_ms < REDRAW_MS)
         return;
     self->is_shown = true;
     self->shown_ms = now_ms;
     draw(self, now_ms);
+}
+
+void
+progress_set(struct progress *self, uint64_t files, uint64_t bytes)
+{
+    self->files = files;
+    self->done = bytes;
+    progress_add(self, 0);
 }
 
 void

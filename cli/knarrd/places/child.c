@@ -101,6 +101,8 @@ hear_lines(struct child *self, void (*hear)(void *, const char *), void *context
             self->end = (enum child_end) * line;
         else if (*line)
             hear(context, line);
+        else if (self->on_beat)
+            self->on_beat();
         line = end + 1;
     }
     self->length -= (size_t) (line - self->heard);

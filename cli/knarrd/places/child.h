@@ -26,7 +26,8 @@ enum child_end { CHILD_CRASHED, CHILD_SAID_YES, CHILD_SAID_NO, CHILD_LEFT };
 struct child {
     const void *about; /* the parent's */
     int patience_ms;
-    bool is_long; /* the patience limits the time between two lines, not the whole time */
+    bool is_long;          /* the patience limits the time between two lines, not the whole time */
+    void (*on_beat)(void); /* called in the parent; or NULL */
 
     enum child_end end; /* after children_hear */
 
