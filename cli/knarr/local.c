@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { NS_PER_S = 1000000000 };
+
 enum knarr_outcome
 local_failed(struct knarr_result *result, const char *file, const char *act, int error)
 {
@@ -25,4 +27,33 @@ local_name(const char *path)
     const char *slash = strrchr(path, '/');
 
     return slash && slash[1] ? slash + 1 : path;
+}
+
+uint64_t
+local_mtime_ns(const struct stat *found)
+{
+    const uint64_t most_s = INT64_MAX / NS_PER_S - 1, seconds = (uint64_t) found->st_mtim.tv_sec;
+
+    if (found->st_mtim.tv_sec < 0 || (seconds == 0 && found->st_mtim.tv_nsec == 0))
+        return 1;
+    return (seconds < most_s ? seconds : most_s) * NS_PER_S + (uint64_t) found->st_mtim.tv_nsec;
+}
+
+const struct timespec *
+local_times(uint64_t mtime_ns, struct timespec times[2])
+{
+    times[0] = times[1] = (struct timespec){ .tv_nsec = UTIME_OMIT };
+    if (mtime_ns > 0)
+        times[1] =
+            (struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) };
+    return times;
+}
+
+bool
+local_set_mode(const char *path, uint32_t mode)
+{
+    struct stat found;
+
+    return stat(path, &found) == 0 &&
+        ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
 }

@@ -2,10 +2,12 @@
 #define CLI_KNARR_LOCAL_H
 
 /*
- * local - errors of the user's own files, reported like errors of the server.
+ * local - the user's own files: names, times, modes, and errors in the form of the server's errors.
  */
 
 #include "client/knarr.h"
+
+#include <sys/stat.h>
 
 /* "FILE cannot be ACT: No such file or directory" */
 enum knarr_outcome local_failed(struct knarr_result *, const char *file, const char *act,
@@ -13,5 +15,12 @@ enum knarr_outcome local_failed(struct knarr_result *, const char *file, const c
 
 /* The part of a path or URI after the last slash; the whole text if that part is empty. */
 const char *local_name(const char *path);
+
+/* The modification time since the epoch; at least 1, because 0 means "now" for the server. */
+uint64_t local_mtime_ns(const struct stat *);
+/* The argument of utimensat() for a modification time; 0: no change.  Returns `times`. */
+const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
+/* Sets the permission bits, and keeps the other bits, such as set-group-id.  False: see errno. */
+bool local_set_mode(const char *path, uint32_t mode);
 
 #endif

@@ -1,5 +1,6 @@
 #include "cli/knarr/source.h"
 
+#include "base/memory.h"
 #include "cli/knarr/local.h"
 
 #include <errno.h>
@@ -24,7 +25,9 @@ source_open(struct source *self, const char *name)
         return false;
     }
     if (!is_stdin && S_ISREG(about.st_mode)) {
-        self->size = (uint64_t) about.st_size;
+        if (about.st_size > KNARR_BATCH_FILE_BYTES)
+            self->size = (uint64_t) about.st_size;
+        self->mtime_ns = local_mtime_ns(&about);
         self->mode = about.st_mode & 0777;
     }
     return true;
@@ -36,12 +39,6 @@ source_close(struct source *self)
     if (self->fd != STDIN_FILENO)
         close(self->fd);
     self->fd = STDIN_FILENO;
-}
-
-bool
-source_read(struct source *self, void *into)
-{
-    return pread(self->fd, into, (size_t) self->size, 0) == (ssize_t) self->size;
 }
 
 static ssize_t
@@ -60,6 +57,17 @@ more(void *context, void *into, size_t room)
     return got;
 }
 
+void *
+source_read_small(struct source *self, size_t *length)
+{
+    char bytes[KNARR_BATCH_FILE_BYTES + 1];
+    ssize_t got = 1;
+
+    for (*length = 0; got > 0 && *length<sizeof bytes; *length += got> 0 ? (size_t) got : 0)
+        got = more(self, bytes + *length, sizeof bytes - *length);
+    return got == 0 ? memory_copy(bytes, *length) : NULL;
+}
+
 enum knarr_outcome
 source_put(struct source *self, struct knarr *knarr, const char *uri, const struct knarr_wish *wish,
     struct knarr_result *result)
@@ -67,6 +75,7 @@ source_put(struct source *self, struct knarr *knarr, const char *uri, const stru
     enum knarr_outcome outcome;
 
     progress_begin(&self->progress, local_name(self->name), self->size);
+    self->progress.whole = self->whole;
     outcome = knarr_put(knarr, uri, self->size, more, self, wish, result);
     progress_end(&self->progress);
     if (self->error)

@@ -14,9 +14,12 @@
 struct source {
     const char *name;
     int fd;
-    int error;     /* errno of the failed read, or 0 */
-    uint64_t size; /* KNARR_SIZE_UNKNOWN unless a regular file */
-    uint32_t mode; /* permission bits of a regular file, else 0 */
+    int error; /* errno of the failed read, or 0 */
+    /* KNARR_SIZE_UNKNOWN unless a large regular file: files in /proc and /sys have wrong sizes */
+    uint64_t size;
+    uint32_t mode;          /* permission bits of a regular file, else 0 */
+    uint64_t mtime_ns;      /* of a regular file before the first read, else 0 */
+    struct progress *whole; /* the progress of many files, set by the caller; or NULL */
     struct progress progress;
 };
 
@@ -24,8 +27,11 @@ struct source {
 bool source_open(struct source *, const char *name);
 void source_close(struct source *);
 
-/* Reads the whole content of a regular file: `size` bytes.  False: an error, or fewer bytes. */
-bool source_read(struct source *, void *into);
+/*
+ * Reads the content to its end.  The caller frees the result.  NULL: an error, or more than
+ * KNARR_BATCH_FILE_BYTES.
+ */
+void *source_read_small(struct source *, size_t *length);
 
 /* Sends the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,

@@ -1,6 +1,8 @@
 #include "cli/knarr/target.h"
 
+#include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarr/interrupt.h"
 #include "cli/knarr/local.h"
 
 #include <errno.h>
@@ -16,31 +18,26 @@ enum { TRIES = 5 }; /* if clients replace the file during the transfer */
 
 struct target {
     int fd;
-    int error; /* errno of the failed call, or 0 */
-    struct progress progress;
+    int error;     /* errno of the failed call, or 0 */
+    off_t written; /* of a temporary file */
+    struct progress progress, *whole;
 };
-
-/* The file that an interrupt removes. */
-static char *volatile temporary;
 
 static char last_printed = '\n';
 
-static void
-on_interrupt(int number)
+static bool
+take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
 {
-    if (temporary)
-        unlink(temporary);
-    signal(number, SIG_DFL);
-    raise(number);
-}
+    struct target *self = context;
 
-static void
-guard(char *path)
-{
-    temporary = path;
-    signal(SIGINT, path ? on_interrupt : SIG_DFL);
-    signal(SIGTERM, path ? on_interrupt : SIG_DFL);
-    signal(SIGHUP, path ? on_interrupt : SIG_DFL);
+    if (disk_append_sparse(self->fd, bytes, length, self->written) != 0) {
+        self->error = errno;
+        return false;
+    }
+    self->written += (off_t) length;
+    self->progress.total = size;
+    progress_add(&self->progress, length);
+    return true;
 }
 
 static bool
@@ -68,13 +65,6 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     return true;
 }
 
-/* Removes the bytes of a failed attempt before the next attempt. */
-static bool
-rewind_file(int fd)
-{
-    return ftruncate(fd, 0) == 0 && lseek(fd, 0, SEEK_SET) == 0;
-}
-
 static bool
 is_conflict(const struct knarr_result *result)
 {
@@ -87,11 +77,13 @@ fill(struct target *self, struct knarr *knarr, const char *uri, const struct kna
 {
     for (int i = 1;; i++) {
         progress_begin(&self->progress, local_name(uri), UINT64_MAX);
-        knarr_get(knarr, uri, 0, UINT64_MAX, take, self, need, result);
+        self->progress.whole = self->whole;
+        self->written = 0;
+        knarr_get(knarr, uri, 0, UINT64_MAX, take_sparse, self, need, result);
         progress_end(&self->progress);
         if (!is_conflict(result) || i == TRIES)
             return result->outcome;
-        if (!rewind_file(self->fd)) {
+        if (ftruncate(self->fd, 0) != 0) {
             self->error = errno;
             return result->outcome;
         }
@@ -99,20 +91,26 @@ fill(struct target *self, struct knarr *knarr, const char *uri, const struct kna
     }
 }
 
-/* mkstemp() creates a file for the owner only.  Set the mode that open() gives, with the umask. */
+/*
+ * With the entry's time, an old version from a backup would look current to the next `get -r`.  A
+ * file system that refuses the time costs only a second download.
+ */
 static bool
-set_mode(int fd, uint32_t mode)
+set_attributes(int fd, uint32_t mode, uint64_t mtime_ns, const struct knarr_result *read)
 {
-    mode_t mask = umask(0);
+    struct timespec times[2];
 
-    umask(mask);
-    return fchmod(fd, (mode ? mode : 0644) & 0777 & ~mask) == 0;
+    if (read->stale_ms == 0)
+        futimens(fd, local_times(mtime_ns, times));
+    return fchmod(fd, mode & 0777) == 0;
 }
 
 static bool
-publish(struct target *self, const char *from, const char *to, uint32_t mode)
+publish(struct target *self, const char *from, const char *to, const struct knarr_entry *entry,
+    const struct knarr_result *read)
 {
-    if (set_mode(self->fd, mode) && fsync(self->fd) == 0 && rename(from, to) == 0)
+    if (set_attributes(self->fd, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0 &&
+        rename(from, to) == 0)
         return true;
     self->error = errno;
     return false;
@@ -130,19 +128,19 @@ temporary_beside(const char *target)
 
 static enum knarr_outcome
 replace_file(struct knarr *knarr, const struct knarr_entry *entry, const char *to,
-    const struct knarr_need *need, struct knarr_result *result)
+    const struct knarr_need *need, struct progress *whole, struct knarr_result *result)
 {
     char *path = temporary_beside(to);
-    struct target self = { .fd = mkstemp(path) };
+    struct target self = { .fd = mkstemp(path), .whole = whole };
 
     if (self.fd < 0) {
         self.error = errno;
     } else {
-        guard(path);
+        interrupt_remove(path);
         if (fill(&self, knarr, entry->uri, need, result) != KNARR_DONE ||
-            !publish(&self, path, to, entry->mode))
+            !publish(&self, path, to, entry, result))
             unlink(path);
-        guard(NULL);
+        interrupt_remove(NULL);
         close(self.fd);
     }
     free(path);
@@ -179,15 +177,27 @@ is_special(const char *target)
 }
 
 enum knarr_outcome
-target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
-    const struct knarr_need *need, struct knarr_result *result)
+target_copy(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
+    const struct knarr_need *need, struct progress *whole, struct knarr_result *result)
 {
     memset(result, 0, sizeof *result);
     if (strcmp(target, "-") == 0)
         return target_print(knarr, entry->uri, 0, UINT64_MAX, need, result);
     if (is_special(target))
         return write_through(knarr, entry, target, need, result);
-    return replace_file(knarr, entry, target, need, result);
+    return replace_file(knarr, entry, target, need, whole, result);
+}
+
+enum knarr_outcome
+target_get(struct knarr *knarr, const struct knarr_entry *entry, const char *target,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    struct knarr_entry masked = *entry;
+    const mode_t mask = umask(0);
+
+    umask(mask);
+    masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
+    return target_copy(knarr, &masked, target, need, NULL, result);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
@@ -211,7 +221,8 @@ draft_write(const struct knarr_file *file, const char *target)
         !is_special(target))
         self.fd = mkstemp(self.path);
     self.is_whole = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
-        set_mode(self.fd, file->mode) && fstat(self.fd, &about) == 0;
+        set_attributes(self.fd, file->mode, file->mtime_ns, &file->result) &&
+        fstat(self.fd, &about) == 0;
     self.device = self.is_whole ? about.st_dev : 0;
     return self;
 }

@@ -7,18 +7,25 @@
  * The content goes to a temporary file beside the target.  The temporary file is synced and
  * renamed, so the target is always the complete old or the complete new file.  An interrupt removes
  * the temporary file.  "-" is standard output.
+ *
+ * The file gets the modification time of the entry, unless a backup may have answered with an older
+ * version.  Long runs of zeros become holes.
  */
 
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
-/* Fetches a file.  An error of the local file becomes the result's reason. */
+/* Fetches a file; the umask applies.  An error of the local file becomes the result's reason. */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, const char *target,
     const struct knarr_need *, struct knarr_result *);
 
+/* Like target_get, for one of many files: the mode is exact, and `whole` counts the bytes. */
+enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, const char *target,
+    const struct knarr_need *, struct progress *whole, struct knarr_result *);
+
 /*
  * Stores the files of a batch that was read, with a single sync for all files.  Sets is_stored[i]
- * for each new target.  After any problem, target_get() can try the file again and name the reason.
+ * for each new target.  After any problem, target_copy() can try the file again and name the reason.
  */
 void target_store_batch(const struct knarr_file *, char *const targets[], size_t count,
     bool is_stored[]);

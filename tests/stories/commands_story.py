@@ -35,6 +35,9 @@ FILES = [
 TRANSFERS = [
     (0, "put", "source/f", A),
     (0, "put", "-r", "source", D),
+    (0, "import", "source", D, "--exclude", "g", "--wait"),
+    (0, "import", "source", E, "--dry-run", "--json"),
+    (1, "import", "source/f", D),
     (1, "put", "nowhere", A),
     (1, "put", "source", A),
     (0, "get", A, "got"),

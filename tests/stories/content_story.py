@@ -220,8 +220,8 @@ def directories(place):
     said = place.knarr("put", "-r", place.path("source"), "viking://resources/copy", "--json")
     same(sorted(json.loads(line)["uri"] for line in said.splitlines()),
          ["viking://resources/copy/a", "viking://resources/copy/deep/er/b"])
-    has(place.knarr("put", "-r", place.path("source"), "viking://resources/copy", "--receipt"),
-        "uri       viking://resources/copy/a\nseq  ")
+    has(place.knarr("put", "-r", place.path("source"), "viking://resources/again", "--receipt"),
+        "uri       viking://resources/again/a\nseq  ")
     place.knarr("get", "-r", "viking://resources/copy", place.path("got"))
     same(tree(place.path("got")), tree(place.path("source")))
     place.knarr("put", "-r", place.path("source/"), "viking://resources/below/")  # as a shell completes it

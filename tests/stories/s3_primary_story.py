@@ -16,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import arrange_story as arrange
 import redirect_map_story as maps
 import redirect_story as redirect
+from import_story import attributes, make
 from proxy import Proxy
 from read_story import reading
 from s3_story import ROOT, objects, store
@@ -55,6 +56,20 @@ def side_by_side(place):
                     done.result()
                 proxy.judge = lambda method, path: None
         same(place.knarr("read", ROOT + "0"), "yz")
+
+
+def imported_twice(place):
+    """The list of a bucket has neither the times nor the modes."""
+    with Ceph() as service:
+        place.configure([], agfs={"backend": "s3", "s3": store(service)["s3"]})
+        place.start()
+        make(place, {"keys/k": b"k", "large": os.urandom(100_000)})
+        os.chmod(place.path("source/keys"), 0o700)
+        os.chmod(place.path("source/keys/k"), 0o600)
+        place.knarr("import", "source", ROOT + "copy")
+        has(place.knarr("import", "source", ROOT + "copy"), "0 sent")
+        place.knarr("get", "-r", ROOT + "copy", "got")
+        same(attributes(place.path("got"), False), attributes(place.path("source"), False))
 
 
 def beside_a_list(place):
@@ -243,6 +258,7 @@ stories = [*redirect.stories, *maps.stories, *arrange.stories, ("what a backup h
 
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),
+          ("a second import sends nothing, and times and modes come back", imported_twice),
           ("nobody waits while a directory is listed", beside_a_list),
           ("a directory that the service does not list holds up nothing else", beside_a_closed_one),
           ("clients read while a backup is filled", beside_a_backlog),

@@ -1,17 +1,43 @@
 #include "cli/knarr/commands/folder.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
-#include "cli/knarr/output/entry.h"
+#include "base/outcome.h"
+#include "cli/knarr/copy/plan.h"
+#include "cli/knarr/interrupt.h"
+#include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
+#include "cli/knarr/output/text.h"
 #include "cli/knarr/source.h"
 #include "cli/knarr/target.h"
 
 #include <errno.h>
-#include <fts.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+
+enum { LOOK_AGAIN_MS = 200 };
+
+static char **excludes;
+static int is_dry_run;
+
+const struct poptOption folder_options[] = {
+    { "exclude", 0, POPT_ARG_ARGV, &excludes, 0,
+        "leave out matching files and directories; may be repeated", "PATTERN" },
+    { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "list the files to copy, and change nothing",
+        NULL },
+    POPT_TABLEEND,
+};
+
+bool
+folder_has_options(void)
+{
+    return excludes || is_dry_run;
+}
 
 struct batch {
     struct knarr_file files[KNARR_BATCH_FILES];
@@ -19,84 +45,96 @@ struct batch {
     size_t count;
 };
 
-struct folder {
-    struct batch *batch;
-    struct knarr *knarr;
-    const char *from, *to;
-    const struct knarr_wish *wish;
-    const struct knarr_need *need;
-    enum exit_code code;
-    bool is_over; /* the server is gone */
+struct folder;
+
+/* The steps that differ between upload and download. */
+struct direction {
+    const char *done, *planned; /* words for the last line */
+    /* Creates a missing directory, or prepares an existing directory.  False: a printed error. */
+    bool (*enter)(struct folder *, struct item *, const char *path, const char *uri);
+    void (*copy)(struct folder *, const struct item *, const char *path, const char *uri);
+    void (*copy_batch)(struct folder *);
+    /* Sets the mode, and the time of a directory. */
+    void (*finish)(struct folder *, const struct item *, const char *path, const char *uri);
 };
 
-/*
- * Prints the error.  A network error may concern only one file, for example a redirected file on a
- * dead backup, so a ping tells whether the server is gone.
- */
+struct folder {
+    struct copy_plan plan;
+    const struct direction *direction;
+    const struct knarr_wish *wish;
+    const struct knarr_need *need;
+    struct batch *batch;
+    uint64_t copied;
+    enum { TIMES_UNTRIED, TIMES_KEPT, TIMES_LOST } times; /* of directories, on the server */
+};
+
 static void
-note(struct folder *self, struct knarr_result *result)
+count_file(struct folder *self, bool is_copied)
 {
-    struct knarr_result ping;
-
-    if (result->outcome != KNARR_DONE) {
-        self->code = call_refused(result);
-        self->is_over =
-            strcmp(result->cause, "network") == 0 && knarr_ping(self->knarr, &ping) != KNARR_DONE;
-    }
-    knarr_result_clear(result);
-}
-
-static char *
-join(const char *base, const char *below)
-{
-    size_t length = strlen(base);
-    bool has_slash = length > 0 && base[length - 1] == '/';
-
-    return *below ? memory_print("%s%s%s", base, has_slash ? "" : "/", below)
-                  : memory_copy(base, length);
+    self->copied += is_copied;
+    progress_add_file(&self->plan.progress);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
 
-/* The batch takes `bytes`. */
 static void
-batch_add(struct batch *self, const char *path, struct knarr_file file)
+batch_run(struct folder *self)
 {
-    file.uri = self->uris[self->count] = memory_copy(file.uri, strlen(file.uri));
-    self->paths[self->count] = memory_copy(path, strlen(path));
-    self->files[self->count++] = file;
+    struct batch *batch = self->batch;
+
+    if (!self->plan.is_over)
+        self->direction->copy_batch(self);
+    for (size_t i = 0; i < batch->count; i++) {
+        knarr_result_clear(&batch->files[i].result);
+        free(batch->files[i].bytes);
+        free(batch->uris[i]);
+        free(batch->paths[i]);
+    }
+    batch->count = 0;
 }
 
+/* The batch takes `bytes`. */
 static void
-batch_clear(struct batch *self)
+batch_add(struct folder *self, const char *path, struct knarr_file file)
 {
-    for (size_t i = 0; i < self->count; i++) {
-        knarr_result_clear(&self->files[i].result);
-        free(self->files[i].bytes);
-        free(self->uris[i]);
-        free(self->paths[i]);
-    }
-    self->count = 0;
+    struct batch *batch = self->batch;
+
+    file.uri = batch->uris[batch->count] = memory_copy(file.uri, strlen(file.uri));
+    batch->paths[batch->count] = memory_copy(path, strlen(path));
+    batch->files[batch->count++] = file;
+    if (batch->count == KNARR_BATCH_FILES)
+        batch_run(self);
 }
 
 /* ---- to the server ----------------------------------------------------------------------- */
 
 static void
-put_alone(struct folder *self, const char *file, const char *uri)
+end_put(struct folder *self, const char *uri, struct knarr_result *result)
+{
+    if (options.json || options.receipt)
+        progress_end(&self->plan.progress);
+    receipt_print(uri, result, true);
+    count_file(self, copy_note(&self->plan, result));
+}
+
+static void
+put_alone(struct folder *self, const char *path, const char *uri)
 {
     struct knarr_wish wish = *self->wish;
     struct knarr_result result;
     struct source source;
 
-    if (!source_open(&source, file)) {
-        self->code = call_failed("%s cannot be read: %s", file, strerror(errno));
+    if (!source_open(&source, path)) {
+        copy_note_errno(&self->plan, path, "read");
+        count_file(self, false);
         return;
     }
     wish.mode = source.mode;
-    source_put(&source, self->knarr, uri, &wish, &result);
+    wish.mtime_ns = source.mtime_ns;
+    source.whole = &self->plan.progress;
+    source_put(&source, self->plan.knarr, uri, &wish, &result);
     source_close(&source);
-    receipt_print(uri, &result, true);
-    note(self, &result);
+    end_put(self, uri, &result);
 }
 
 static void
@@ -104,19 +142,17 @@ put_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
 
-    if (!self->is_over)
-        knarr_write_batch(self->knarr, batch->files, batch->count, self->wish);
-    for (size_t i = 0; i < batch->count && !self->is_over; i++) {
+    knarr_write_batch(self->plan.knarr, batch->files, batch->count, self->wish);
+    for (size_t i = 0; i < batch->count && !self->plan.is_over; i++) {
         struct knarr_file *file = &batch->files[i];
 
         if (file->result.outcome == KNARR_RETRY && file->result.seq == 0) {
             put_alone(self, batch->paths[i], file->uri);
             continue;
         }
-        receipt_print(file->uri, &file->result, true);
-        note(self, &file->result);
+        progress_add(&self->plan.progress, file->length);
+        end_put(self, file->uri, &file->result);
     }
-    batch_clear(batch);
 }
 
 /* False: the file is too large for a batch, or cannot be read. */
@@ -124,138 +160,135 @@ static bool
 read_small(const char *path, struct knarr_file *file)
 {
     struct source source;
-    bool is_read = false;
 
     if (!source_open(&source, path))
         return false;
-    if (source.size <= KNARR_BATCH_FILE_BYTES) {
-        file->length = (size_t) source.size;
-        file->mode = source.mode;
-        file->bytes = memory_new(file->length + 1);
-        is_read = source_read(&source, file->bytes);
-    }
+    file->mode = source.mode;
+    file->mtime_ns = source.mtime_ns;
+    file->bytes = source_read_small(&source, &file->length);
     source_close(&source);
-    if (!is_read)
-        free(file->bytes);
-    return is_read;
+    return file->bytes;
 }
 
 static void
-put_file(struct folder *self, const char *path, const char *uri)
+put_file(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
     struct knarr_file file = { .uri = uri };
 
-    if (read_small(path, &file))
-        batch_add(self->batch, path, file);
+    if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(path, &file))
+        batch_add(self, path, file);
     else
         put_alone(self, path, uri);
-    if (self->batch->count == KNARR_BATCH_FILES)
-        put_batch(self);
 }
 
+/* A missing quorum is an error, but the directory exists then. */
+static bool
+put_directory(struct folder *self, struct item *item, const char *path, const char *uri)
+{
+    struct knarr_wish wish = *self->wish;
+    struct knarr_result result;
+    bool exists;
+
+    (void) path;
+    if (!item->is_missing)
+        return true;
+    wish.mode = item->mode;
+    knarr_mkdir(self->plan.knarr, uri, &wish, &result);
+    if (strcmp(result.cause, "already_exists") == 0 && !item->is_blocked)
+        result.outcome = KNARR_DONE; /* another client was faster */
+    exists = result.seq > 0;
+    return copy_note(&self->plan, &result) || exists;
+}
+
+/* A bucket keeps no times of directories.  The first directory shows what the primary does. */
 static void
-put_directory(struct folder *self, const char *uri, mode_t mode)
+put_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
     struct knarr_wish wish = *self->wish;
     struct knarr_result result;
 
-    wish.mode = mode & 0777;
-    knarr_mkdir(self->knarr, uri, &wish, &result);
-    if (strcmp(result.cause, "already_exists") == 0)
-        result.outcome = KNARR_DONE;
-    note(self, &result);
+    (void) path;
+    if (item->mode == 0 || (!item->has_other_mode && self->times == TIMES_LOST))
+        return;
+    wish.mtime_ns = item->is_directory ? item->mtime_ns : 0;
+    knarr_chmod(self->plan.knarr, uri, item->mode, &wish, &result);
+    if (copy_note(&self->plan, &result) && item->is_directory && self->times == TIMES_UNTRIED)
+        self->times = copy_has_time(&self->plan, item) ? TIMES_KEPT : TIMES_LOST;
 }
 
+static bool
+take_quorum(void *context, const struct knarr_explained *explained)
+{
+    struct knarr_wish *wish = context;
+
+    if (wish->acks == KNARR_ACKS_CONFIGURED)
+        wish->acks = explained->required;
+    if (wish->timeout_ms == 0)
+        wish->timeout_ms = explained->timeout_ms;
+    return true;
+}
+
+static bool
+skip_fate(void *context, const struct knarr_fate *fate)
+{
+    (void) context;
+    (void) fate;
+    return true;
+}
+
+/* The server can only wait for all backups, so look at the count from time to time. */
 static void
-put_entry(struct folder *self, const FTSENT *entry)
+await_quorum(struct copy_plan *plan, const struct knarr_wish *wish, struct knarr_result *result)
 {
-    const char *below = entry->fts_path + strlen(self->from);
-    char *uri;
+    const uint64_t began_ms = clock_ms();
 
-    while (*below == '/')
-        below++;
-    uri = join(self->to, below);
-    switch (entry->fts_info) {
-    case FTS_D: put_directory(self, uri, entry->fts_statp->st_mode); break;
-    case FTS_F: put_file(self, entry->fts_path, uri); break;
-    case FTS_DP: break; /* the second visit of a directory */
-    case FTS_DNR:
-    case FTS_NS:
-    case FTS_ERR:
-        self->code =
-            call_failed("%s cannot be read: %s", entry->fts_path, strerror(entry->fts_errno));
-        break;
-    default:
-        self->code =
-            call_failed("%s is passed over: it is neither a file nor a directory", entry->fts_path);
+    for (;;) {
+        const uint64_t asked_ms = clock_ms();
+
+        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, LOOK_AGAIN_MS, result);
+        if (strcmp(result->cause, cause_name(CAUSE_QUORUM)) != 0)
+            return;
+        if (result->acked >= wish->acks) {
+            result->outcome = KNARR_DONE;
+            return;
+        }
+        /* After an early answer, a backup can never store a file. */
+        if (clock_ms() - asked_ms < LOOK_AGAIN_MS / 2 ||
+            (wish->timeout_ms > 0 && clock_ms() - began_ms >= wish->timeout_ms))
+            return;
+        knarr_result_clear(result);
     }
-    free(uri);
 }
 
-enum exit_code
-folder_put(struct knarr *knarr, const char *directory, const char *uri,
-    const struct knarr_wish *wish)
+/* Files that were there get the same guarantee as files that were sent. */
+static void
+await_earlier_files(struct folder *self)
 {
-    struct folder self = { .knarr = knarr, .from = directory, .to = uri, .wish = wish };
-    char *path = memory_copy(directory, strlen(directory));
-    char *const roots[] = { path, NULL };
-    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_COMFOLLOW, NULL);
-    const FTSENT *entry = walk ? fts_read(walk) : NULL;
+    struct copy_plan *plan = &self->plan;
+    struct knarr_wish wish = *self->wish;
+    struct knarr_result result;
 
-    self.batch = memory_new(sizeof *self.batch);
-    if (!walk)
-        self.code = call_failed("%s cannot be read: %s", directory, strerror(errno));
-    for (; entry && !self.is_over; entry = fts_read(walk))
-        put_entry(&self, entry);
-    put_batch(&self);
-    free(self.batch);
-    if (walk)
-        fts_close(walk);
-    free(path);
-    return self.code;
+    if (wish.wait)
+        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, wish.timeout_ms, &result);
+    else
+        knarr_explain(plan->knarr, plan->uri, UINT64_MAX, take_quorum, skip_fate, &wish, &result);
+    if (!wish.wait && result.outcome == KNARR_DONE && wish.acks > 0)
+        await_quorum(plan, &wish, &result);
+    copy_note(plan, &result);
 }
+
+static const struct direction upload = { "sent", "to send", put_directory, put_file, put_batch,
+    put_attributes };
 
 /* ---- from the server --------------------------------------------------------------------- */
-
-/* Never creates a file outside the named directory, whatever names the server sends. */
-static bool
-is_safe(const char *below)
-{
-    while (*below) {
-        size_t length = strcspn(below, "/");
-
-        if (length == 0 || (length == 1 && below[0] == '.') ||
-            (length == 2 && below[0] == '.' && below[1] == '.'))
-            return false;
-        below += length;
-        if (*below == '/' && *++below == '\0')
-            return false;
-    }
-    return true;
-}
-
-/* Creates the missing directories above `path`, from the root down. */
-static bool
-make_directories(char *path, size_t root_length)
-{
-    for (char *at = path + root_length; *at; at++) {
-        if (*at != '/' || at == path)
-            continue;
-        *at = '\0';
-        if (mkdir(path, 0777) && errno != EEXIST)
-            return false;
-        *at = '/';
-    }
-    return true;
-}
 
 static void
 get_alone(struct folder *self, const struct knarr_entry *entry, const char *path)
 {
     struct knarr_result result;
 
-    target_get(self->knarr, entry, path, self->need, &result);
-    note(self, &result);
+    target_copy(self->plan.knarr, entry, path, self->need, &self->plan.progress, &result);
+    count_file(self, copy_note(&self->plan, &result));
 }
 
 static void
@@ -264,70 +297,208 @@ get_batch(struct folder *self)
     struct batch *batch = self->batch;
     bool is_stored[KNARR_BATCH_FILES];
 
-    if (!self->is_over) {
-        knarr_read_batch(self->knarr, batch->files, batch->count, self->need);
-        target_store_batch(batch->files, batch->paths, batch->count, is_stored);
+    knarr_read_batch(self->plan.knarr, batch->files, batch->count, self->need);
+    target_store_batch(batch->files, batch->paths, batch->count, is_stored);
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct knarr_file *file = &batch->files[i];
+        const struct knarr_entry entry = { .uri = file->uri,
+            .mode = file->mode,
+            .mtime_ns = file->mtime_ns };
+
+        if (is_stored[i]) {
+            progress_add(&self->plan.progress, file->length);
+            count_file(self, true);
+        } else if (!self->plan.is_over) {
+            get_alone(self, &entry, batch->paths[i]);
+        }
     }
-    for (size_t i = 0; i < batch->count && !self->is_over; i++)
-        if (!is_stored[i])
-            get_alone(self,
-                &(struct knarr_entry){ .uri = batch->uris[i], .mode = batch->files[i].mode },
-                batch->paths[i]);
-    batch_clear(batch);
 }
 
 static void
-get_file(struct folder *self, const struct knarr_entry *entry, const char *path)
+get_file(struct folder *self, const struct item *item, const char *path, const char *uri)
 {
-    if (entry->size <= KNARR_BATCH_FILE_BYTES)
-        batch_add(self->batch, path,
-            (struct knarr_file){ .uri = entry->uri,
-                .bytes = memory_new((size_t) entry->size + 1),
-                .length = (size_t) entry->size,
-                .mode = entry->mode });
+    if (item->size <= KNARR_BATCH_FILE_BYTES)
+        batch_add(self, path,
+            (struct knarr_file){ .uri = uri,
+                .bytes = memory_new((size_t) item->size + 1),
+                .length = (size_t) item->size,
+                .mode = item->mode,
+                .mtime_ns = item->mtime_ns });
     else
-        get_alone(self, entry, path);
-    if (self->batch->count == KNARR_BATCH_FILES)
-        get_batch(self);
+        get_alone(self,
+            &(struct knarr_entry){ .uri = uri, .mode = item->mode, .mtime_ns = item->mtime_ns },
+            path);
 }
 
+/* Until the end, the owner may write.  Other users never get more than the final mode allows. */
 static bool
-get_entry(void *context, const struct knarr_entry *entry)
+get_directory(struct folder *self, struct item *item, const char *path, const char *uri)
 {
-    struct folder *self = context;
-    const char *below = entry_below(entry->uri, self->from);
-    char *path;
+    const mode_t mode = item->mode | S_IRWXU;
 
-    if (below == entry->uri || !is_safe(below)) {
-        self->code = call_failed("%s is passed over: it has no place here", entry->uri);
-        return true;
+    (void) uri;
+    if (item->is_missing && mkdir(path, mode) != 0 && (errno != EEXIST || item->is_blocked)) {
+        copy_note_errno(&self->plan, path, "made");
+        return false;
     }
-    path = join(self->to, below);
-    if (!make_directories(path, strlen(self->to)) ||
-        (entry->is_directory && mkdir(path, 0777) && errno != EEXIST))
-        self->code = call_failed("%s cannot be made: %s", path, strerror(errno));
-    else if (!entry->is_directory)
-        get_file(self, entry, path);
-    free(path);
-    return !self->is_over;
+    if (item->is_missing)
+        item->has_other_mode = true; /* because of the umask */
+    else if (!item->is_fixed &&
+        (item->has_other_mode || (item->has_other_time && mode != item->mode)))
+        item->has_other_mode |= local_set_mode(path, mode);
+    return true;
+}
+
+/* A directory of another user refuses the time; the files are more important. */
+static void
+get_attributes(struct folder *self, const struct item *item, const char *path, const char *uri)
+{
+    struct timespec times[2];
+
+    (void) uri;
+    if (item->is_directory)
+        utimensat(AT_FDCWD, path, local_times(item->mtime_ns, times), 0);
+    if (item->has_other_mode && !local_set_mode(path, item->mode))
+        copy_note_errno(&self->plan, path, "given its mode");
+}
+
+static const struct direction download = { "fetched", "to fetch", get_directory, get_file,
+    get_batch, get_attributes };
+
+/* ---- both directions --------------------------------------------------------------------- */
+
+static void
+begin_item(struct folder *self, struct item *item, const char *path, const char *uri)
+{
+    if (self->plan.items.at[item->parent].is_failed)
+        item->is_failed = true; /* the directory's error is enough */
+    else if (item->is_directory)
+        item->is_failed = !self->direction->enter(self, item, path, uri);
+    else if (item->is_missing)
+        self->direction->copy(self, item, path, uri);
+}
+
+static void
+finish_item(struct folder *self, struct item *item, const char *path, const char *uri)
+{
+    if (!item->is_failed && !item->is_fixed &&
+        (item->has_other_mode || (item->is_directory && item->has_other_time)))
+        self->direction->finish(self, item, path, uri);
+    progress_add(&self->plan.progress, 0);
+}
+
+static void
+print_item(struct folder *self, struct item *item, const char *path, const char *uri)
+{
+    struct json json = { stdout, false };
+
+    if (item->is_directory || !item->is_missing)
+        return;
+    self->copied++;
+    if (!options.json) {
+        text_print(stdout, item->path);
+        putchar('\n');
+        return;
+    }
+    json_open(&json, NULL, '{');
+    json_text(&json, "uri", uri);
+    json_text(&json, "path", path);
+    json_number(&json, "size", item->size);
+    json_close(&json, '}');
+    json_end(&json);
+}
+
+static void
+visit(struct folder *self, bool is_backward,
+    void (*step)(struct folder *, struct item *, const char *path, const char *uri))
+{
+    const struct items *items = &self->plan.items;
+
+    for (size_t i = 0; i < items->count && !self->plan.is_over; i++) {
+        struct item *item = &items->at[is_backward ? items->count - 1 - i : i];
+        char *path = copy_path(&self->plan, item), *uri = copy_uri(&self->plan, item);
+
+        step(self, item, path, uri);
+        free(path);
+        free(uri);
+    }
+}
+
+/* Backward at the end, because the mode of a directory may close the way to its entries. */
+static void
+copy_all(struct folder *self)
+{
+    struct copy_plan *plan = &self->plan;
+
+    self->batch = memory_new(sizeof *self->batch);
+    progress_begin_files(&plan->progress, plan->files - plan->files_there, plan->bytes_missing);
+    visit(self, false, begin_item);
+    batch_run(self);
+    visit(self, true, finish_item);
+    progress_end(&plan->progress);
+    if (plan->is_upload && plan->files_there > 0 && !plan->is_over)
+        await_earlier_files(self);
+    free(self->batch);
+}
+
+/* "50,000 files: 12 sent, 49,988 were there".  With --json, standard output has only JSON. */
+static void
+print_counts(const struct folder *self)
+{
+    const struct copy_plan *plan = &self->plan;
+    const uint64_t failed = plan->files - plan->files_there - self->copied;
+    FILE *out = options.json ? stderr : stdout;
+    char files[TEXT_SIZE_BYTES], copied[TEXT_SIZE_BYTES], there[TEXT_SIZE_BYTES];
+
+    fprintf(out, "%s %s: %s %s, %s %s there", text_count(plan->files, files),
+        plan->files == 1 ? "file" : "files", text_count(self->copied, copied),
+        is_dry_run ? self->direction->planned : self->direction->done,
+        text_count(plan->files_there, there), plan->files_there == 1 ? "was" : "were");
+    if (failed > 0)
+        fprintf(out, ", %s failed", text_count(failed, files));
+    fputc('\n', out);
+}
+
+static enum exit_code
+run(struct folder *self)
+{
+    bool has_plan;
+
+    self->plan.excludes = excludes;
+    if (!is_dry_run)
+        interrupt_say("\nInterrupted: the same command goes on from here.\n");
+    copy_plan_make(&self->plan);
+    has_plan = !self->plan.is_over;
+    if (has_plan && is_dry_run)
+        visit(self, false, print_item);
+    else if (has_plan)
+        copy_all(self);
+    if (has_plan)
+        print_counts(self);
+    copy_plan_fini(&self->plan);
+    return self->plan.code;
+}
+
+enum exit_code
+folder_put(struct knarr *knarr, const char *directory, const char *uri,
+    const struct knarr_wish *wish)
+{
+    return run(&(struct folder){
+        .plan = { .knarr = knarr, .directory = directory, .uri = uri, .is_upload = true },
+        .direction = &upload,
+        .wish = wish,
+    });
 }
 
 enum exit_code
 folder_get(struct knarr *knarr, const char *uri, const char *directory,
     const struct knarr_need *need)
 {
-    struct folder self = { .knarr = knarr, .from = uri, .to = directory, .need = need };
-    struct knarr_result result;
-
     if (strcmp(directory, "-") == 0)
         return call_failed("a directory cannot be printed; name one to put it in");
-    if (mkdir(directory, 0777) && errno != EEXIST)
-        return call_failed("%s cannot be made: %s", directory, strerror(errno));
-    self.batch = memory_new(sizeof *self.batch);
-    if (knarr_list(knarr, uri, 0, true, get_entry, &self, &result) != KNARR_DONE)
-        self.code = call_refused(&result);
-    knarr_result_clear(&result);
-    get_batch(&self);
-    free(self.batch);
-    return self.code;
+    return run(&(struct folder){
+        .plan = { .knarr = knarr, .directory = directory, .uri = uri },
+        .direction = &download,
+        .need = need,
+    });
 }

@@ -1,5 +1,5 @@
 /*
- * put and get: whole files, and with -r whole directories.
+ * put and get: whole files, and with -r whole directories.  import is put -r.
  */
 
 #include "cli/knarr/commands/folder.h"
@@ -10,6 +10,7 @@
 #include "cli/knarr/target.h"
 
 #include "base/memory.h"
+#include "base/names/uri.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -30,16 +31,22 @@ uri_for(const char *uri, const char *file)
 {
     const bool is_open = *uri && uri[strlen(uri) - 1] == '/' && strcmp(file, "-") != 0;
     size_t length = strlen(file);
-    char *trimmed, *made;
+    char *trimmed, *name, *made;
 
     while (length > 1 && file[length - 1] == '/')
         length--;
     trimmed = memory_print("%.*s", (int) length, file);
-    made = memory_print("%s%s", uri, is_open ? local_name(trimmed) : "");
+    name = uri_escape(view_of(local_name(trimmed)), ESCAPE_TO_WRITE);
+    made = memory_print("%s%s", uri, is_open && strcmp(name, ".") != 0 ? name : "");
+    free(name);
     free(trimmed);
     return made;
 }
 
+/*
+ * The file gets the present time.  With its own time, new content of the old size could look
+ * unchanged when a backup is compared with the primary.
+ */
 static enum exit_code
 put_file(struct call *call, const char *file, const char *uri, struct knarr_wish *wish)
 {
@@ -49,7 +56,9 @@ put_file(struct call *call, const char *file, const char *uri, struct knarr_wish
     if (!source_open(&source, file))
         return errno == EISDIR ? call_failed("%s is a directory; put it with -r", file)
                                : call_failed("%s cannot be read: %s", file, strerror(errno));
-    if (!call_connect(call)) {
+    if (folder_has_options())
+        call->status = call_usage(call, "--exclude and --dry-run need a directory");
+    if (folder_has_options() || !call_connect(call)) {
         source_close(&source);
         return call->status;
     }
@@ -78,6 +87,20 @@ run_put(struct call *call)
     return code;
 }
 
+static enum exit_code
+run_import(struct call *call)
+{
+    const char *directory = call->arguments[0];
+    struct stat about;
+
+    if (stat(directory, &about) != 0)
+        return call_failed("%s cannot be read: %s", directory, strerror(errno));
+    if (!S_ISDIR(about.st_mode))
+        return call_failed("%s is not a directory; send a file with knarr put", directory);
+    options.recursive = true;
+    return run_put(call);
+}
+
 struct found {
     struct knarr_entry entry;
     char *uri;
@@ -98,12 +121,14 @@ static enum exit_code
 get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     const struct knarr_need *need)
 {
-    char *target = is_directory(file) ? memory_print("%s/%s", file, local_name(entry->uri))
-                                      : memory_copy(file, strlen(file));
+    char *name = uri_unescape(view_of(local_name(entry->uri)));
+    char *target =
+        is_directory(file) ? memory_print("%s/%s", file, name) : memory_copy(file, strlen(file));
     struct knarr_result result;
 
     target_get(call->knarr, entry, target, need, &result);
     free(target);
+    free(name);
     return receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
 }
 
@@ -114,6 +139,8 @@ get_found(struct call *call, const struct found *found, const struct knarr_need 
 
     if (!found->uri)
         return call_failed("%s: the server told nothing of it", call->arguments[0]);
+    if (!found->entry.is_directory && folder_has_options())
+        return call_usage(call, "--exclude and --dry-run need a directory");
     if (!found->entry.is_directory)
         return get_file(call, &found->entry, file, need);
     if (!options.recursive)
@@ -145,6 +172,13 @@ run_get(struct call *call)
 static const struct poptOption put_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
         NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption import_options[] = {
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) change_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -152,6 +186,7 @@ static const struct poptOption put_options[] = {
 static const struct poptOption get_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
         NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) folder_options, 0, NULL, NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) need_options, 0, NULL, NULL },
     POPT_TABLEEND,
 };
@@ -160,5 +195,7 @@ const struct command transfer_commands[] = {
     { "put", "FILE|- URI", "Send a file of any size, or a directory.", put_options, 2, 2, run_put },
     { "get", "URI FILE|-", "Fetch a file of any size, or a directory.", get_options, 2, 2,
         run_get },
+    { "import", "DIR URI", "Send the new and changed files of a directory.", import_options, 2, 2,
+        run_import },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

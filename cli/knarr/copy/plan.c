@@ -1,0 +1,420 @@
+#include "cli/knarr/copy/plan.h"
+
+#include "base/memory.h"
+#include "base/names/uri.h"
+#include "cli/knarr/local.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static char *
+join(const char *base, const char *below)
+{
+    const size_t length = strlen(base);
+    const bool needs_slash = length > 0 && *below && base[length - 1] != '/';
+
+    return memory_print("%s%s%s", base, needs_slash ? "/" : "", below);
+}
+
+char *
+copy_path(const struct copy_plan *self, const struct item *item)
+{
+    return join(self->directory, item->path);
+}
+
+char *
+copy_uri(const struct copy_plan *self, const struct item *item)
+{
+    char *below = uri_escape(view_of(item->path), ESCAPE_TO_WRITE);
+    char *uri = join(self->uri, below);
+
+    free(below);
+    return uri;
+}
+
+/*
+ * A network error may concern only one file, for example a redirected file on a dead backup, so a
+ * ping tells whether the server is gone.
+ */
+bool
+copy_note(struct copy_plan *self, struct knarr_result *result)
+{
+    const bool is_done = result->outcome == KNARR_DONE;
+    struct knarr_result ping;
+
+    if (!is_done) {
+        progress_end(&self->progress);
+        self->code = call_refused(result);
+        if (strcmp(result->cause, "network") == 0 && knarr_ping(self->knarr, &ping) != KNARR_DONE)
+            self->is_over = true;
+    }
+    knarr_result_clear(result);
+    return is_done;
+}
+
+void
+copy_note_errno(struct copy_plan *self, const char *path, const char *act)
+{
+    const char *reason = strerror(errno);
+
+    progress_end(&self->progress);
+    self->code = call_failed("%s cannot be %s: %s", path, act, reason);
+}
+
+static void
+pass_over(struct copy_plan *self, char *take_name, const char *reason)
+{
+    progress_end(&self->progress);
+    self->code = call_failed("%s is passed over: %s", take_name, reason);
+    free(take_name);
+}
+
+/* ---- the entries of a directory -------------------------------------------------------------- */
+
+static void
+items_add(struct items *self, struct item item)
+{
+    if (self->count == self->room) {
+        self->room = self->room ? 2 * self->room : 64;
+        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    }
+    self->at[self->count++] = item;
+}
+
+static void
+items_fini(struct items *self)
+{
+    for (size_t i = 0; i < self->count; i++)
+        free(self->at[i].path);
+    free(self->at);
+}
+
+static int
+by_path(const void *a, const void *b)
+{
+    return strcmp(((const struct item *) a)->path, ((const struct item *) b)->path);
+}
+
+static struct item
+item_of_stat(const struct stat *found)
+{
+    return (struct item){ .size = (uint64_t) found->st_size,
+        .mtime_ns = local_mtime_ns(found),
+        .mode = found->st_mode & 0777,
+        .is_directory = S_ISDIR(found->st_mode),
+        .is_special = !S_ISDIR(found->st_mode) && !S_ISREG(found->st_mode) };
+}
+
+static bool
+take_entry(void *context, const struct knarr_entry *entry)
+{
+    struct item *item = context;
+
+    item->size = entry->size;
+    item->mtime_ns = entry->mtime_ns;
+    item->mode = entry->mode & 0777;
+    item->is_directory = entry->is_directory;
+    return false;
+}
+
+/* Fills in the item from the server. */
+static enum knarr_outcome
+look_remote(struct copy_plan *self, struct item *item, struct knarr_result *result)
+{
+    char *uri = copy_uri(self, item);
+
+    knarr_stat(self->knarr, uri, take_entry, item, result);
+    free(uri);
+    return result->outcome;
+}
+
+/* A download follows the user's links to directories. */
+static void
+add_local(struct copy_plan *self, DIR *stream, const char *name, char *take_path,
+    struct items *into)
+{
+    struct item item = { .path = take_path };
+    struct stat found;
+
+    if (fstatat(dirfd(stream), name, &found, AT_SYMLINK_NOFOLLOW) == 0) {
+        item = item_of_stat(&found);
+        item.path = take_path;
+    } else {
+        item.is_failed = item.is_special = true;
+    }
+    if (!self->is_upload && item.is_special && fstatat(dirfd(stream), name, &found, 0) == 0)
+        item.is_directory = item.is_fixed = S_ISDIR(found.st_mode);
+    items_add(into, item);
+}
+
+static bool
+list_local(struct copy_plan *self, const struct item *directory, struct items *into)
+{
+    char *path = copy_path(self, directory);
+    DIR *stream = opendir(path);
+    bool is_whole = false;
+
+    while (stream) {
+        const struct dirent *entry;
+
+        errno = 0;
+        entry = readdir(stream);
+        is_whole = !entry && errno == 0;
+        if (!entry)
+            break;
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            add_local(self, stream, entry->d_name, join(directory->path, entry->d_name), into);
+    }
+    if (!is_whole && self->is_upload) /* in a target, the files are then copied again */
+        copy_note_errno(self, path, "read");
+    if (stream)
+        closedir(stream);
+    free(path);
+    return is_whole;
+}
+
+struct remote_list {
+    struct copy_plan *plan;
+    const struct item *directory;
+    struct items *into;
+};
+
+/* Never creates a file outside the named directory, whatever names the server sends. */
+static bool
+add_remote(void *context, const struct knarr_entry *entry)
+{
+    const struct remote_list *list = context;
+    char *name = uri_unescape(view_of(local_name(entry->uri)));
+    struct item item = { .path = NULL };
+
+    if (!*name || strchr(name, '/') || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+        pass_over(list->plan, memory_print("%s", entry->uri), "it has no place here");
+    } else {
+        take_entry(&item, entry);
+        item.path = join(list->directory->path, name);
+        items_add(list->into, item);
+    }
+    free(name);
+    return true;
+}
+
+static bool
+list_remote(struct copy_plan *self, const struct item *directory, struct items *into)
+{
+    char *uri = copy_uri(self, directory);
+    struct knarr_result result;
+
+    knarr_list(self->knarr, uri, 1, true, add_remote,
+        &(struct remote_list){ self, directory, into }, &result);
+    free(uri);
+    if (strcmp(result.cause, "not_found") == 0) /* removed in the meantime */
+        result.outcome = KNARR_DONE;
+    return copy_note(self, &result);
+}
+
+/* ---- patterns -------------------------------------------------------------------------------- */
+
+static bool
+matches(const char *text, const struct item *item)
+{
+    const size_t length = strlen(text);
+    const bool is_for_directories = length > 1 && text[length - 1] == '/';
+    const bool is_bound = text[0] == '/';
+    char *whole = memory_copy(text, length - is_for_directories);
+    const char *pattern = whole + (is_bound ? 1 : strncmp(whole, "**/", 3) == 0 ? 3 : 0);
+    const int flags = strstr(pattern, "**") ? 0 : FNM_PATHNAME;
+    bool is_match = fnmatch(pattern, item->path, flags) == 0;
+
+    for (const char *slash = strchr(item->path, '/'); slash && !is_match && !is_bound;
+         slash = strchr(slash + 1, '/'))
+        is_match = fnmatch(pattern, slash + 1, flags) == 0;
+    free(whole);
+    return is_match && (item->is_directory || !is_for_directories);
+}
+
+static bool
+is_excluded(const struct copy_plan *self, const struct item *item)
+{
+    for (char *const *pattern = self->excludes; pattern && *pattern; pattern++)
+        if (matches(*pattern, item))
+            return true;
+    return false;
+}
+
+/* ---- the comparison -------------------------------------------------------------------------- */
+
+/* The target's file system may cut a time to 100 ns (NTFS), 1 µs, 10 ms (exFAT) or 1 s. */
+static bool
+is_same_time(uint64_t source_ns, uint64_t target_ns)
+{
+    static const uint64_t steps_ns[] = { 1, 100, 1000, 10000000, 1000000000 };
+
+    for (size_t i = 0; i < sizeof steps_ns / sizeof *steps_ns; i++)
+        if (source_ns - source_ns % steps_ns[i] == target_ns)
+            return true;
+    return false;
+}
+
+bool
+copy_has_time(struct copy_plan *self, const struct item *item)
+{
+    struct item there = { .path = item->path };
+    struct knarr_result result;
+
+    look_remote(self, &there, &result);
+    knarr_result_clear(&result);
+    return is_same_time(item->mtime_ns, there.mtime_ns);
+}
+
+/* `there` is the target's entry, or NULL.  For the server, mode 0 means the default. */
+static void
+compare(const struct copy_plan *self, struct item *item, const struct item *there)
+{
+    item->has_other_time = !there || !is_same_time(item->mtime_ns, there->mtime_ns);
+    item->is_blocked = there && item->is_directory != there->is_directory;
+    item->is_missing = !there || item->is_blocked ||
+        (!item->is_directory &&
+            (there->is_special || item->size != there->size || item->has_other_time));
+    item->has_other_mode =
+        !item->is_missing && item->mode != there->mode && (item->mode != 0 || !self->is_upload);
+    item->is_fixed = !item->is_missing && there->is_fixed;
+}
+
+/*
+ * The listing of a bucket has default modes, and the times of the uploads in whole milliseconds.
+ * So such a time needs a look at the entry.  After an error, the file is copied.
+ */
+static void
+complete_remote(struct copy_plan *self, struct item *item)
+{
+    struct knarr_result result;
+
+    if (item->mtime_ns % 1000000 != 0 || self->is_over)
+        return;
+    if (look_remote(self, item, &result) == KNARR_DONE || strcmp(result.cause, "network") == 0)
+        copy_note(self, &result);
+    else
+        item->mtime_ns = 0;
+    knarr_result_clear(&result);
+}
+
+static void
+refuse_special(struct copy_plan *self, const struct item *item)
+{
+    pass_over(self, copy_path(self, item),
+        item->is_failed ? "it is gone, or cannot be reached"
+                        : "it is neither a file nor a directory");
+}
+
+/* The plan takes the path of an item with work. */
+static void
+consider(struct copy_plan *self, struct item *item, const struct items *target)
+{
+    struct item *there =
+        target->count ? bsearch(item, target->at, target->count, sizeof *item, by_path) : NULL;
+
+    if (is_excluded(self, item))
+        return;
+    if (item->is_special) {
+        refuse_special(self, item);
+        return;
+    }
+    if (!self->is_upload)
+        complete_remote(self, item);
+    else if (there && (item->is_directory || there->size == item->size))
+        complete_remote(self, there);
+    compare(self, item, there);
+    if (!item->is_directory) {
+        self->files++;
+        self->files_there += !item->is_missing;
+        self->bytes_missing += item->is_missing ? item->size : 0;
+        progress_add_file(&self->progress);
+    }
+    self->items.at[item->parent].has_other_time |= item->is_missing;
+    if (!item->is_directory && !item->is_missing && !item->has_other_mode)
+        return;
+    items_add(&self->items, *item);
+    item->path = NULL;
+}
+
+static bool
+list_sorted(struct copy_plan *self, bool is_local, const struct item *directory, struct items *into)
+{
+    const bool is_whole = (is_local ? list_local : list_remote)(self, directory, into);
+
+    if (into->count > 0)
+        qsort(into->at, into->count, sizeof *into->at, by_path);
+    return is_whole;
+}
+
+static void
+compare_directory(struct copy_plan *self, size_t index)
+{
+    const struct item directory = self->items.at[index]; /* the array moves when it grows */
+    struct items source = { NULL, 0, 0 }, target = { NULL, 0, 0 };
+
+    if (list_sorted(self, self->is_upload, &directory, &source) && source.count > 0 &&
+        !directory.is_missing)
+        list_sorted(self, !self->is_upload, &directory, &target);
+    for (size_t i = 0; i < source.count; i++) {
+        source.at[i].parent = index;
+        consider(self, &source.at[i], &target);
+    }
+    items_fini(&source);
+    items_fini(&target);
+}
+
+/* An existing top may be the user's home directory or a scope, so mode and time stay. */
+static void
+compare_tops(struct copy_plan *self)
+{
+    char nothing[] = "";
+    struct item local = { .path = NULL }, remote = { .path = nothing }, top;
+    struct knarr_result result;
+    struct stat found;
+    const bool has_local = stat(self->directory, &found) == 0;
+    bool has_remote;
+
+    if (has_local)
+        local = item_of_stat(&found);
+    else if (self->is_upload || errno != ENOENT)
+        copy_note_errno(self, self->directory, "read");
+    has_remote = look_remote(self, &remote, &result) == KNARR_DONE;
+    if (self->is_upload && strcmp(result.cause, "not_found") == 0)
+        result.outcome = KNARR_DONE;
+    copy_note(self, &result);
+    if (has_local && !local.is_directory)
+        self->code = call_failed("%s is not a directory", self->directory);
+    else if (has_remote && !remote.is_directory)
+        self->code = call_failed("%s is not a directory", self->uri);
+    self->is_over = self->code != EXIT_DONE;
+    if (self->is_over)
+        return;
+    top = self->is_upload ? local : remote;
+    top.path = memory_copy("", 0);
+    top.is_fixed = has_local && has_remote;
+    top.is_missing = top.has_other_time = !top.is_fixed;
+    items_add(&self->items, top);
+}
+
+void
+copy_plan_make(struct copy_plan *self)
+{
+    progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    compare_tops(self);
+    for (size_t i = 0; i < self->items.count && !self->is_over; i++)
+        if (self->items.at[i].is_directory)
+            compare_directory(self, i);
+    progress_end(&self->progress);
+}
+
+void
+copy_plan_fini(struct copy_plan *self)
+{
+    items_fini(&self->items);
+}

@@ -1,0 +1,69 @@
+#ifndef CLI_KNARR_COPY_PLAN_H
+#define CLI_KNARR_COPY_PLAN_H
+
+/*
+ * plan - compares a source tree with a target tree, and lists the work.  Changes nothing.
+ *
+ * A file with equal size and modification time is already there, so a second run continues an
+ * interrupted copy without any saved state.  The plan lists both trees one directory at a time, and
+ * keeps only the directories and the files with work.  A directory comes before its entries.
+ *
+ * A pattern excludes an entry if the pattern matches the end of the path, in whole names.  A slash
+ * at the start binds the pattern to the top, and a slash at the end to directories.  The wildcards
+ * are those of fnmatch(3).  In a pattern with two stars in a row, wildcards also match slashes.
+ */
+
+#include "cli/knarr/call.h"
+#include "cli/knarr/output/progress.h"
+
+struct item {
+    char *path;    /* below the top; "" for the top */
+    size_t parent; /* index of the directory */
+    uint64_t size, mtime_ns;
+    uint32_t mode; /* permission bits */
+    bool is_directory;
+    bool is_special; /* a link, a device, a pipe or a socket */
+    bool is_missing; /* create the directory, or copy the file */
+    bool is_blocked; /* the target has a file instead of the directory, or the reverse */
+    bool has_other_mode;
+    bool has_other_time; /* a directory: now, or after the work on its entries */
+    bool is_fixed;       /* a directory that keeps mode and time: an existing top, or a link */
+    bool is_failed;      /* cannot be examined; or a directory that cannot be created */
+};
+
+struct items {
+    struct item *at;
+    size_t count, room;
+};
+
+struct copy_plan {
+    /* Set by the caller. */
+    struct knarr *knarr;
+    const char *directory, *uri; /* the two tops */
+    bool is_upload;
+    char *const *excludes; /* ends with NULL; or NULL */
+
+    struct items items;
+    uint64_t files, files_there, bytes_missing; /* without excluded files */
+    struct progress progress;
+    enum exit_code code;
+    bool is_over; /* the server is gone, or a top cannot be used */
+};
+
+/* Prints every problem, and sets `code`. */
+void copy_plan_make(struct copy_plan *);
+void copy_plan_fini(struct copy_plan *);
+
+/* The local path and the URI of an item.  The caller frees the result. */
+char *copy_path(const struct copy_plan *, const struct item *);
+char *copy_uri(const struct copy_plan *, const struct item *);
+
+/* Prints the error of a request, if there is an error, and clears the result.  True: no error. */
+bool copy_note(struct copy_plan *, struct knarr_result *);
+/* Prints "PATH cannot be ACT: " and the text of errno. */
+void copy_note_errno(struct copy_plan *, const char *path, const char *act);
+
+/* True if the directory on the server has the time of the item. */
+bool copy_has_time(struct copy_plan *, const struct item *);
+
+#endif
