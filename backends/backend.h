@@ -154,6 +154,7 @@ struct reading {
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
     unsigned lender;     /* 1 + index of the backup that served the courier; else 0 */
+    bool shows_damage;   /* report a damaged file instead of asking the courier */
     /* With encryption: see backends/sealed/sealed.h. */
     const char *owner;    /* as in a PUT */
     bool takes_sealed;    /* the caller accepts the encrypted bytes as stored */

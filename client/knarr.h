@@ -30,7 +30,8 @@ extern "C" {
 
 enum knarr_outcome { KNARR_DONE, KNARR_RETRY, KNARR_REFUSED };
 
-enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET };
+/* KNARR_REPAIR needs `mtime_ns` in the wish; see PUT_BACK in docs/PROTOCOL.md. */
+enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET, KNARR_REPAIR };
 
 enum knarr_consistency {
     KNARR_CONFIGURED, /* according to the server's read_consistency */
@@ -59,7 +60,7 @@ struct knarr_identity { /* NULL, here or in a field: the default */
 
 struct knarr_copy { /* the state of a change on a backup */
     char *backup;
-    char *state;          /* acked, pending, failed, quarantined or excluded */
+    char *state;          /* acked, pending, paused, failed, quarantined or excluded */
     char *cause, *reason; /* of the last failure; for `excluded`, the reason is the rule */
 };
 

@@ -139,6 +139,10 @@ void ledger_was_applied(struct ledger *, unsigned backup, const char *path, uint
 /* Remove the path at an operator's request, without a recorded change. */
 void ledger_prune(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
+/* Compare one file that is not pending, as ledger_resync() compares each file of a tree. */
+void ledger_compare_file(struct ledger *, unsigned backup, const char *path, uint64_t seq,
+    uint64_t size);
+
 /* Compare the whole tree with the primary. Copy the differences, but remove no file. */
 void ledger_resync(struct ledger *, unsigned backup, const char *path, uint64_t seq);
 
@@ -204,6 +208,7 @@ void ledger_primary_is_at(struct ledger *, uint64_t promised_seq, uint64_t answe
 
 /* The time of the next timed work, in clock_ms(). UINT64_MAX: never. */
 uint64_t ledger_due_ms(const struct ledger *);
+uint64_t ledger_due_ms_of(const struct ledger *, unsigned backup);
 
 /* Retry the failed paths at and below `path` now. Returns their number. */
 uint64_t ledger_revive(struct ledger *, unsigned backup, const char *path);

@@ -85,6 +85,13 @@ ledger_prune(struct ledger *ledger, unsigned backup, const char *path, uint64_t 
 }
 
 void
+ledger_compare_file(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq,
+    uint64_t size)
+{
+    ledger_mark_state(ledger, &ledger->backups[backup], path, seq, LAG_PATH | COMPARES, size);
+}
+
+void
 ledger_resync(struct ledger *ledger, unsigned backup, const char *path, uint64_t seq)
 {
     struct backup *b = &ledger->backups[backup];

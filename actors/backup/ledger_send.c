@@ -500,6 +500,12 @@ due_of(const struct ledger *ledger, const struct backup *b)
 }
 
 uint64_t
+ledger_due_ms_of(const struct ledger *ledger, unsigned backup)
+{
+    return due_of(ledger, &ledger->backups[backup]);
+}
+
+uint64_t
 ledger_due_ms(const struct ledger *ledger)
 {
     uint64_t due = UINT64_MAX;

@@ -37,7 +37,7 @@ is_due(const struct journal *self)
     if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
         return false;
     return self->is_finishing || self->settle > 0 || self->arranging.request > 0 ||
-        self->arranging.is_over || changes >= CHECKPOINT_CHANGES ||
+        self->gate_requests || self->arranging.is_over || changes >= CHECKPOINT_CHANGES ||
         wal_segment(self->wal) > self->pending_segment + 1 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
@@ -178,6 +178,7 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
     litter_committed(self);
     arrange_committed(self);
     maps_committed(self);
+    gates_committed(self);
     away_catch_up(self);
     tell_settled(self);
     if (self->redo)

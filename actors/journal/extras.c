@@ -49,9 +49,8 @@ is_recorded(struct journal *self, const char *path)
     return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
 }
 
-/* True if a change of the path is in progress, so the final state is unknown. */
-static bool
-is_changing(const struct journal *self, const char *path)
+bool
+journal_is_changing(const struct journal *self, const char *path)
 {
     const struct view at = view_of(path);
 
@@ -84,7 +83,8 @@ on_extra(void *arg, struct envelope *envelope)
     path = view_dup(m->path);
     if (m->set_aside)
         hold_aside(self, backup, path, m->size);
-    else if (is_changing(self, path) || ledger_will_change(self->ledger, backup, m->attempt, path))
+    else if (journal_is_changing(self, path) ||
+        ledger_will_change(self->ledger, backup, m->attempt, path))
         ledger_overtaken(self->ledger, backup, m->attempt);
     else if (m->is_newer)
         ledger_newer(self->ledger, backup, m->attempt);
@@ -108,7 +108,7 @@ on_unfound(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     char *path = view_dup(envelope_message(envelope)->unfound.path);
 
-    if (is_recorded(self, path) && !is_changing(self, path))
+    if (is_recorded(self, path) && !journal_is_changing(self, path))
         for (unsigned b = 0; b < self->backup_count; b++)
             if (self->backups[b].receives && !catalog_is_held(self->catalog, self->ids[b], path))
                 journal_owe(self, b, PUT, path, 0);

@@ -30,6 +30,36 @@ journal_break(struct journal *self, const struct report *report)
         &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(report->text) } }, NULL);
 }
 
+void
+journal_answer(struct journal *self, uint64_t request, enum outcome outcome,
+    const struct report *report)
+{
+    host_post(self->host, "router",
+        &(struct message){
+            .tag = COMMITTED,
+            .committed = { .request = request,
+                .outcome = outcome,
+                .cause = report->cause,
+                .reason = view_of(report->text),
+                .is_final = true },
+        },
+        NULL);
+}
+
+bool
+journal_find_receiver(struct journal *self, uint64_t request, struct view name, unsigned *backup)
+{
+    struct report report;
+
+    for (*backup = 0; *backup < self->backup_count; ++*backup)
+        if (self->backups[*backup].receives && view_is(name, self->backups[*backup].name))
+            return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "there is no backup '%.*s' that receives changes", VIEW(name));
+    journal_answer(self, request, REFUSED, &report);
+    return false;
+}
+
 /* ---- the primary and the backups ------------------------------------------------- */
 
 /* The field `kind` of COMMIT, PROMISE and APPLY. */
@@ -227,7 +257,8 @@ send_to(struct journal *self, unsigned backup)
     const char *path, *after;
     struct order order;
 
-    while (ledger_next(self->ledger, backup, &order))
+    gate_update(self, backup);
+    while (gate_next(self, backup, &order))
         tell_apply(self, backup, &order);
     if (ledger_walk(self->ledger, backup, &path, &after))
         host_post(self->host, "reader",
@@ -241,6 +272,19 @@ send_to(struct journal *self, unsigned backup)
             NULL);
 }
 
+/* A pause may last for days, so no client waits for a paused backup. */
+static bool
+needs_paused(const struct journal *self, const struct wait *wait)
+{
+    uint64_t paused = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        paused |= (uint64_t) gate_is_paused(self, b) << b;
+    paused &= wait->pending;
+    return paused != 0 &&
+        (uint64_t) __builtin_popcountll(wait->targets & ~wait->hopeless & ~paused) < wait->required;
+}
+
 static uint64_t
 answer_waits(struct journal *self)
 {
@@ -249,7 +293,8 @@ answer_waits(struct journal *self)
 
     DL_FOREACH_SAFE(self->waits, wait, next)
     {
-        if (!wait_is_met(wait) && now < wait->deadline_ms && wait_can_end(wait)) {
+        if (!wait_is_met(wait) && now < wait->deadline_ms && wait_can_end(wait) &&
+            !needs_paused(self, wait)) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
         }
@@ -291,8 +336,8 @@ journal_settled(void *arg)
     due = earlier(due, moves_work(self));
     due = earlier(due, arrange_work(self));
     checkpoint_consider(self);
-    if (may_send(self))
-        due = earlier(due, ledger_due_ms(self->ledger));
+    for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
+        due = earlier(due, gate_due_ms(self, b));
     due = earlier(due, group_due_ms(self));
     if (due != UINT64_MAX)
         host_wake_at(self->host, due);
@@ -348,6 +393,7 @@ journal_close(void *arg)
     moves_free(self);
     arrange_close(self);
     older_close(self);
+    gates_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report); /* notes; a lost note only repeats work */
@@ -375,6 +421,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->is_successor = a->is_successor;
     self->hands_over = a->hands_over;
     if (recovery_open(self, a, report) == DONE) {
+        gates_open(self);
         heirs_take(self, a->told, a->told_count);
         return DONE;
     }
@@ -406,6 +453,9 @@ static const struct handler handlers[] = {
     { RECALL, on_recall },
     { MEND, on_mend },
     { UNFOUND, on_unfound },
+    { SET_GATE, on_set_gate },
+    { FIND_RECORDS, on_find_records },
+    { ENQUEUE, on_enqueue },
 };
 
 const struct actor_kind journal_actor = {

@@ -25,6 +25,8 @@
  *     outages.c         log lines about a backup that is down
  *     silence.c         a backup whose place hangs
  *     heirs.c           handing waiting clients over to the next journal
+ *     gate.c            the pause and the rate of a backup
+ *     records.c         the records of files, for a repair
  */
 
 #include "actors/backup/ledger.h"
@@ -32,7 +34,9 @@
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
 #include "actors/runtime/durations.h"
+#include "base/rate.h"
 #include "base/wal/wal.h"
+#include "transport/limit.h"
 
 #include <uthash.h>
 
@@ -98,6 +102,17 @@ struct outage {
 struct silence {
     uint64_t since_ms; /* 0: the store has answered */
     uint64_t ask_ms;   /* time of the next probe */
+};
+
+enum { GATE_PAUSED, GATE_RATE, GATE_TIMED_RATE, GATE_FROM, GATE_TO, GATE_NUMBERS };
+
+/* The pause and the rate of a backup; actors/journal/control/gate.c. */
+struct gate {
+    uint64_t numbers[GATE_NUMBERS]; /* as in the catalog; units as in LIMIT */
+    struct rate rate;               /* of this moment; the store knows the rate */
+    bool is_store_paused;
+    bool is_holding;    /* the gate was closed at the last gate_next() */
+    uint64_t update_ms; /* the time to choose the rate again */
 };
 
 struct errand; /* a request to a backup or the router about a redirected file */
@@ -167,7 +182,9 @@ struct journal {
     struct outage outages[BACKUPS_MAX];
     struct silence silences[BACKUPS_MAX];
     struct older older[BACKUPS_MAX];
-    uint64_t excluded[BACKUPS_MAX]; /* changes that a policy excluded, per backup */
+    struct gate gates[BACKUPS_MAX];
+    struct gate_request *gate_requests; /* answered after the next checkpoint */
+    uint64_t excluded[BACKUPS_MAX];     /* changes that a policy excluded, per backup */
     struct durations sync_times, checkpoint_times;
     uint64_t checkpoint_began_ns, recovery_began_ns, recovery_ns;
     struct wal *wal;
@@ -222,6 +239,28 @@ void journal_flush(struct journal *, enum ticket);
 uint64_t journal_done_seq(const struct journal *);
 void journal_own_change(struct journal *, enum change_kind, const char *path);
 void journal_log_failure(struct journal *, unsigned backup, const struct message_applied *);
+/* Answer a request that is no change. The report's text goes to the client, also after DONE. */
+void journal_answer(struct journal *, uint64_t request, enum outcome, const struct report *);
+/* Find a backup that receives changes. False: the request is refused and answered. */
+bool journal_find_receiver(struct journal *, uint64_t request, struct view name, unsigned *backup);
+
+/* gate.c */
+void gates_open(struct journal *);
+void gates_close(struct journal *);
+void gates_committed(struct journal *);
+void on_set_gate(void *, struct envelope *);
+void gate_update(struct journal *, unsigned backup); /* follow the limits and the time of day */
+bool gate_next(struct journal *, unsigned backup, struct order *); /* as ledger_next, if allowed */
+uint64_t gate_due_ms(const struct journal *, unsigned backup);     /* includes the backup's queue */
+bool gate_is_paused(const struct journal *, unsigned backup);
+/* Why the gate delays changes, in the report; or "". */
+const char *gate_reason(const struct journal *, unsigned backup, struct report *);
+
+/* records.c */
+void on_find_records(void *, struct envelope *);
+void on_enqueue(void *, struct envelope *);
+/* May this write repair the file? `is_lost`: the primary does not have the file. */
+enum outcome records_check(struct journal *, const struct op *, bool is_lost, struct report *);
 
 /* group.c */
 void group_commit(struct journal *);
@@ -256,6 +295,7 @@ uint64_t journal_targets(const struct journal *, struct view ids);
 
 /* versions.c */
 void version_note(struct journal *, const struct op *);
+struct view version_hash(const struct catalog_version *); /* empty: unknown */
 /*
  * Put the file's hash into the body, for a store that fetches the file and passes the hash on. The
  * body stays empty if the file is small or the hash is unknown.
@@ -386,6 +426,8 @@ void on_passed(void *, struct envelope *);
 /* extras.c */
 void on_extra(void *, struct envelope *);
 void on_unfound(void *, struct envelope *);
+/* True if a change of the path is in progress, so the final state is unknown. */
+bool journal_is_changing(const struct journal *, const char *path);
 /* Pack the backup's held files below the path, each with a NUL. False: too many files. */
 bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
 void extras_survey(struct journal *, const struct message_survey *);

@@ -287,6 +287,8 @@ on_commit(void *arg, struct envelope *envelope)
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     else if (op->kind == STUB)
         outcome = away_check(self, op, &report);
+    else if (m->repairs)
+        outcome = records_check(self, op, m->lacks_base, &report);
     else if (m->lacks_base)
         outcome = check_base(self, op, &report);
     if (outcome == DONE) {

@@ -119,8 +119,11 @@ may_serve(struct route *self, unsigned backup)
 static void
 tell_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refused)
 {
+    struct catalog_version version = { .seq = 0 };
     struct body lacks;
 
+    if (copies != 0 && self->is_settled)
+        catalog_version_get(self->journal->catalog, self->path, &version);
     body_init(&lacks);
     if (self->used > 0)
         body_copy(&lacks, (struct view){ self->lacks, self->used });
@@ -131,6 +134,8 @@ tell_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refu
                 .copies = copies,
                 .refused = refused,
                 .seq = self->seq,
+                .size = version.size,
+                .hash = version_hash(&version),
                 .ahead = self->min_seq > 0 && !is_made(self->journal, self->min_seq) },
         },
         &lacks);

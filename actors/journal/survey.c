@@ -112,8 +112,13 @@ pack_lag(struct packing *p, unsigned b)
     struct journal *self = p->journal;
     char uri[URI_BYTES_MAX + 1] = "";
     struct ledger_state state;
+    struct report limited;
 
     ledger_state(self->ledger, b, &state);
+    if (gate_is_paused(self, b))
+        state.state = "paused";
+    if (gate_is_paused(self, b) || (state.pending > 0 && !*state.reason))
+        state.reason = gate_reason(self, b, &limited);
     pack(p,
         &(struct message){
             .tag = LAG,
@@ -351,6 +356,7 @@ on_gather(void *arg, struct envelope *envelope)
     for (unsigned b = 0; b < self->backup_count; b++) {
         ledger_state(self->ledger, b, &state);
         pack_counter(&p, "sent_bytes", self->backups[b].name, state.applied_bytes);
+        pack_counter(&p, "rate_limit", self->backups[b].name, self->gates[b].rate.bytes_per_s);
     }
     body_copy(&body, (struct view){ p.at, p.used });
     free(p.at);

@@ -13,12 +13,14 @@
 enum { COPY_BYTES_MAX = 1024 }; /* a name, a state and a report, packed */
 
 static const char *
-copy_state(const struct wait *wait, unsigned backup)
+copy_state(const struct journal *self, const struct wait *wait, unsigned backup)
 {
     if (wait->excluded & (UINT64_C(1) << backup))
         return "excluded";
     if (!(wait->pending & (UINT64_C(1) << backup)))
         return "acked";
+    if (gate_is_paused(self, backup))
+        return "paused";
     return wait->backup[backup].reason ? "failed" : "pending";
 }
 
@@ -26,12 +28,14 @@ copy_state(const struct wait *wait, unsigned backup)
  * The reason of this change's failure. If the backup has not tried yet, the reason why it is down.
  */
 static const char *
-reason_of(const struct journal *self, const struct wait *wait, unsigned backup)
+reason_of(const struct journal *self, const struct wait *wait, unsigned backup, struct report *room)
 {
     const char *reason = wait_reason(wait, backup);
     const bool is_pending = wait->pending & (UINT64_C(1) << backup);
     const char *down = *reason || !is_pending ? NULL : ledger_down_by(self->ledger, backup);
 
+    if (is_pending && gate_is_paused(self, backup))
+        return gate_reason(self, backup, room);
     return down ? down : reason;
 }
 
@@ -40,6 +44,7 @@ pack_copies(struct journal *self, const struct wait *wait, struct body *body)
 {
     const size_t room = COPY_BYTES_MAX * (size_t) self->backup_count;
     uint64_t concerned = wait->targets | wait->excluded;
+    struct report paused;
     size_t used = 0;
     char *at;
 
@@ -54,9 +59,9 @@ pack_copies(struct journal *self, const struct wait *wait, struct body *body)
             &(struct message){
                 .tag = COPY,
                 .copy = { .backup = view_of(self->backups[b].name),
-                    .state = view_of(copy_state(wait, b)),
+                    .state = view_of(copy_state(self, wait, b)),
                     .cause = wait->backup[b].cause,
-                    .reason = view_of(reason_of(self, wait, b)) },
+                    .reason = view_of(reason_of(self, wait, b, &paused)) },
             },
             at + used, room - used);
     }
@@ -77,12 +82,13 @@ describe(struct journal *self, const struct wait *wait, struct report *report)
             "; the primary has the change as seq %" PRIu64, wait->seq);
 
     for (unsigned b = 0; b < self->backup_count && used < sizeof report->text; b++) {
-        const char *reason = reason_of(self, wait, b);
+        struct report paused;
+        const char *reason = reason_of(self, wait, b, &paused);
 
         if ((wait->targets | wait->excluded) & (UINT64_C(1) << b))
             used +=
                 (size_t) snprintf(report->text + used, sizeof report->text - used, "; %s: %s%s%s",
-                    self->backups[b].name, copy_state(wait, b), *reason ? ": " : "", reason);
+                    self->backups[b].name, copy_state(self, wait, b), *reason ? ": " : "", reason);
     }
 }
 
@@ -112,21 +118,6 @@ tell_waited(struct journal *self, struct wait *wait, bool is_late)
         &body);
 }
 
-static void
-refuse(struct journal *self, uint64_t request, const struct report *report)
-{
-    host_post(self->host, "router",
-        &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = request,
-                .outcome = REFUSED,
-                .cause = report->cause,
-                .reason = view_of(report->text),
-                .is_final = true },
-        },
-        NULL);
-}
-
 /* The set of backups for a name; 0 for an unknown name. */
 static uint64_t
 named(const struct journal *self, struct view name)
@@ -152,14 +143,14 @@ on_await(void *arg, struct envelope *envelope)
     if (m->backup.length > 0 && set == 0) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'",
             VIEW(m->backup));
-        refuse(self, m->request, &report);
+        journal_answer(self, m->request, REFUSED, &report);
         return;
     }
     if (m->seq >= self->next_seq) {
         report_set(&report, REFUSED, CAUSE_NOT_FOUND,
             "there is no change %" PRIu64 " yet; the last one is %" PRIu64, m->seq,
             self->next_seq - 1);
-        refuse(self, m->request, &report);
+        journal_answer(self, m->request, REFUSED, &report);
         return;
     }
     wait = wait_new(self->backup_count, m->request, m->seq, set);

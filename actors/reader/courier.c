@@ -27,6 +27,8 @@ struct errand {
     struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
     enum outcome outcome;
     bool is_damaged; /* the primary has the file, but damaged */
+    bool has_hash;
+    uint8_t hash[CONTENT_HASH_BYTES];
 };
 
 struct couriers {
@@ -201,6 +203,9 @@ courier_located(struct couriers *self, const struct message_located *m)
         return;
     errand->keeper_count = m->keepers.length < BACKUPS_MAX ? m->keepers.length : BACKUPS_MAX;
     memcpy(errand->keepers, m->keepers.at, errand->keeper_count);
+    errand->has_hash = m->hash.length == sizeof errand->hash;
+    if (errand->has_hash)
+        memcpy(errand->hash, m->hash.at, sizeof errand->hash);
     if (m->absent.length > 0)
         report_set(&errand->report, RETRY, CAUSE_NETWORK,
             "its content is kept by %.*s, which is not configured any more", VIEW(m->absent));
@@ -229,6 +234,21 @@ is_same(const struct errand *errand, const struct message_lent *m)
                               : m->size == entry->size;
 }
 
+/*
+ * Only a whole file can be checked. The last keeper is not checked: a wrong record must not make
+ * the only copy unreadable.
+ */
+static bool
+has_other_hash(const struct errand *errand, const struct message_lent *m, struct view bytes)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    if (!errand->has_hash || errand->keeper_count == 0 || bytes.length != m->size)
+        return false;
+    content_hash_write(hash, XXH3_128bits(bytes.at, bytes.length));
+    return memcmp(hash, errand->hash, sizeof hash) != 0;
+}
+
 void
 courier_lent(struct couriers *self, const struct message_lent *m, struct view bytes)
 {
@@ -238,7 +258,8 @@ courier_lent(struct couriers *self, const struct message_lent *m, struct view by
     if (!errand)
         return;
     reading = errand->reading;
-    if (m->outcome == DONE && is_same(errand, m) && bytes.length <= reading->length) {
+    if (m->outcome == DONE && is_same(errand, m) && bytes.length <= reading->length &&
+        !has_other_hash(errand, m, bytes)) {
         memcpy(reading->into, bytes.at, bytes.length);
         reading->got = bytes.length;
         reading->sealed_size = 0;

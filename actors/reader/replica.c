@@ -215,10 +215,16 @@ static void
 on_consult(void *arg, struct envelope *envelope)
 {
     const struct message_consult *m = &envelope_message(envelope)->consult;
+    struct message_consult read = *m;
     struct replica *self = arg;
+    char path[KEPT_PATH_BYTES];
 
+    if (m->kept) {
+        kept_path(path, m->kept);
+        read.path = view_of(path);
+    }
     if ((m->named || !self->is_ahead) && is_open(self))
-        begin_read(self, m, false, m->path);
+        begin_read(self, &read, false, m->path);
     else
         tell(self, m->request, NULL, RETRY, &self->down, NULL);
 }

@@ -194,7 +194,8 @@ transfers_seek(struct transfers *self, const struct message_seek *seek)
     transfer->number = seek->request;
     transfer->reading = (struct reading){ .offset = seek->offset,
         .length = seek->limit,
-        .if_version = seek->version };
+        .if_version = seek->version,
+        .shows_damage = seek->shows_damage };
     ask(self, transfer, seek->path);
 }
 

@@ -139,7 +139,7 @@ begin_patch(struct request *r)
 
 static void
 begin_write(struct router *self, struct envelope *envelope, const struct message_write *m,
-    uint64_t mtime_ns)
+    uint64_t mtime_ns, bool repairs)
 {
     struct request *r = request_new(self, envelope, m->id);
 
@@ -154,6 +154,7 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
     r->size = m->size;
     r->mode = (uint32_t) m->mode;
     r->mtime_ns = mtime_ns;
+    r->repairs = repairs;
     r->tag = WRITE;
     body_move(&r->body, envelope_body(envelope));
     if (body_view(&r->body).length != r->size && !has_upload_to_spare(r))
@@ -169,7 +170,7 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
 void
 on_write(void *arg, struct envelope *envelope)
 {
-    begin_write(arg, envelope, &envelope_message(envelope)->write, 0);
+    begin_write(arg, envelope, &envelope_message(envelope)->write, 0, false);
 }
 
 void
@@ -178,12 +179,12 @@ on_put_back(void *arg, struct envelope *envelope)
     const struct message_put_back *m = &envelope_message(envelope)->put_back;
     const struct message_write write = { .id = m->id,
         .uri = m->uri,
-        .how = m->how,
+        .how = m->how == HOW_REPAIR ? REPLACE : m->how,
         .size = m->size,
         .mode = m->mode,
         .acks = UINT64_MAX };
 
-    begin_write(arg, envelope, &write, m->mtime_ns);
+    begin_write(arg, envelope, &write, m->mtime_ns, m->how == HOW_REPAIR);
 }
 
 void
@@ -199,7 +200,7 @@ on_put_dated(void *arg, struct envelope *envelope)
         .wait = m->wait,
         .timeout_ms = m->timeout_ms };
 
-    begin_write(arg, envelope, &write, m->mtime_ns);
+    begin_write(arg, envelope, &write, m->mtime_ns, false);
 }
 
 void

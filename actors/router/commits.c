@@ -110,7 +110,8 @@ change_plan(struct request *r, struct message_commit *m)
     m->targets = plan.targets;
     m->compared = plan.compared;
     m->is_new = kind == PUT && plan.compared != 0 && r->old.version == 0 && has_parent(r);
-    m->lacks_base = (r->how == APPEND || r->how == AT_OFFSET) && r->old.version == 0;
+    m->lacks_base = (r->how == APPEND || r->how == AT_OFFSET || r->repairs) && r->old.version == 0;
+    m->repairs = r->repairs;
     m->acks = acks_of(r, plan.targets);
     m->timeout_ms = timeout_of(r);
 }

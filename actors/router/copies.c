@@ -185,6 +185,10 @@ on_routed(void *arg, struct envelope *envelope)
     r->turn = r->is_for_primary ? self->copy_count : 0;
     r->refused = m->refused;
     r->seq = m->seq;
+    r->size = m->size;
+    r->has_hash = m->hash.length == sizeof r->hash;
+    if (r->has_hash)
+        memcpy(r->hash, m->hash.at, sizeof r->hash);
     body_clear(&r->body);
     body_move(&r->body, envelope_body(envelope));
     ask_next(r);
@@ -227,6 +231,28 @@ copies_read(struct request *r, const struct message_read_copy *m)
                 .offset = m->offset,
                 .length = m->length,
                 .named = true },
+        });
+}
+
+void
+copies_read_place(struct request *r, const struct message_read_place *m)
+{
+    if (m->backup.length == 0) {
+        r->offset = m->offset;
+        r->length = m->length;
+        read_primary(r);
+        return;
+    }
+    r->tag = READ_COPY;
+    ask_named(r, m->backup,
+        &(struct message){
+            .tag = CONSULT,
+            .consult = { .request = r->number,
+                .path = view_of(r->path),
+                .offset = m->offset,
+                .length = m->length,
+                .named = true,
+                .kept = m->kept },
         });
 }
 
@@ -342,6 +368,26 @@ answer_from_copy(struct request *r, struct copy *copy, struct found *found, stru
     read_answer(r, found, take_body);
 }
 
+/* Other bytes count as a miss, because a client may have written the file after the ROUTE. */
+static void
+answer_if_right(struct request *r, struct copy *copy, struct found *found, struct body *take_body)
+{
+    const enum bytes_verdict verdict = checksums_judge(r, copy, found, body_view(take_body));
+    struct report report;
+
+    if (verdict == BYTES_PASS) {
+        answer_from_copy(r, copy, found, take_body);
+    } else if (verdict == BYTES_WRONG) {
+        copy->misses++;
+        ask_next(r);
+    } else {
+        copy->failures++;
+        report_set(&report, RETRY, CAUSE_DAMAGED,
+            "the copy on '%s' is damaged; read again, and run knarr verify --repair", copy->name);
+        request_answer(r, RETRY, &report);
+    }
+}
+
 void
 on_consulted(void *arg, struct envelope *envelope)
 {
@@ -367,7 +413,7 @@ on_consulted(void *arg, struct envelope *envelope)
     }
     copies_forget(r);
     if (m->outcome == DONE && (r->version == 0 || r->version == found.version)) {
-        answer_from_copy(r, copy, &found, envelope_body(envelope));
+        answer_if_right(r, copy, &found, envelope_body(envelope));
         return;
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)

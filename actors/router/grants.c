@@ -103,6 +103,8 @@ write_fits(struct request *r, struct entry *old, struct report *report)
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
+    if (outcome == DONE && r->repairs && copy_mtime_ns(old->mtime_ns) != r->mtime_ns)
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "The file has changed: %.400s", r->uri);
     if (outcome == DONE)
         return r->how == CREATE ? word_cause(report, CAUSE_ALREADY_EXISTS, r->uri) : DONE;
     *old = (struct entry){ 0 };
@@ -137,6 +139,8 @@ granted_write(struct request *r)
         return;
     }
     r->old = old;
+    if (r->repairs)
+        checksums_forget(r->router);
     if ((r->how == APPEND || r->how == AT_OFFSET) && recall(r, &old))
         return;
     if (r->mode == 0)

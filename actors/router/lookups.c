@@ -13,6 +13,7 @@
 #include "actors/reader/reader.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "transport/limit.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -137,6 +138,17 @@ begin_status(struct request *r, const struct message *message)
 }
 
 static void
+begin_records(struct request *r, const struct message_list_records *m)
+{
+    tell_journal(r->router,
+        &(struct message){
+            .tag = FIND_RECORDS,
+            .find_records = { r->number, m->path, m->size, m->redirected, m->after },
+        },
+        NULL);
+}
+
+static void
 begin(struct request *r, const struct message *message)
 {
     DL_APPEND2(r->session->working, r, lookup_prev, lookup_next);
@@ -145,6 +157,8 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: copies_read(r, &message->read_copy); break;
+    case READ_PLACE: copies_read_place(r, &message->read_place); break;
+    case LIST_RECORDS: begin_records(r, &message->list_records); break;
     case LIST_COPY: copies_list(r, &message->list_copy); break;
     case STAT: ahead_ask(r, answer_stat); break;
     case LIST: begin_list(r, message); break;
@@ -203,7 +217,9 @@ has_path(struct request *r, enum message_tag tag, struct view name)
 {
     switch (tag) {
     case STATUS: return optional_path(r, name);
+    case LIST_RECORDS: return name.length == 0 || copy_path(r, name);
     case READ_COPY:
+    case READ_PLACE:
     case LIST_COPY: return copy_path(r, name);
     default: return request_paths(r, name, view_of(""));
     }
@@ -326,6 +342,22 @@ on_read_copy(void *arg, struct envelope *envelope)
 }
 
 void
+on_read_place(void *arg, struct envelope *envelope)
+{
+    const struct message_read_place *m = &envelope_message(envelope)->read_place;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
+on_list_records(void *arg, struct envelope *envelope)
+{
+    const struct message_list_records *m = &envelope_message(envelope)->list_records;
+
+    lookup(arg, envelope, m->id, m->path);
+}
+
+void
 on_list_copy(void *arg, struct envelope *envelope)
 {
     const struct message_list_copy *m = &envelope_message(envelope)->list_copy;
@@ -377,7 +409,7 @@ on_sought(void *arg, struct envelope *envelope)
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (r->tag == READ)
+    if (r->tag == READ || r->tag == READ_PLACE)
         read_sought(r, m, envelope_body(envelope));
     else if (m->outcome != DONE)
         request_failed(r, m->outcome, &report);
@@ -467,6 +499,49 @@ on_prune(void *arg, struct envelope *envelope)
                 .revive = { .request = r->number, .holder = m->backup },
             },
             NULL);
+}
+
+void
+on_repair(void *arg, struct envelope *envelope)
+{
+    const struct message_repair *m = &envelope_message(envelope)->repair;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (!r || !is_backup(r, m->backup) || !copy_path(r, m->path))
+        return;
+    checksums_forget(r->router);
+    tell_journal(r->router,
+        &(struct message){
+            .tag = ENQUEUE,
+            .enqueue = { r->number, m->path, m->backup, m->size < INT64_MAX ? m->size : 0,
+                m->compares },
+        },
+        NULL);
+}
+
+void
+on_limit(void *arg, struct envelope *envelope)
+{
+    const struct message_limit *m = &envelope_message(envelope)->limit;
+    struct request *r = request_new(arg, envelope, m->id);
+    struct report report;
+
+    if (!r || !is_backup(r, m->backup))
+        return;
+    if (m->action >= LIMIT_ACTIONS || m->from_minute >= DAY_MINUTES ||
+        m->to_minute >= DAY_MINUTES || m->rate > LIMIT_RATE_MAX ||
+        (m->rate > 0 && m->rate < LIMIT_RATE_MIN)) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "LIMIT: action is 0 to 4, a minute is 0 to 1439, and rate is 0 or 2^10 to 2^40");
+        request_answer(r, REFUSED, &report);
+        return;
+    }
+    tell_journal(r->router,
+        &(struct message){
+            .tag = SET_GATE,
+            .set_gate = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
+        },
+        NULL);
 }
 
 void

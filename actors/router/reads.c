@@ -56,7 +56,7 @@ read_failed(struct request *r, enum outcome outcome, const struct report *report
     struct report unsure;
 
     r->router->tally.misses++;
-    if (report->cause == CAUSE_NOT_FOUND)
+    if (report->cause == CAUSE_NOT_FOUND && r->tag == READ)
         tell_journal(r->router,
             &(struct message){ .tag = UNFOUND, .unfound = { view_of(r->path) } }, NULL);
     if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
@@ -129,7 +129,8 @@ seek_read(struct request *r)
                 .kind = SEEK_READ,
                 .path = view_of(r->path),
                 .offset = r->offset,
-                .limit = r->length },
+                .limit = r->length,
+                .shows_damage = r->tag == READ_PLACE },
         },
         NULL);
 }

@@ -277,6 +277,7 @@ router_close(void *arg)
     while (self->requests)
         request_free(self->requests);
     pause_fini(self);
+    checksums_forget(self);
     host_post(self->host, "journal",
         &(struct message){ .tag = FINISH, .finish = { .request = self->next_number } }, NULL);
     while (self->sessions)
@@ -326,6 +327,10 @@ static const struct handler handlers[] = {
     { RETRY_SYNC, on_retry_sync },
     { EXTRAS, on_extras },
     { PRUNE, on_prune },
+    { LIMIT, on_limit },
+    { LIST_RECORDS, on_list_records },
+    { READ_PLACE, on_read_place },
+    { REPAIR, on_repair },
     { WAIT_SYNC, on_wait_sync },
     { ARRANGE, on_arrange },
     { RELOAD, on_reload },

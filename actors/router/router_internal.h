@@ -36,6 +36,7 @@ enum {
     UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
     LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
     DIRECTORIES_REMEMBERED = 1024,
+    CHECKSUMS_REMEMBERED = 1024,
 };
 
 /* One client's connection. */
@@ -87,6 +88,7 @@ struct request {
     uint64_t mtime_ns; /* from the client; else 0 */
     uint32_t mode;
     bool waits, recursive;
+    bool repairs;     /* a PUT_BACK with HOW_REPAIR */
     bool keeps_mode;  /* the client gave no mode: keep the mode of the existing file */
     struct body body; /* a small file's bytes; READ: the LACKs of eligible backups */
 
@@ -135,7 +137,7 @@ struct request {
         uint64_t head, size; /* the body's offset in a small file; the file's new size */
     } patch;
 
-    /* for the answer */
+    /* for the answer; of a READ, the hash and `size` are from the ROUTED */
     uint64_t result_size;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash;
@@ -176,6 +178,7 @@ struct router {
     uint64_t targets;
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
+    struct checksum *checksums[CHECKSUMS_REMEMBERED];
     struct request *consulting;                   /* the request with the earliest deadline first */
     struct request *naming;                       /* likewise, for requests that name a backup */
     struct message_tally tally;                   /* counts of finished READs */
@@ -261,6 +264,7 @@ void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
 enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOWS };
+enum { HOW_REPAIR = 4 }; /* only in PUT_BACK */
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
 void on_put_back(void *, struct envelope *);
@@ -348,6 +352,7 @@ void copies_open(struct router *);
 void copies_renew(struct router *);
 /* Read from one named backup, regardless of the other backups. */
 void copies_read(struct request *, const struct message_read_copy *);
+void copies_read_place(struct request *, const struct message_read_place *);
 void copies_list(struct request *, const struct message_list_copy *);
 void copies_ask(struct request *); /* ask which backups may answer; on_routed() continues */
 void copies_forget(struct request *);
@@ -355,6 +360,12 @@ void copies_woken(struct router *);
 void copies_pack(const struct router *, struct body *); /* TALLY and READS */
 void on_routed(void *, struct envelope *);
 void on_consulted(void *, struct envelope *);
+
+/* checksums.c */
+enum bytes_verdict { BYTES_PASS, BYTES_WRONG, EARLIER_BYTES_WRONG };
+enum bytes_verdict checksums_judge(struct request *, const struct copy *, const struct found *,
+    struct view bytes);
+void checksums_forget(struct router *);
 
 /* lookups.c */
 /* A lookup of the session has ended, or an answer was sent: waiting lookups may begin. */
@@ -375,6 +386,10 @@ void on_status(void *, struct envelope *);
 void on_retry_sync(void *, struct envelope *);
 void on_extras(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
+void on_limit(void *, struct envelope *);
+void on_list_records(void *, struct envelope *);
+void on_read_place(void *, struct envelope *);
+void on_repair(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_sought(void *, struct envelope *);

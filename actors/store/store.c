@@ -88,6 +88,7 @@ on_apply(void *arg, struct envelope *envelope)
 
     if (store_is_dropping(self))
         return;
+    pace_charge(self, envelope);
     apply = apply_new(self, &envelope_message(envelope)->apply, envelope_body(envelope));
     if (self->turns) {
         turn_ask(apply);
@@ -100,6 +101,7 @@ on_apply(void *arg, struct envelope *envelope)
 static void
 on_chunk(void *arg, struct envelope *envelope)
 {
+    pace_charge(arg, envelope);
     if (!store_is_dropping(arg))
         fetch_heard(arg, envelope);
 }
@@ -248,6 +250,7 @@ store_settled(void *arg)
         self->is_lost |= !place_is_there(self);
     if (!self->is_flushing && self->is_lost)
         handle_give_up(self);
+    pace_work(self);
     if (self->applied.count > 0 && !self->is_flushing) /* else the flush's end wakes the store */
         host_wake_at(self->host, self->flush_due_ms);
     if (self->intake && !self->is_flushing)
@@ -367,6 +370,7 @@ static const struct handler handlers[] = {
     { FLUSH, on_flush },
     { REACH, on_reach },
     { CHUNK, on_chunk },
+    { PACE, on_pace },
     { STAGE, on_stage },
     { STAGE_DATA, on_stage_data },
     { UNSTAGE, on_unstage },

@@ -5,7 +5,7 @@
  * store - the actor that keeps one place up to date: the primary's or a backup's, local or in a
  * remote worker. The actor is the same in all cases.
  *
- *     receives  APPLY FLUSH         from the journal
+ *     receives  APPLY FLUSH PACE    from the journal
  *               STAGE STAGE_DATA    from the router (only the primary's store)
  *               CHUNK               from the reader, after a FETCH
  *     sends     APPLIED FLUSHED STAGE_ROOM STAGED FETCH

@@ -31,9 +31,16 @@ enum {
 void
 tell_fetch(struct apply *apply, const char *path, uint64_t length)
 {
+    apply->is_fetching = true;
+    if (length == 0 || !pace_delays(apply))
+        send_fetch(apply, path, length);
+}
+
+void
+send_fetch(struct apply *apply, const char *path, uint64_t length)
+{
     struct store *self = apply->store;
 
-    apply->is_fetching = true;
     host_post(self->host, "reader",
         &(struct message){
             .tag = FETCH,

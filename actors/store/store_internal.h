@@ -8,6 +8,7 @@
  *     store_turns.c   orders the changes of a slow primary
  *     store_apply.c   one change: waiting, running, ended
  *     store_fetch.c   fetches the current content from the primary
+ *     store_pace.c    limits the rate of fetches
  *     store_compare.c checks whether a copy is already equal
  *     store_aside.c   gives a newer version on the backup a second name
  *     store_intake.c  logs a change first if a client waits for the change
@@ -24,6 +25,7 @@
 #include "actors/store/staging.h"
 #include "actors/store/store.h"
 #include "base/claims.h"
+#include "base/rate.h"
 
 #include <uthash.h>
 
@@ -38,7 +40,8 @@ struct apply {
     char *path, *to;
     struct body body; /* inlined content */
     bool is_inlined, is_barrier, is_begun;
-    bool is_sated; /* fetch more only after the earlier bytes are consumed */
+    bool is_sated;   /* fetch more only after the earlier bytes are consumed */
+    bool is_delayed; /* the next FETCH waits for pace_work() */
     bool is_awaited, is_logged;
     bool removes, compares, sets_aside; /* as in APPLY */
     bool is_recall;          /* a recall to the primary: not recorded, so no flush waits for it */
@@ -61,6 +64,13 @@ struct apply {
 struct seqs {
     uint64_t *at;
     size_t count, room;
+};
+
+struct pace {
+    struct rate rate;
+    bool is_paused;
+    bool has_delayed; /* some change may be delayed */
+    uint64_t attempt; /* of the FETCH that has no answer yet; 0: none */
 };
 
 struct store {
@@ -105,6 +115,7 @@ struct store {
     size_t unsettled; /* changes received and not ended: a flush waits for them */
     bool barrier_runs;
     bool is_advancing;
+    struct pace pace;
 
     uint64_t flush_delay_ms, flush_items;
     const struct conf *conf;
@@ -147,8 +158,10 @@ void applies_advance(struct store *);
 /* store_fetch.c */
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
+/* `length` 0 asks for attributes. UINT64_MAX asks for content of apply.path, and may be delayed. */
 void tell_fetch(struct apply *, const char *path, uint64_t length);
-void fetch_anew(struct apply *); /* from the first byte */
+void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
+void fetch_anew(struct apply *);                                    /* from the first byte */
 /* Like fetch_anew, after the backend has found a wrong hash. false: the content was incomplete. */
 bool fetch_unnamed(struct apply *);
 void fetch_more(struct apply *); /* all fetched bytes are consumed */
@@ -157,6 +170,12 @@ void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
 
 /* A policy excludes the file from this backup. */
 bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
+
+/* store_pace.c */
+void on_pace(void *, struct envelope *);
+bool pace_delays(struct apply *);                    /* true: pace_work() sends the FETCH */
+void pace_charge(struct store *, struct envelope *); /* an APPLY or a CHUNK */
+void pace_work(struct store *);
 
 /* store_compare.c */
 void compare_heard(struct apply *, const struct message_chunk *, const struct report *);

@@ -145,7 +145,8 @@ tell_read(struct backend *self, const struct reading *reading, struct reading *o
     outer->got = reading->got;
     outer->sealed_size = reading->sealed_size;
     outer->entry = reading->entry;
-    if (outcome != DONE && self->courier && is_unreadable(reading, report->cause))
+    if (outcome != DONE && self->courier && !outer->shows_damage &&
+        is_unreadable(reading, report->cause))
         self->courier->read(self->courier, outer, outcome, report);
     else
         outer->ended(outer, outcome, report);

@@ -79,6 +79,8 @@ static const struct {
     { "clients", "knarr_clients", "", "gauge", 1, NULL, "Sessions of clients." },
     { "sent_bytes", "knarr_backup_sent_bytes_total", "", "counter", 1, "backup",
         "Bytes of the changes that the backup has." },
+    { "rate_limit", "knarr_backup_rate_limit_bytes", "", "gauge", 1, "backup",
+        "Bytes a second that the backup may get now; 0: no limit." },
     { "uploads", "knarr_uploads_inflight", "", "gauge", 1, NULL,
         "Writes whose content is still arriving at the server." },
     { "configured_ns", "knarr_config_reload_success_timestamp_seconds", "", "gauge", 1e-9, NULL,

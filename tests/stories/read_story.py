@@ -61,15 +61,15 @@ def by_priority(place):
     place.start()
     place.in_sync()
     place.write(ROOT + "a", "first", "--wait")
-    for name in ("b1", "b2", "b3"):
-        mark(place, name, "a", "by " + name)
-    same(read(place, "a"), "by b2")
+    same(read(place, "a"), "first")
+    same((hits(place, "b2"), hits(place, "b1")), (1, 0))
     same(json.loads(place.knarr("explain", ROOT + "a", "--json"))["read"], "b2, b1, primary")
     os.unlink(place.path("b2/default/resources/a"))
-    same(read(place, "a"), "by b1")
+    same(read(place, "a"), "first")
     same((hits(place, "b2"), reads(place, "b2")["misses"], hits(place, "b1")), (1, 1, 1))
     os.unlink(place.path("b1/default/resources/a"))
     same(read(place, "a"), "first")
+    same([hits(place, name) for name in ("b1", "b2", "b3")], [1, 1, 0])
 
 
 def from_memory(place):

@@ -53,7 +53,7 @@ bool
 errand_may_go(const struct journal *self, unsigned backup)
 {
     return HASH_COUNT(self->moves.errands) < ERRANDS_MAX && !ledger_is_down(self->ledger, backup) &&
-        clock_ms() >= self->moves.resting_until_ms[backup];
+        !gate_is_paused(self, backup) && clock_ms() >= self->moves.resting_until_ms[backup];
 }
 
 bool

@@ -14,6 +14,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/repair/repair.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -220,8 +221,9 @@ const struct command server_commands[] = {
         run_reload },
     { "doctor", "[--json]", "Check the configuration and every backend, for real.", no_options, 0,
         -1, become_server },
-    { "verify", "[--content] [--json]", "Compare every backup with the primary; changes nothing.",
-        no_options, 0, -1, become_server },
+    { "verify", "[--content] [--repair] [--json]",
+        "Compare every backup with the primary; with --repair, mend the wrong copies.", no_options,
+        0, -1, run_verify },
     { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]",
         "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
         0, -1, run_restore },

@@ -5,6 +5,7 @@
 #include "base/names/uri.h"
 #include "base/outcome.h"
 #include "cli/knarr/commands/check.h"
+#include "cli/knarr/limits/limits.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
@@ -66,6 +67,16 @@ run_status(struct call *call)
     return print_status(call);
 }
 
+/* Some backups still lack changes, and none of these backups is paused. */
+static bool
+is_worth_waiting(const struct knarr_result *result)
+{
+    for (size_t i = 0; i < result->copy_count; i++)
+        if (strcmp(result->copies[i].state, "paused") == 0)
+            return false;
+    return strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0;
+}
+
 /* Waits for the backups, and shows their progress. */
 static void
 wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
@@ -74,7 +85,7 @@ wait_and_show(struct knarr *knarr, const char *uri, struct knarr_result *result)
 
     progress_begin(&progress, "", 0);
     knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
-    while (strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0) { /* some still lack changes */
+    while (is_worth_waiting(result)) {
         knarr_result_clear(result);
         delay_show(&progress, knarr, NULL);
         knarr_sync_wait(knarr, 0, uri, NULL, LOOK_AGAIN_MS, result);
@@ -176,6 +187,11 @@ const struct command sync_commands[] = {
         run_retry },
     { "sync wait", "[SEQ|URI]", "Return when the backups have a change, or all so far.",
         wait_options, 0, 1, run_wait },
+    { "sync pause", "NAME", "Send nothing to a backup until sync resume, also after a restart.",
+        pause_options, 1, 1, run_pause },
+    { "sync resume", "NAME", "End the pause of a backup.", pause_options, 1, 1, run_resume },
+    { "sync limit", "NAME [RATE|off]", "Set or print the rate of a backup, in bytes a second: 10M.",
+        limit_options, 1, 2, run_limit },
     { "system backend sync-status", "URI", "The same as sync status.", json_option, 1, 1,
         run_status },
     { "system backend sync-retry", "URI", "The same as sync retry.", retry_options, 1, 1,

@@ -181,14 +181,10 @@ note_end(struct http *self, int status)
 }
 
 void
-http_reap(struct http *self)
+http_reap(struct http *self, pid_t ended, int status)
 {
-    int status;
-    pid_t ended;
-
-    while ((ended = waitpid(-1, &status, WNOHANG)) > 0)
-        if (ended == self->gateway)
-            note_end(self, status);
+    if (ended == self->gateway)
+        note_end(self, status);
 }
 
 void

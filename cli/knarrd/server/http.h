@@ -36,8 +36,8 @@ int http_keep(struct http *, const struct conf *);
 /* After a reload: starts another gateway, while the old gateway finishes its requests. */
 void http_replace(struct http *);
 
-/* Call after SIGCHLD. */
-void http_reap(struct http *);
+/* Call for each child process that has ended. */
+void http_reap(struct http *, pid_t ended, int status);
 
 /*
  * http_leave() asks the gateway to end.  http_stop() waits for the end, and kills the gateway after

@@ -21,6 +21,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /*
@@ -152,6 +153,18 @@ start_router(struct server *s, struct report *report)
 /* ---- messages ----------------------------------------------------------------------- */
 
 static void
+reap(struct server *s)
+{
+    int status;
+    pid_t ended;
+
+    while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+        http_reap(&s->http, ended, status);
+        schedule_reap(&s->schedule, s->conf, ended, status);
+    }
+}
+
+static void
 hear_signal(struct server *s)
 {
     struct signalfd_siginfo info;
@@ -160,7 +173,7 @@ hear_signal(struct server *s)
         if (info.ssi_signo == SIGHUP)
             s->wants_reload = true;
         else if (info.ssi_signo == SIGCHLD)
-            http_reap(&s->http);
+            reap(s);
         else
             s->is_stopping = true;
     }
@@ -200,7 +213,8 @@ run(struct server *s, struct report *report)
             outcome = reload(s, s->asked_count > 0 ? s->asked[--s->asked_count] : 0, report);
             continue;
         }
-        outcome = server_hear(s, http_keep(&s->http, s->conf), &envelope, report);
+        outcome = server_hear(s, schedule_keep(&s->schedule, s->conf, http_keep(&s->http, s->conf)),
+            &envelope, report);
         if (envelope && envelope_message(envelope)->tag == CONFIGURE)
             outcome = reload(s, envelope_message(envelope)->configure.request, report);
         else if (envelope && envelope_message(envelope)->tag == TAKE_PLACE)
@@ -320,6 +334,7 @@ stop(struct server *s)
     uint64_t by_ms = clock_ms() + STOP_MS;
     bool has_served = s->router != NULL;
 
+    schedule_stop(&s->schedule);
     http_leave(&s->http);
     http_stop(&s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);

@@ -18,6 +18,7 @@
 #include "cli/knarrd/places/workspace.h"
 #include "cli/knarrd/server/caches.h"
 #include "cli/knarrd/server/http.h"
+#include "cli/knarrd/server/schedule.h"
 
 struct server {
     struct conf *conf; /* in use */
@@ -32,6 +33,7 @@ struct server {
     struct actor *renewer;       /* renews the lease; or NULL */
 
     struct http http; /* the gateway */
+    struct schedule schedule;
 
     struct inbox *inbox;
     int signals;

@@ -1,0 +1,24 @@
+#ifndef TRANSPORT_LIMIT_H
+#define TRANSPORT_LIMIT_H
+
+/*
+ * limit - the values in the message LIMIT.
+ */
+
+#include <stdint.h>
+
+enum limit_action {
+    LIMIT_DESCRIBE,
+    LIMIT_PAUSE,
+    LIMIT_RESUME,
+    LIMIT_RATE,
+    LIMIT_TIMED_RATE,
+    LIMIT_ACTIONS
+};
+
+enum { DAY_MINUTES = 24 * 60 };
+
+#define LIMIT_RATE_MIN UINT64_C(1024) /* bytes a second */
+#define LIMIT_RATE_MAX (UINT64_C(1) << 40)
+
+#endif
