@@ -2,7 +2,7 @@
 #define CLIENT_LAG_H
 
 /*
- * lag - whether a backup is healthy, for `sync status --check`, GET /ready and the status page.
+ * lag - the meaning of a status, for the command line and for HTTP.
  */
 
 #include "client/knarr.h"
@@ -12,5 +12,8 @@
  * new backup lacks old files until the end of the first copy, which is no failure.
  */
 bool lag_is_well(const struct knarr_lag *, uint64_t max_lag_ms);
+
+/* "SyncFile" for "put".  `op` is from struct knarr_target; an unknown name stays unchanged. */
+const char *lag_op_for_openviking(const char *op);
 
 #endif

@@ -4,6 +4,7 @@
  */
 
 #include "base/names/uri.h"
+#include "client/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/routes.h"
@@ -45,25 +46,11 @@ add_backup(void *context, const struct knarr_lag *lag)
     return true;
 }
 
-static const struct {
-    const char *ours, *theirs;
-} ops[] = {
-    { "put", "SyncFile" },
-    { "mkdir", "Mkdir" },
-    { "remove", "Remove" },
-    { "remove_tree", "RemoveAll" },
-    { "rename", "Rename" },
-    { "chmod", "Chmod" },
-};
-
 static json_t *
 op_json(const struct knarr_target *target)
 {
-    const char *type = target->op;
+    const char *type = lag_op_for_openviking(target->op);
 
-    for (size_t i = 0; i < sizeof ops / sizeof *ops; i++)
-        if (strcmp(target->op, ops[i].ours) == 0)
-            type = ops[i].theirs;
     if (strcmp(target->op, "put") == 0)
         return json_pack("{s:s, s:I}", "type", type, "size", (json_int_t) target->size);
     return json_pack("{s:s}", "type", type);

@@ -12,6 +12,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "client/lag.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -93,28 +94,11 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     return true;
 }
 
-/* The names of changes in knarr and in OpenViking. */
-static const struct {
-    const char *ours, *theirs;
-} ops[] = {
-    { "put", "SyncFile" },
-    { "mkdir", "Mkdir" },
-    { "remove", "Remove" },
-    { "remove_tree", "RemoveAll" },
-    { "rename", "Rename" },
-    { "chmod", "Chmod" },
-};
-
 static void
 print_op(struct json *json, const struct knarr_target *target)
 {
-    const char *type = target->op;
-
-    for (size_t i = 0; i < sizeof ops / sizeof *ops; i++)
-        if (strcmp(target->op, ops[i].ours) == 0)
-            type = ops[i].theirs;
     json_open(json, "op", '{');
-    json_text(json, "type", type);
+    json_text(json, "type", lag_op_for_openviking(target->op));
     if (strcmp(target->op, "put") == 0)
         json_number(json, "size", target->size);
     json_close(json, '}');
