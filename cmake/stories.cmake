@@ -44,6 +44,7 @@ function(busy_story name tier)
 endfunction()
 
 story(commands quick)
+story(manners quick)
 busy_story(soak long ${stories}/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
   return() # the others would say nothing more in a build with sanitizers

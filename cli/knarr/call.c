@@ -113,13 +113,13 @@ configured_endpoint(void)
     return endpoint;
 }
 
-/* Explains a long wait.  Except for `sync wait`, the last URI in the arguments counts. */
+/* Explains a long wait.  The last URI counts, except for `sync wait` and several sources. */
 static void
 watch_delay(struct call *call, const struct knarr_identity *identity)
 {
     if (!options.wait && !options.acks && !call->is_wait)
         return;
-    for (int i = 0; i < call->count && !call->is_wait; i++)
+    for (int i = 0; i < call->count && !call->is_wait && !options.has_several; i++)
         if (strncmp(call->arguments[i], "viking://", strlen("viking://")) == 0)
             call->delay.uri = call->arguments[i];
     delay_watch(&call->delay, options.endpoint, identity);
@@ -160,6 +160,8 @@ call_connect(struct call *call)
     struct knarr_result result;
     struct keys keys = { NULL, NULL };
 
+    if (call->knarr)
+        return true;
     if (!options.endpoint)
         options.endpoint = configured_endpoint();
     if (!options.endpoint) {

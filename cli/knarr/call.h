@@ -7,14 +7,19 @@
  * A command is a row in a table; cli/knarr/main.c lists the tables.  A name may have several words,
  * the options are popt's, and the help text comes from the row.  A command checks its arguments
  * before it connects, so the user hears of a mistake even without a server.
+ *
+ * The placeholders in `arguments` have a meaning: see cli/knarr/line/usage.h.
  */
 
 #include "cli/knarr/output/delay.h"
 #include "client/knarr.h"
 
+#include <limits.h>
 #include <popt.h>
 
 enum exit_code { EXIT_DONE, EXIT_FAILED, EXIT_USAGE };
+
+enum { MANY = INT_MAX }; /* `most` of a row with "URI..." */
 
 struct call;
 
@@ -39,10 +44,11 @@ struct call {
 };
 
 /* The last row of a table has no name. */
+extern const struct command copy_commands[];
 extern const struct command file_commands[], transfer_commands[], list_commands[], tree_commands[],
     search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 
-/* Finds the endpoint and connects.  False: the reason is printed, and call->status is set. */
+/* Connects, unless connected.  False: the reason is printed, and call->status is set. */
 bool call_connect(struct call *);
 
 /*

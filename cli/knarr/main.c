@@ -4,29 +4,33 @@
  *     knarr [global options] COMMAND [options] [arguments]
  *
  * Global options may also follow the command.  The program first finds the command.  Then the
- * command's own table parses the remaining options.
+ * command's own table parses the remaining options.  Help, short paths, several sources and
+ * completion come from the rows of the tables: see cli/knarr/line/.
  */
 
 #include "base/memory.h"
+#include "cli/knarr/line/arguments.h"
+#include "cli/knarr/line/table.h"
+#include "cli/knarr/line/usage.h"
 #include "cli/knarr/options.h"
+#include "conf/text/guess.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static const struct {
-    const char *title;
-    const struct command *commands;
-} groups[] = {
+const struct section sections[] = {
     { "Files", file_commands },
     { "Transfers", transfer_commands },
     { "What there is", list_commands },
     { "Names", tree_commands },
+    { "Copies", copy_commands },
     { "Searching", search_commands },
     { "Replication", sync_commands },
     { "Backups", prune_commands },
     { "Policies", policy_commands },
     { "The server", server_commands },
 };
+const size_t section_count = sizeof sections / sizeof *sections;
 
 static const struct poptOption own_options[] = {
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) global_options, 0, NULL, NULL },
@@ -34,64 +38,18 @@ static const struct poptOption own_options[] = {
     POPT_TABLEEND,
 };
 
-/* The number of words in the command's name if `words` begin with the name; else 0. */
-static int
-name_words(const char *name, const char **words)
-{
-    int count = 0;
-
-    while (words && words[count]) {
-        size_t length = strlen(words[count]);
-
-        if (strncmp(name, words[count], length) != 0 || (name[length] && name[length] != ' '))
-            return 0;
-        count++;
-        if (!name[length])
-            return count;
-        name += length + 1;
-    }
-    return 0;
-}
-
-static const struct command *
-find_command(const char **words, int *count)
-{
-    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
-        for (const struct command *command = groups[i].commands; command->name; command++) {
-            *count = name_words(command->name, words);
-            if (*count > 0)
-                return command;
-        }
-    return NULL;
-}
-
-/* For an incomplete name such as "sync": prints the commands that begin with the word. */
-static enum exit_code
-no_command(const struct call *call, const char *word)
-{
-    char begun[256] = "";
-    size_t length = strlen(word), used = 0;
-
-    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
-        for (const struct command *command = groups[i].commands; command->name; command++)
-            if (strncmp(command->name, word, length) == 0 && command->name[length] == ' ' &&
-                used < sizeof begun)
-                used += (size_t) snprintf(begun + used, sizeof begun - used, "%sknarr %s",
-                    used > 0 ? ", " : "", command->name);
-    if (used > 0)
-        return call_usage(call, "'%s' is the beginning of: %s", word, begun);
-    return call_usage(call, "'%s' is no command; see knarr --help", word);
-}
-
 static void
-print_commands(void)
+refuse_option(const struct call *call, const char *word, int problem)
 {
-    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
-        printf("\n%s:\n", groups[i].title);
-        for (const struct command *command = groups[i].commands; command->name; command++)
-            printf("  %s %s\n      %s\n", command->name, command->arguments, command->summary);
-    }
-    puts("\n'knarr COMMAND --help' tells a command's options; knarr(1) tells all.");
+    char given[USAGE_WORD_BYTES] = "";
+    struct guess guess = guess_begin(given);
+    struct usage usage;
+
+    snprintf(given, sizeof given, "%.*s", (int) strcspn(word, "="), word);
+    usage_read(&usage, call->command);
+    for (int i = 0; i < usage.option_count && problem == POPT_ERROR_BADOPT; i++)
+        guess_try(&guess, usage.options[i].name);
+    call_usage(call, "%s: %s%s", word, poptStrerror(problem), guess_phrase(&guess));
 }
 
 /* Parses the options.  With POPT_CONTEXT_POSIXMEHARDER, popt stops at the first other word. */
@@ -102,7 +60,7 @@ read_options(poptContext context, const struct call *call)
 
     if (got >= -1)
         return true;
-    call_usage(call, "%s: %s", poptBadOption(context, 0), poptStrerror(got));
+    refuse_option(call, poptBadOption(context, 0), got);
     return false;
 }
 
@@ -125,18 +83,6 @@ print_help(poptContext context, const struct command *command)
     return EXIT_DONE;
 }
 
-static enum exit_code
-run_with_options(struct call *call)
-{
-    const struct command *command = call->command;
-
-    if (call->count < command->least)
-        return call_usage(call, "something is missing");
-    if (call->count > command->most)
-        return call_usage(call, "'%s' is too much", call->arguments[command->most]);
-    return command->run(call);
-}
-
 /* Parses the command's own options, in the words after its name. */
 static enum exit_code
 run_command(struct call *call, const char **words)
@@ -144,7 +90,7 @@ run_command(struct call *call, const char **words)
     static const char *const none[] = { NULL };
     const struct poptOption table[] = {
         { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) call->command->options, 0,
-            "Options:", NULL },
+            call->command->options->arg ? "Options:" : NULL, NULL },
         { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) global_options, 0,
             "Options of every command:", NULL },
         POPT_TABLEEND,
@@ -164,7 +110,7 @@ run_command(struct call *call, const char **words)
 
         call->arguments = arguments ? arguments : (const char **) (uintptr_t) none;
         call->count = count_words(arguments);
-        code = options.help ? print_help(context, call->command) : run_with_options(call);
+        code = options.help ? print_help(context, call->command) : arguments_run(call);
     }
     poptFreeContext(context);
     free(line);
@@ -172,11 +118,34 @@ run_command(struct call *call, const char **words)
     return code;
 }
 
+/* For words that name no command: the help of the program or of a group, or an error. */
+static enum exit_code
+run_without_command(poptContext context, const char **words)
+{
+    const struct call call = { .command = NULL };
+    const int count = table_group_words(words);
+    const char *next = words[count];
+
+    if (next && (strcmp(next, "--help") == 0 || strcmp(next, "-h") == 0))
+        options.help = 1;
+    else if (next || (count > 0 && !options.help))
+        return table_refuse(words);
+    if (!options.help)
+        return call_usage(&call, "which command? See knarr --help");
+    if (count > 0) {
+        table_print_group(words, count);
+    } else {
+        poptPrintHelp(context, stdout, 0);
+        table_print_all();
+    }
+    return EXIT_DONE;
+}
+
 static enum exit_code
 run(poptContext context)
 {
     struct call call = { .command = NULL };
-    const char **words = poptGetArgs(context);
+    const char *none[] = { NULL }, **words = poptPeekArg(context) ? poptGetArgs(context) : none;
     enum exit_code code;
     int named = 0;
 
@@ -184,23 +153,16 @@ run(poptContext context)
         puts("knarr " KNARR_VERSION);
         return EXIT_DONE;
     }
-    if (words && strcmp(words[0], "help") == 0) {
+    if (words[0] && strcmp(words[0], "help") == 0) {
         options.help = 1;
         words++;
     }
-    call.command = find_command(words, &named);
-    if (!call.command && options.help && (!words || !words[0])) {
-        poptPrintHelp(context, stdout, 0);
-        print_commands();
-        return EXIT_DONE;
-    }
-    if (!call.command && (!words || !words[0]))
-        return call_usage(&call, "which command? See knarr --help");
+    call.command = table_find(words, &named);
     if (!call.command)
-        return no_command(&call, words[0]);
+        return run_without_command(context, words);
     call.arguments = words + named;
     call.count = count_words(call.arguments);
-    code = call.command->most < 0 ? call.command->run(&call) : run_command(&call, words + named);
+    code = call.command->most < 0 ? arguments_pass_on(&call) : run_command(&call, words + named);
     delay_end();
     knarr_close(&call.knarr);
     return code;

@@ -15,9 +15,11 @@ const struct poptOption global_options[] = {
         "FILE" },
     { "config", 0, POPT_ARG_STRING, &options.config, 0, "the configuration to find the server by",
         "FILE" },
-    { "account", 0, POPT_ARG_STRING, &options.account, 0, "whose files", "NAME" },
-    { "user", 0, POPT_ARG_STRING, &options.user, 0, "what ~ means in viking://~", "NAME" },
-    { "help", 'h', POPT_ARG_NONE, &options.help, 0, "say what there is", NULL },
+    { "account", 0, POPT_ARG_STRING, &options.account, 0, "the account with the files", "ACCOUNT" },
+    { "user", 0, POPT_ARG_STRING, &options.user, 0, "what ~ means in viking://~", "USER" },
+    { "help", 0, POPT_ARG_NONE, &options.help, 0, "print this text", NULL },
+    /* Not listed, because ls and du have their own -h. */
+    { NULL, 'h', POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.help, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 

@@ -12,6 +12,8 @@
 struct options {
     char *endpoint, *config, *account, *user;
     char *server_key, *key;
+    int is_human, is_summary;
+    bool has_several; /* no option: the command runs once for each of several sources */
     int help, version, json;
     int wait, receipt, yes;
     char *timeout, *acks;

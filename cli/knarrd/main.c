@@ -22,6 +22,7 @@
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/forecast.h"
+#include "cli/knarrd/help.h"
 #include "cli/knarrd/keys/keyring.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/primary.h"
@@ -31,6 +32,7 @@
 #include "cli/knarrd/restore/restore.h"
 #include "cli/knarrd/server/serve.h"
 #include "cli/knarrd/verify.h"
+#include "conf/text/guess.h"
 
 #include <popt.h>
 #include <stdio.h>
@@ -41,6 +43,7 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct options {
     char *config;
+    int wants_help;
     int wants_version, wants_json, is_forced, reads_content;
     int is_missing, is_newer, is_in_place; /* of `restore` */
     int removes;                           /* of `prune` */
@@ -295,10 +298,13 @@ static const struct {
 static int
 run_command(const struct options *options, const char *word, poptContext words)
 {
+    struct guess guess = guess_begin(word);
     struct conf *conf = NULL;
     int status = EXIT_USAGE;
 
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        if (word && commands[i].word)
+            guess_try(&guess, commands[i].word);
         if ((word == NULL) != (commands[i].word == NULL) ||
             (word && strcmp(word, commands[i].word) != 0))
             continue;
@@ -312,7 +318,8 @@ run_command(const struct options *options, const char *word, poptContext words)
         conf_free(&conf);
         return status;
     }
-    fprintf(stderr, "knarrd: there is no command '%s'; see knarrd --help\n", word);
+    fprintf(stderr, "knarrd: there is no command '%s'%s\n", word,
+        guess.best ? guess_phrase(&guess) : "; see knarrd --help");
     return status;
 }
 
@@ -350,7 +357,8 @@ main(int argc, const char **argv)
             "make the backup's own place the primary (restore)", NULL },
         { "yes", 0, POPT_ARG_NONE, &options.removes, 0, "remove the held files (prune)", NULL },
         { "version", 0, POPT_ARG_NONE, &options.wants_version, 0, "print the version", NULL },
-        POPT_AUTOHELP POPT_TABLEEND,
+        { "help", '?', POPT_ARG_NONE, &options.wants_help, 0, "print this text", NULL },
+        POPT_TABLEEND,
     };
     poptContext words = poptGetContext(NULL, argc, argv, table, 0);
     int problem, status;
@@ -359,12 +367,15 @@ main(int argc, const char **argv)
         "[OPTION...] [doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
         "restore NAME | prune NAME | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
-    problem = poptGetNextOpt(words); /* --help ends here */
+    problem = poptGetNextOpt(words);
     fault_install();
     raise_descriptor_limit();
     if (problem < -1) {
-        fprintf(stderr, "knarrd: %s: %s\n", poptBadOption(words, 0), poptStrerror(problem));
+        help_refuse(table, words, problem);
         status = EXIT_USAGE;
+    } else if (options.wants_help) {
+        help_print(table, words);
+        status = EXIT_DONE;
     } else if (options.wants_version) {
         printf("knarrd %s\n", KNARR_VERSION);
         status = EXIT_DONE;

@@ -238,10 +238,10 @@ def rename_mistakes(place):
 
 
 def no_such_command(place):
-    """Status 2, and what there is; also for one who asked for help."""
+    """Status 2, and the commands of the group.  The help of a group is no error."""
     place.configure()
-    for words in (("sync",), ("help", "sync")):
-        has(place.refused(*words, code=2), "knarr sync status", "knarr sync wait")
+    has(place.refused("sync", code=2), "knarr sync status", "knarr sync wait")
+    has(place.knarr("help", "sync"), "sync status", "sync wait")
     for words in (("snyc",), ("help", "snyc")):
         has(place.refused(*words, code=2), "'snyc' is no command", "--help")
     has(place.knarr("help"), "sync retry")

@@ -1,5 +1,5 @@
 /*
- * write, read, truncate: the content of one file.
+ * write, read, cat, truncate: the content of one file.
  */
 
 #include "cli/knarr/options.h"
@@ -144,6 +144,7 @@ const struct command file_commands[] = {
     { "write", "URI --content TEXT | --from-file FILE | -", "Make or change a file.", write_options,
         1, 2, run_write },
     { "read", "URI", "Print a file, or bytes of it.", read_options, 1, 1, run_read },
+    { "cat", "URI...", "Print files.", read_options, 1, MANY, run_read },
     { "truncate", "URI SIZE", "Cut a file, or extend it with zeros.", truncate_options, 1, 2,
         run_truncate },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },

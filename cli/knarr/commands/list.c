@@ -1,13 +1,15 @@
 /*
- * ls, tree, stat: print files and directories.
+ * ls, tree, stat, du: print files and directories.
  */
 
 #include "base/memory.h"
+#include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/text.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,7 +28,7 @@ print_entry(void *context, const struct knarr_entry *entry)
     if (options.json)
         entry_json(&listing->json, NULL, entry);
     else if (options.is_long)
-        entry_line(entry, listing->base);
+        entry_line(entry, listing->base, options.is_human);
     else
         entry_name(entry, listing->base);
     return true;
@@ -69,6 +71,10 @@ run_ls(struct call *call)
 
     if (!call_connect(call))
         return call->status;
+    if (options.has_several && !options.json && several_is_directory(call, uri)) {
+        text_print(stdout, uri);
+        puts(":");
+    }
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
         knarr_stat(call->knarr, uri, keep_uri, &listing.base, &result) != KNARR_DONE)
@@ -132,8 +138,100 @@ run_tree(struct call *call)
     return end_listing(&listing, &result);
 }
 
+/* ---- du ---------------------------------------------------------------------------------- */
+
+struct sum {
+    struct knarr *knarr;
+    uint64_t depth; /* levels of directories that get their own lines */
+    uint64_t bytes, files;
+    bool has_failed;
+};
+
+static void
+print_sum(const struct sum *sum, const char *uri)
+{
+    struct json json = { stdout, false };
+    char size[TEXT_SIZE_BYTES], count[TEXT_SIZE_BYTES];
+
+    if (options.json) {
+        json_open(&json, NULL, '{');
+        json_text(&json, "uri", uri);
+        json_number(&json, "bytes", sum->bytes);
+        json_number(&json, "files", sum->files);
+        json_close(&json, '}');
+        json_end(&json);
+        return;
+    }
+    snprintf(size, sizeof size, "%" PRIu64, sum->bytes);
+    printf("%12s %9s %-5s  ", options.is_human ? text_size(sum->bytes, size) : size,
+        text_count(sum->files, count), sum->files == 1 ? "file" : "files");
+    text_print(stdout, uri);
+    putchar('\n');
+}
+
+static bool add_entry(void *sum, const struct knarr_entry *);
+
+/* An incomplete sum is not printed. */
+static void
+measure(struct sum *sum, const char *uri)
+{
+    struct knarr_result result;
+
+    knarr_list(sum->knarr, uri, sum->depth > 0 ? 1 : 0, true, add_entry, sum, &result);
+    if (strcmp(result.cause, "not_a_directory") == 0)
+        knarr_stat(sum->knarr, uri, add_entry, sum, &result);
+    if (result.outcome != KNARR_DONE && !sum->has_failed)
+        sum->has_failed = call_refused(&result) != EXIT_DONE;
+    knarr_result_clear(&result);
+    if (!sum->has_failed)
+        print_sum(sum, uri);
+}
+
+static bool
+add_entry(void *context, const struct knarr_entry *entry)
+{
+    struct sum *sum = context, part = { .knarr = sum->knarr };
+
+    if (!entry->is_directory) {
+        part.bytes = entry->size;
+        part.files = 1;
+    } else if (sum->depth > 0) {
+        part.depth = sum->depth - 1;
+        measure(&part, entry->uri);
+    }
+    sum->bytes += part.bytes;
+    sum->files += part.files;
+    sum->has_failed = part.has_failed;
+    return !part.has_failed;
+}
+
+static enum exit_code
+run_du(struct call *call)
+{
+    struct sum sum = { .has_failed = false };
+
+    if (!option_number(call, "--depth", options.is_summary ? NULL : options.depth, 0, &sum.depth))
+        return EXIT_USAGE;
+    if (!call_connect(call))
+        return call->status;
+    sum.knarr = call->knarr;
+    measure(&sum, call->count > 0 ? call->arguments[0] : ROOT);
+    return sum.has_failed ? EXIT_FAILED : EXIT_DONE;
+}
+
+static const struct poptOption du_options[] = {
+    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "sizes in KiB, MiB, GiB", NULL },
+    { "depth", 'd', POPT_ARG_STRING, &options.depth, 0, "also the directories down to this level",
+        "COUNT" },
+    { "summarize", 's', POPT_ARG_NONE, &options.is_summary, 0, "only the total; the default",
+        NULL },
+    { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
 static const struct poptOption ls_options[] = {
     { "long", 'l', POPT_ARG_NONE, &options.is_long, 0, "mode, size and time too", NULL },
+    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "sizes in KiB, MiB, GiB", NULL },
     { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "all that is below, too", NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
@@ -148,9 +246,12 @@ static const struct poptOption tree_options[] = {
 };
 
 const struct command list_commands[] = {
-    { "ls", "[URI]", "Print what is in a directory.", ls_options, 0, 1, run_ls },
+    { "ls", "[URI...]", "Print the content of directories.", ls_options, 0, MANY, run_ls },
     { "tree", "[URI]", "Print what is below a directory, level by level.", tree_options, 0, 1,
         run_tree },
-    { "stat", "URI", "Print what is known of a file or a directory.", json_option, 1, 1, run_stat },
+    { "stat", "URI...", "Print the attributes of files or directories.", json_option, 1, MANY,
+        run_stat },
+    { "du", "[URI...]", "Print the size and the number of the files below a directory.", du_options,
+        0, MANY, run_du },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

@@ -91,12 +91,15 @@ find_server(void)
 enum exit_code
 become_server(struct call *call)
 {
-    char **arguments = memory_new(((size_t) call->count + 5) * sizeof *arguments);
+    char **arguments = memory_new(((size_t) call->count + 6) * sizeof *arguments);
     char *server = find_server(), option[] = "--config";
+    char *name = memory_print("%s", call->command->name), *rest = name;
     size_t count = 0;
 
     arguments[count++] = server;
-    arguments[count++] = (char *) (uintptr_t) call->command->name;
+    arguments[count++] = strsep(&rest, " ");
+    if (rest) /* "key init" */
+        arguments[count++] = rest;
     if (options.config) {
         arguments[count++] = option;
         arguments[count++] = options.config;
@@ -106,6 +109,7 @@ become_server(struct call *call)
     execvp(server, arguments);
     call_failed("%s cannot be started: %s", server, strerror(errno));
     free(server);
+    free(name);
     free(arguments);
     return EXIT_FAILED;
 }
@@ -232,12 +236,15 @@ const struct command server_commands[] = {
     { "accept", "NAME|primary [--force]",
         "Use what is at the place of a backup, or of the primary, from now on; deletes nothing.",
         no_options, 0, -1, run_accept },
-    { "backup", "rename OLD NEW | accept NAME [--force]",
-        "Say that a backup has a new name, or is to use what is at its place.", no_options, 0, -1,
+    { "backup rename", "OLD NEW", "Record the new name of a backup; stop the server first.",
+        no_options, 0, -1, become_server },
+    { "backup accept", "NAME [--force]", "The same as accept, without a running server.",
+        no_options, 0, -1, become_server },
+    { "key init", "", "Create the root key for encryption.", no_options, 0, -1, become_server },
+    { "key rotate", "", "Replace the root key; the old key still decrypts.", no_options, 0, -1,
         become_server },
-    { "key", "init | rotate | audit [--json]",
-        "Make a root key for encryption, or a new one; or tell which ones files need.", no_options,
-        0, -1, become_server },
+    { "key audit", "[--json]", "Count the files of each root key.", no_options, 0, -1,
+        become_server },
     { "keygen", "FILE", "Make a pair of keys for encrypted connections: FILE and FILE_secret.",
         no_options, 1, 1, run_keygen },
     { "worker allow", "BACKUP KEY",
@@ -251,7 +258,7 @@ const struct command server_commands[] = {
     { "plan --apply", "", "Move files that are there to where the policies have them by now.",
         arrange_options, 0, 0, run_arrange },
     { "plan", "NEW.conf [--json]",
-        "Print what another configuration would change: settings, and files of each backup.",
-        no_options, 0, -1, become_server },
+        "Preview another configuration; after a reload, see plan --apply.", no_options, 0, -1,
+        become_server },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

@@ -192,8 +192,9 @@ static const struct poptOption get_options[] = {
 };
 
 const struct command transfer_commands[] = {
-    { "put", "FILE|- URI", "Send a file of any size, or a directory.", put_options, 2, 2, run_put },
-    { "get", "URI FILE|-", "Fetch a file of any size, or a directory.", get_options, 2, 2,
+    { "put", "FILE...|- URI", "Send files of any size, or directories.", put_options, 2, MANY,
+        run_put },
+    { "get", "URI... FILE|-", "Fetch files of any size, or directories.", get_options, 2, MANY,
         run_get },
     { "import", "DIR URI", "Send the new and changed files of a directory.", import_options, 2, 2,
         run_import },

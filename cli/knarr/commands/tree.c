@@ -2,9 +2,12 @@
  * mkdir, rm, mv, chmod: change names and modes.
  */
 
+#include "base/memory.h"
+#include "cli/knarr/line/several.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static enum exit_code
@@ -40,34 +43,45 @@ run_rm(struct call *call)
     return receipt_end(call->arguments[0], &result);
 }
 
+/* "mv a dir/" moves into the directory, if the directory exists. */
+static char *
+target_of_move(struct call *call)
+{
+    const char *to = call->arguments[1];
+
+    return *to && to[strlen(to) - 1] == '/' && several_is_directory(call, to)
+        ? several_join(to, call->arguments[0])
+        : memory_print("%s", to);
+}
+
 static enum exit_code
 run_mv(struct call *call)
 {
     struct knarr_result result;
     struct knarr_wish wish;
+    enum exit_code code;
+    char *to;
 
     if (!option_wish(call, &wish))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_move(call->knarr, call->arguments[0], call->arguments[1], &wish, &result);
-    return receipt_end(call->arguments[1], &result);
+    to = target_of_move(call);
+    knarr_move(call->knarr, call->arguments[0], to, &wish, &result);
+    code = receipt_end(to, &result);
+    free(to);
+    return code;
 }
 
-/*
- * Accepts both orders: "chmod 600 URI" as in the shell, "chmod URI 600" as in the other commands.
- */
 static enum exit_code
 run_chmod(struct call *call)
 {
-    bool has_uri_first = strchr(call->arguments[0], '/');
-    const char *uri = call->arguments[has_uri_first ? 0 : 1];
+    const char *uri = call->arguments[1];
     struct knarr_result result;
     struct knarr_wish wish;
     uint32_t mode;
 
-    if (!option_mode(call, call->arguments[has_uri_first ? 1 : 0], &mode) ||
-        !option_wish(call, &wish))
+    if (!option_mode(call, call->arguments[0], &mode) || !option_wish(call, &wish))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
@@ -90,11 +104,12 @@ static const struct poptOption rm_options[] = {
 };
 
 const struct command tree_commands[] = {
-    { "mkdir", "URI", "Make a directory, with its parents.", mkdir_options, 1, 1, run_mkdir },
-    { "rm", "URI", "Remove a file or a directory; nothing there is well, too.", rm_options, 1, 1,
-        run_rm },
-    { "mv", "URI NEW-URI", "Give a file or a directory another name.", change_options, 2, 2,
-        run_mv },
-    { "chmod", "MODE URI", "Change the permission bits.", change_options, 2, 2, run_chmod },
+    { "mkdir", "URI...", "Make directories, with their parents.", mkdir_options, 1, MANY,
+        run_mkdir },
+    { "rm", "URI...", "Remove files or directories; a missing file is no error.", rm_options, 1,
+        MANY, run_rm },
+    { "mv", "URI... NEW-URI", "Rename a file or a directory, or move several into a directory.",
+        change_options, 2, MANY, run_mv },
+    { "chmod", "MODE URI...", "Change the permission bits.", change_options, 2, MANY, run_chmod },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

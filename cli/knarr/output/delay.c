@@ -130,6 +130,8 @@ delay_watch(const struct delay *delay, const char *endpoint, const struct knarr_
 {
     const pid_t parent = getpid();
 
+    if (child > 0)
+        return; /* a second connection of the command */
     may_have_drawn = delay->shows_progress;
     fflush(NULL);
     child = fork();

@@ -48,11 +48,12 @@ mode_text(const struct knarr_entry *entry, char into[11])
 }
 
 void
-entry_line(const struct knarr_entry *entry, const char *base)
+entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
 {
-    char mode[11], when[TEXT_SIZE_BYTES];
+    char mode[11], size[TEXT_SIZE_BYTES], when[TEXT_SIZE_BYTES];
 
-    printf("%s %12" PRIu64 "  %s  ", mode_text(entry, mode), entry->size,
+    snprintf(size, sizeof size, "%" PRIu64, entry->size);
+    printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? text_size(entry->size, size) : size,
         text_time(entry->mtime_ns, when));
     print_name(entry, base);
 }

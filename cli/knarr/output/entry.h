@@ -12,7 +12,7 @@
 #include "client/knarr.h"
 
 void entry_name(const struct knarr_entry *, const char *base);
-void entry_line(const struct knarr_entry *, const char *base);
+void entry_line(const struct knarr_entry *, const char *base, bool has_units); /* "1.5 GiB" */
 void entry_sheet(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
 

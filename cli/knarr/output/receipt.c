@@ -99,7 +99,7 @@ receipt_print(const char *uri, const struct knarr_result *result, bool is_one_of
     if (options.json) {
         print_json(uri, result);
     } else if (options.receipt && has_receipt(result)) {
-        if (is_one_of_many) {
+        if (is_one_of_many || options.has_several) {
             printf("uri       ");
             text_print(stdout, uri);
             putchar('\n');

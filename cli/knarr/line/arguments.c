@@ -1,0 +1,237 @@
+#include "cli/knarr/line/arguments.h"
+
+#include "base/memory.h"
+#include "cli/knarr/commands/server.h"
+#include "cli/knarr/line/several.h"
+#include "cli/knarr/line/usage.h"
+#include "cli/knarr/options.h"
+#include "conf/conf.h"
+#include "conf/text/guess.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RESOURCES "viking://resources/"
+
+char *
+arguments_uri(const char *word)
+{
+    if (!*word || *word == '/' || strstr(word, ":/"))
+        return memory_print("%s", word);
+    if (strncmp(word, "./", 2) == 0)
+        word += 2;
+    return memory_print(RESOURCES "%s", strcmp(word, ".") == 0 ? "" : word);
+}
+
+/* "sync wait 12x" is a mistyped number.  A wait for the path "12x" would succeed at once. */
+static char *
+expand(const char *placeholder, const char *word)
+{
+    const bool is_number =
+        strstr(placeholder, "SEQ") && isdigit((unsigned char) *word) && !strchr(word, '/');
+
+    return usage_role(placeholder) == ROLE_URI && !is_number ? arguments_uri(word)
+                                                             : memory_print("%s", word);
+}
+
+static void
+expand_options(const struct usage *usage)
+{
+    for (int i = 0; i < usage->option_count; i++) {
+        const struct poptOption *row = usage->options[i].row;
+        char **value = row->arg, *given;
+
+        if (row->argInfo != POPT_ARG_STRING || usage_role(usage->options[i].value) != ROLE_URI ||
+            !*value)
+            continue;
+        given = *value;
+        *value = arguments_uri(given);
+        free(given);
+    }
+}
+
+static void
+free_words(char **words)
+{
+    for (char **word = words; *word; word++)
+        free(*word);
+    free(words);
+}
+
+/* ---- hints after a failure --------------------------------------------------------------- */
+
+void
+arguments_backups(void (*found)(void *context, const char *name), void *context)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+
+    if (conf_load(&conf, options.config, &problems) == DONE)
+        for (size_t i = 0; i < conf->backup_count; i++)
+            found(context, conf->backups[i].name);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+}
+
+static void
+try_backup(void *context, const char *name)
+{
+    struct guess *guess = context;
+
+    guess_try(guess, name);
+    if (guess->best) /* the name does not outlive the call */
+        snprintf(guess->phrase, sizeof guess->phrase, "%s", name);
+    guess->best = NULL;
+}
+
+/* A short path that begins with "resources" is often a URI without its scheme. */
+static void
+hint(const char *placeholder, const char *word)
+{
+    struct guess guess = guess_begin(word);
+    const size_t length = strcspn(word, "/");
+
+    if (usage_role(placeholder) == ROLE_BACKUP)
+        arguments_backups(try_backup, &guess);
+    if (*guess.phrase && strcmp(guess.phrase, word) != 0)
+        call_failed("did you mean '%s'?", guess.phrase);
+    if (usage_role(placeholder) == ROLE_URI && length == strlen("resources") &&
+        strncmp(word, "resources", length) == 0)
+        call_failed("a short path begins below viking://resources; did you mean 'viking://%s'?",
+            word);
+}
+
+/* ---- commands with popt tables ------------------------------------------------------------- */
+
+static bool
+is_digits(const char *word)
+{
+    return *word && strspn(word, "0123456789") == strlen(word);
+}
+
+/* "chmod URI 600" is accepted too, because the other commands begin with the URI. */
+static void
+put_mode_first(const struct usage *usage, const char **words, int count)
+{
+    const char *first = words[0];
+
+    if (count != 2 || strcmp(usage->slots[0], "MODE") != 0 || is_digits(first) ||
+        (!is_digits(words[1]) && !strchr(first, '/')))
+        return;
+    words[0] = words[1];
+    words[1] = first;
+}
+
+enum exit_code
+arguments_run(struct call *call)
+{
+    const char **given = call->arguments;
+    const int count = call->count;
+    struct usage usage;
+    enum exit_code code;
+    char **words;
+
+    usage_read(&usage, call->command);
+    if (count < call->command->least)
+        return call_usage(call, "missing argument %s", usage_slot(&usage, count, count + 1));
+    if (count > call->command->most)
+        return call_usage(call, "unexpected argument '%s'", given[call->command->most]);
+    put_mode_first(&usage, given, count);
+    expand_options(&usage);
+    words = memory_new(((size_t) count + 1) * sizeof *words);
+    for (int i = 0; i < count; i++)
+        words[i] = expand(usage_slot(&usage, i, count), given[i]);
+    call->arguments = (const char **) words;
+    code = several_run(call, &usage);
+    if (code == EXIT_FAILED && count > 0)
+        hint(usage.slots[0], given[0]);
+    if (code == EXIT_FAILED && options.on)
+        hint("BACKUP", options.on);
+    call->arguments = given;
+    free_words(words);
+    return code;
+}
+
+/* ---- commands of knarrd -------------------------------------------------------------------- */
+
+/* knarrd has the descriptions of the options. */
+static enum exit_code
+print_help(const struct call *call)
+{
+    const char *words[] = { "--help", NULL };
+    struct call asking = { .command = call->command, .arguments = words, .count = 1 };
+
+    printf("%s\nUsage: knarr %s %s\n", call->command->summary, call->command->name,
+        call->command->arguments);
+    fflush(stdout);
+    return become_server(&asking);
+}
+
+/* Takes --config and --help from the start of `words`.  Returns the number of these words. */
+static int
+take_own_option(const char **words)
+{
+    const bool is_joined = strncmp(words[0], "--config=", strlen("--config=")) == 0;
+
+    if (strcmp(words[0], "--help") == 0 || strcmp(words[0], "-h") == 0) {
+        options.help = 1;
+        return 1;
+    }
+    if (!is_joined && (strcmp(words[0], "--config") != 0 || !words[1]))
+        return 0;
+    free(options.config);
+    options.config = memory_print("%s", is_joined ? strchr(words[0], '=') + 1 : words[1]);
+    return is_joined ? 1 : 2;
+}
+
+/* knarrd judges the options.  But the usage may have options that only the client knows. */
+static enum exit_code
+run_unless_misspelt(struct call *call, const struct usage *usage)
+{
+    for (int i = 0; i < call->count; i++) {
+        const char *word = call->arguments[i];
+        struct guess guess = guess_begin(word);
+
+        if (strncmp(word, "--", 2) != 0 || usage_option(usage, word))
+            continue;
+        for (int j = 0; j < usage->option_count; j++)
+            guess_try(&guess, usage->options[j].name);
+        if (guess.best)
+            return call_usage(call, "%s: unknown option%s", word, guess_phrase(&guess));
+    }
+    return call->command->run(call);
+}
+
+enum exit_code
+arguments_pass_on(struct call *call)
+{
+    const char **given = call->arguments, *value = NULL;
+    char **words = memory_new(((size_t) call->count + 1) * sizeof *words);
+    int count = 0, slot = 0;
+    struct usage usage;
+    enum exit_code code;
+
+    usage_read(&usage, call->command);
+    for (const char **word = given; *word;) {
+        const int taken = value ? 0 : take_own_option(word);
+        const char *placeholder = value ? value : "";
+
+        word += taken;
+        if (taken > 0)
+            continue;
+        if (!value && !usage_is_option(*word))
+            placeholder = usage_slot(&usage, slot++, 0);
+        value = value ? NULL : usage_value_after(&usage, *word);
+        words[count++] = expand(placeholder, *word++);
+    }
+    call->arguments = (const char **) words;
+    call->count = count;
+    code = options.help ? print_help(call) : run_unless_misspelt(call, &usage);
+    if (code == EXIT_FAILED && count > 0)
+        hint(usage.slots[0], words[0]);
+    call->arguments = given;
+    free_words(words);
+    return code;
+}

@@ -1,0 +1,28 @@
+#ifndef CLI_KNARR_LINE_ARGUMENTS_H
+#define CLI_KNARR_LINE_ARGUMENTS_H
+
+/*
+ * arguments - prepares the arguments of a command by its usage, and runs the command.
+ *
+ * A command sees only whole URIs: "photos/a.jpg" arrives as "viking://resources/photos/a.jpg".
+ */
+
+#include "cli/knarr/call.h"
+
+/*
+ * The URI for a word of the user, on the heap.  A short path begins below viking://resources, and
+ * "." is this directory.  A word with a scheme or with a slash at the start stays unchanged.  So
+ * does the empty word, which must not mean "all files".
+ */
+char *arguments_uri(const char *word);
+
+/* Checks the number of arguments, and runs the command.  popt has removed the options before. */
+enum exit_code arguments_run(struct call *);
+
+/* The same for a command that passes its words to knarrd.  Reads only --config and --help. */
+enum exit_code arguments_pass_on(struct call *);
+
+/* Calls `found` with the name of each backup in the configuration.  Prints no errors. */
+void arguments_backups(void (*found)(void *context, const char *name), void *context);
+
+#endif

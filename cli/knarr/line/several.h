@@ -1,0 +1,25 @@
+#ifndef CLI_KNARR_LINE_SEVERAL_H
+#define CLI_KNARR_LINE_SEVERAL_H
+
+/*
+ * several - runs a command once for each of several sources, on a single connection.
+ *
+ *     rm URI...         rm a b        is   rm a, rm b
+ *     put FILE... URI   put a b dir   is   put a dir/a, put b dir/b
+ *
+ * So the function of a command handles only a single source.  After a failed source, the next
+ * source follows.  A mistake that concerns all sources is printed once, and ends the command: a
+ * wrong option, a wrong target, or a missing server.
+ */
+
+#include "cli/knarr/line/usage.h"
+
+enum exit_code several_run(struct call *, const struct usage *);
+
+/* "DIRECTORY/NAME" on the heap, with the last name in the path or URI `source`. */
+char *several_join(const char *directory, const char *source);
+
+/* True if the server has a directory at the URI.  Needs a connection, and prints no errors. */
+bool several_is_directory(struct call *, const char *uri);
+
+#endif
