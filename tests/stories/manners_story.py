@@ -1,11 +1,12 @@
 #!/usr/bin/python3
-"""The manners of the command line: short paths, several sources, help, suggestions."""
+"""The manners of the command line: short paths, several sources, help, suggestions, colours."""
 
 import json
 import os
 import re
 
-from support import content_of, has, main, same, tree
+from support import content_of, has, main, same, tree, until
+from terminal import Terminal
 
 R = "viking://resources/"
 
@@ -160,6 +161,20 @@ def suggestions(place):
     assert "did you mean" not in place.refused("xylophone", code=2)
 
 
+def colours(place):
+    prepare(place)
+    until(lambda: place.status()["state"] == "idle", "the backup is idle")
+    place.write("a", "x", "--wait")
+    green = "\033[32m%s\033[0m"
+    status = ["knarr", "sync", "status", "a"]
+    has(Terminal(place, status).end()[1], "b1: " + green % "in sync")
+    until(lambda: green % "idle" + " " * 14 + "0" in Terminal(place, status).end()[1], "green, and in its column")
+    has(Terminal(place, ["knarr", "--config", "nowhere", "doctor"]).end()[1], "\033[31mFAIL\033[0m  1 problem")
+    for plain in (Terminal(place, status, NO_COLOR="1").end()[1], Terminal(place, status, TERM="dumb").end()[1],
+                  Terminal(place, status + ["--json"]).end()[1], place.knarr(*status[1:])):
+        assert "b1" in plain and "\033" not in plain, plain
+
+
 stories = [
     ("a short path is below viking://resources", short_paths),
     ("commands take several sources", several_sources),
@@ -168,6 +183,7 @@ stories = [
     ("du and ls -lh print sizes", sizes),
     ("every command and every group has --help", helps),
     ("a misspelt word gets a suggestion", suggestions),
+    ("states have colours on a terminal only", colours),
 ]
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #include "cli/knarr/commands/check.h"
 
 #include "cli/knarr/options.h"
+#include "cli/knarr/output/colour.h"
 #include "cli/knarr/output/text.h"
 #include "client/lag.h"
 
@@ -22,7 +23,9 @@ check_backup(void *context, const struct knarr_lag *lag)
     self->pending += lag->pending;
     if (lag_is_well(lag, self->max_lag_ms))
         return true;
-    fputs(self->bad++ == 0 ? "NOT WELL: " : "; ", stdout);
+    if (self->bad == 0)
+        colour_print(stdout, "NOT WELL", 0);
+    fputs(self->bad++ == 0 ? ": " : "; ", stdout);
     text_print(stdout, lag->backup);
     printf(" is %s, %" PRIu64 " pending for %" PRIu64 " s", lag->state, lag->pending,
         lag->lag_ms / 1000);
@@ -59,9 +62,11 @@ check_backups(struct call *call)
     knarr_result_clear(&result);
     if (outcome != KNARR_DONE)
         return no_answer();
-    if (check.bad == 0)
-        printf("OK: %" PRIu64 " %s, %" PRIu64 " pending", check.backups,
+    if (check.bad == 0) {
+        colour_print(stdout, "OK", 0);
+        printf(": %" PRIu64 " %s, %" PRIu64 " pending", check.backups,
             check.backups == 1 ? "backup" : "backups", check.pending);
+    }
     putchar('\n');
     return check.bad == 0 ? EXIT_DONE : EXIT_FAILED;
 }

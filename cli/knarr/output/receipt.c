@@ -1,6 +1,7 @@
 #include "cli/knarr/output/receipt.h"
 
 #include "cli/knarr/options.h"
+#include "cli/knarr/output/colour.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
 
@@ -77,7 +78,7 @@ print_plain(const struct knarr_result *result)
         printf("backup    ");
         text_print(stdout, result->copies[i].backup);
         printf("  ");
-        text_print(stdout, result->copies[i].state);
+        colour_print(stdout, result->copies[i].state, 0);
         if (*result->copies[i].reason) {
             printf(", ");
             text_print(stdout, result->copies[i].reason);

@@ -5,6 +5,7 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/colour.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
@@ -62,7 +63,8 @@ status_lag(void *context, const struct knarr_lag *lag)
     if (!self->has_begun)
         puts("STATE       PENDING        BYTES        LAG  QUARANTINED     DEAD  BACKUP");
     self->has_begun = true;
-    printf("%-8s %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 "  ", lag->state, lag->pending,
+    colour_print(stdout, lag->state, 8);
+    printf(" %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 "  ", lag->pending,
         text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000, lag->quarantined,
         lag->dead);
     text_print(stdout, lag->backup);
@@ -100,7 +102,8 @@ status_target(void *context, const struct knarr_target *target)
     begin_path(context, target);
     printf("    ");
     text_print(stdout, target->backup);
-    printf(": %s", state_of(target));
+    printf(": ");
+    colour_print(stdout, state_of(target), 0);
     if (*target->excluded) {
         printf(" by ");
         text_print(stdout, target->excluded);

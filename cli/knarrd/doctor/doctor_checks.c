@@ -5,6 +5,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "base/memory.h"
+#include "cli/knarr/output/colour.h"
 
 #include <jansson.h>
 #include <stdarg.h>
@@ -31,7 +32,8 @@ print_lines(const char *text)
 static void
 print_check(const char *label, const char *status, const char *detail, const char *fix)
 {
-    printf("  %s: %*s%s  ", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "", status);
+    printf("  %s: %*s", label, LABEL_WIDTH - (int) strnlen(label, LABEL_WIDTH), "");
+    colour_print(stdout, status, (int) strlen("PASS  "));
     print_lines(detail);
     if (fix)
         printf("      Fix: %s\n", fix);
