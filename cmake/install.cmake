@@ -11,6 +11,19 @@ install(FILES ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/openviking-server
               ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/openviking
         DESTINATION ${CMAKE_INSTALL_BINDIR})
 
+# Completion.  Debian's zsh looks in vendor-completions below /usr, and in site-functions elsewhere.
+install(FILES packaging/completion/knarr.bash RENAME knarr
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+install(FILES packaging/completion/knarr.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
+install(CODE "
+  set(directory site-functions)
+  if(CMAKE_INSTALL_PREFIX STREQUAL \"/usr\")
+    set(directory vendor-completions)
+  endif()
+  file(INSTALL \"${CMAKE_SOURCE_DIR}/packaging/completion/_knarr\"
+       DESTINATION \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_DATADIR}/zsh/\${directory}\")
+")
+
 # libknarr: the client with what it needs of those below, showing only knarr_*.
 add_library(knarr_shared SHARED $<TARGET_OBJECTS:knarr_client>)
 target_link_libraries(knarr_shared PRIVATE knarr_transport knarr_base)

@@ -24,11 +24,12 @@ packages_test="
 "
 
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
-# to kill, a clock to turn, promtool, a browser, clients of WebDAV.
+# to kill, a clock to turn, promtool, a browser, clients of WebDAV, shells.
 packages_long="
     g++ clang llvm libclang-rt-14-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     rclone cadaver davfs2 litmus
+    zsh fish
 "
 
 # Side by side with knarr in bench/: what people use today, and where time goes.

@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "cli/knarr/line/arguments.h"
+#include "cli/knarr/line/complete.h"
 #include "cli/knarr/line/table.h"
 #include "cli/knarr/line/usage.h"
 #include "cli/knarr/options.h"
@@ -153,6 +154,8 @@ run(poptContext context)
         puts("knarr " KNARR_VERSION);
         return EXIT_DONE;
     }
+    if (words[0] && strcmp(words[0], "complete") == 0)
+        return complete(words + 1);
     if (words[0] && strcmp(words[0], "help") == 0) {
         options.help = 1;
         words++;

@@ -20,6 +20,9 @@ grep -q "^ExecStart=$place/bin/knarrd " "$place/lib/systemd/system/knarr.service
 for page in man1/knarr.1 man1/knarr-gateway.1 man5/ov.conf.5 man8/knarrd.8 man8/knarr-worker.8; do
     [ -s "$place/share/man/$page" ]
 done
+for script in bash-completion/completions/knarr zsh/site-functions/_knarr fish/vendor_completions.d/knarr.fish; do
+    [ -s "$place/share/$script" ]
+done
 for text in README.md LICENSE OPERATIONS.md HTTP.md PROTOCOL.md minimal.conf monitoring/knarr.rules.yml; do
     [ -s "$place/share/doc/knarr/$text" ]
 done
@@ -53,5 +56,6 @@ for file in bin/knarr bin/knarrd bin/knarr-worker bin/knarr-gateway lib/systemd/
     lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8; do
     [ -s "$place/root/usr/$file" ]
 done
+[ -s "$place/root/usr/share/zsh/vendor-completions/_knarr" ]
 grep -q '^ExecStart=/usr/bin/knarrd ' "$place/root/usr/lib/systemd/system/knarr.service"
 LD_LIBRARY_PATH="$place/root/usr/lib" "$place/root/usr/bin/openviking" --version

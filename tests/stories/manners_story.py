@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The manners of the command line: short paths, several sources, help, suggestions, colours."""
+"""The manners of the command line: short paths, several sources, help, suggestions, colours, completion."""
 
 import json
 import os
@@ -175,6 +175,32 @@ def colours(place):
         assert "b1" in plain and "\033" not in plain, plain
 
 
+def candidates(place):
+    """completion_story.py has the real shells."""
+    def offered(*arguments):
+        return [line.split("\t")[0] for line in place.knarr("complete", *arguments).splitlines()]
+
+    place.configure()
+    first = offered("knarr ")
+    same(sorted(first), sorted({name.split()[0] for name in command_names(place)}))
+    for line, expected in [("knarr key ", ["init", "rotate", "audit"]), ("TZ=UTC knarr help sync st", ["status"]),
+                           ("knarr plan --a", ["--apply"]), ("knarr verify --cont", ["--content"]),
+                           ("knarr accept ", ["primary", "b1"]), ("knarr sync wait --on ", ["b1"]),
+                           ("knarr --config nowhere prune ", []), ("knarr --account ", []), ("knarr fly ", []), ("", [])]:
+        same(offered(line), expected, line)
+    for line in "knarr put ", "knarr get a ", "knarr ls --config ", "knarr plan ":
+        same(place.knarr("complete", line, code=1), "", line)
+    place.start()
+    for path in "d/a $b", "d/.hidden", "d/e/f", "d/line\nbreak":
+        place.write(path, "x")
+    for arguments, expected in [(["knarr ls -l d/"], ["d/a $b", "d/e/"]), (["knarr rm x d/."], ["d/.hidden"]),
+                                (["knarr restore b1 --missing "], ["d/"]), (["knarr put a d/e"], ["d/e/"]),
+                                (["knarr ls viking://resources/d/a", "//resources/d/a"], [r"//resources/d/a\ \$b"]),
+                                (["knarr ls 'd/a ", "d/a "], ["d/a $b"]), (['knarr ls "d/', "d/"], ["d/e/"]),
+                                (["knarr --config no --endpoint=%s prune " % place.endpoint()], ["b1"])]:
+        until(lambda: sorted(offered(*arguments)) == expected, arguments)  # completion waits only for a second
+
+
 stories = [
     ("a short path is below viking://resources", short_paths),
     ("commands take several sources", several_sources),
@@ -184,6 +210,7 @@ stories = [
     ("every command and every group has --help", helps),
     ("a misspelt word gets a suggestion", suggestions),
     ("states have colours on a terminal only", colours),
+    ("completion knows commands, options, backups and paths", candidates),
 ]
 
 if __name__ == "__main__":
