@@ -22,21 +22,34 @@ names(const char *description, const char *item)
 }
 
 static void
+print_option(const struct poptOption *row)
+{
+    char option[WORD_BYTES];
+
+    snprintf(option, sizeof option, "%s %s", row->longName, row->argDescrip ? row->argDescrip : "");
+    printf("  --%-20s %s\n", option, row->descrip);
+}
+
+void
+help_print_all(const struct poptOption *row)
+{
+    puts("\nOptions:");
+    for (; row->longName; row++)
+        print_option(row);
+}
+
+static void
 print_options(const struct poptOption *row, const char **words)
 {
     const char *second = words[1] ? words[1] : "";
-    char both[WORD_BYTES], option[WORD_BYTES];
+    char both[WORD_BYTES];
 
     snprintf(both, sizeof both, "%s %s", words[0], second);
     puts("\nOptions:");
-    for (; row->longName; row++) {
-        if (strcmp(row->longName, "config") != 0 && !names(row->descrip, words[0]) &&
-            !names(row->descrip, second) && !names(row->descrip, both))
-            continue;
-        snprintf(option, sizeof option, "%s %s", row->longName,
-            row->argDescrip ? row->argDescrip : "");
-        printf("  --%-18s %s\n", option, row->descrip);
-    }
+    for (; row->longName; row++)
+        if (strcmp(row->longName, "config") == 0 || names(row->descrip, words[0]) ||
+            names(row->descrip, second) || names(row->descrip, both))
+            print_option(row);
 }
 
 void

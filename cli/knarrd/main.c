@@ -2,6 +2,7 @@
  * knarrd - the server, also called openviking-server.
  *
  *     knarrd [--config FILE]                    serve, in the foreground
+ *     knarrd init [OPTION...]                   write a first configuration
  *     knarrd doctor [--config FILE] [--json]    check the installation, change nothing
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd verify [--content] [--json]        compare every backup with the primary
@@ -23,6 +24,7 @@
 #include "cli/knarrd/export.h"
 #include "cli/knarrd/forecast.h"
 #include "cli/knarrd/help.h"
+#include "cli/knarrd/init/init.h"
 #include "cli/knarrd/keys/keyring.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/primary.h"
@@ -364,13 +366,15 @@ main(int argc, const char **argv)
     int problem, status;
 
     poptSetOtherOptionHelp(words,
-        "[OPTION...] [doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
+        "[OPTION...] [init | doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
         "restore NAME | prune NAME | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();
     raise_descriptor_limit();
-    if (problem < -1) {
+    if (argc > 1 && strcmp(argv[1], "init") == 0) {
+        status = init(argc - 1, argv + 1); /* has its own options */
+    } else if (problem < -1) {
         help_refuse(table, words, problem);
         status = EXIT_USAGE;
     } else if (options.wants_help) {

@@ -106,6 +106,9 @@ WITHOUT_A_SERVER = [
     (1, "--endpoint", "ipc:///nowhere/socket", "ls"),
     (1, "--endpoint", "ipc:///nowhere/socket", "put", "source/f", A),
     (2, "--config", "nowhere.conf", "ls"),
+    (1, "init", "--dir", "new"),
+    (1, "init", "--dir", "source", "--config", "new.conf"),
+    (0, "init", "--dir", "new", "--disk", "disk", "--port", "0", "--config", "new.conf"),
 ]
 SERVER = [
     (0, "--help"),

@@ -1,0 +1,237 @@
+#include "cli/knarrd/init/draft.h"
+
+#include "actors/place/place.h"
+#include "base/disk.h"
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "cli/knarrd/places/identity.h"
+#include "conf/conf.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* ---- the text ------------------------------------------------------------------------------ */
+
+/* NULL if a text is missing or is not UTF-8; json_pack() then fails, too. */
+static json_t *
+path_json(const char *given)
+{
+    char *path = places_absolute(given);
+    json_t *json = path ? json_string(path) : NULL;
+
+    free(path);
+    return json;
+}
+
+static json_t *
+bucket_json(const struct draft *self)
+{
+    const char *slash = strchr(self->bucket, '/');
+
+    return json_pack("{s:s, s:s, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*}}", "name", "bucket",
+        "backend", "s3", "s3", "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix",
+        slash ? slash + 1 : NULL, "endpoint", self->endpoint, "region", self->region, "access_key",
+        self->access_key, "secret_key", self->secret_key);
+}
+
+static json_t *
+draft_json(const struct draft *self)
+{
+    json_t *items = json_array(), *agfs = json_pack("{s:s}", "backend", "local");
+    int failed = 0;
+
+    if (self->disk)
+        failed |= json_array_append_new(items,
+            json_pack("{s:s, s:s, s:{s:o}}", "name", "disk", "backend", "local", "local",
+                "local_dir", path_json(self->disk)));
+    if (self->bucket)
+        failed |= json_array_append_new(items, bucket_json(self));
+    if (json_array_size(items) > 0)
+        json_object_set_new(agfs, "backups",
+            json_pack("{s:s, s:O}", "sync_type", "async", "items", items));
+    json_decref(items);
+    return json_pack("{s:{s:i}, s:{s:o, s:o}}", "server", "port", self->port, "storage",
+        "workspace", failed ? NULL : path_json(self->directory), "agfs", agfs);
+}
+
+/* Plain JSON, which OpenViking can read, too.  '$' is escaped, because conf expands $NAME. */
+static enum outcome
+draft_text(const struct draft *self, char **text, struct report *report)
+{
+    json_t *json = draft_json(self);
+    char *plain = json ? json_dumps(json, JSON_INDENT(2)) : NULL, *into;
+
+    json_decref(json);
+    if (!plain)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "an answer is not UTF-8, or names the home directory of an unknown user");
+    *text = into = memory_new(strlen(plain) * strlen("\\u0024") + 2);
+    for (const char *at = plain; *at; at++)
+        if (*at == '$')
+            into = stpcpy(into, "\\u0024");
+        else
+            *into++ = *at;
+    *into = '\n';
+    free(plain);
+    return DONE;
+}
+
+/* ---- checks -------------------------------------------------------------------------------- */
+
+/* Systems put names such as lost+found on every disk.  The names of knarr do count. */
+static bool
+is_users(const char *name)
+{
+    char path[NAME_BYTES_MAX + 2];
+
+    snprintf(path, sizeof path, "/%s", name);
+    return strncmp(name, INTERNAL_PREFIX, strlen(INTERNAL_PREFIX)) == 0 ||
+        !path_is_internal(view_of(path));
+}
+
+static enum outcome
+check_empty(const char *path, struct report *report)
+{
+    const int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    enum outcome outcome = DONE;
+    void *stream = NULL;
+    unsigned char type;
+    const char *name;
+
+    if (directory < 0)
+        return errno == ENOENT ? DONE
+                               : report_errno_at(report, errno, path, "cannot open %s", path);
+    while (outcome == DONE && disk->list(directory, &stream, &name, &type) > 0)
+        if (is_users(name))
+            outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+                "%.150s has files, such as '%.60s', and init takes over no files. Choose a new or "
+                "empty directory, such as %.150s/knarr",
+                path, name, path);
+    disk->list_end(&stream);
+    disk->close(directory);
+    return outcome;
+}
+
+/* The first start creates a missing directory, so the nearest existing parent counts. */
+static enum outcome
+check_writable(const char *path, struct report *report)
+{
+    char *existing = memory_print("%s", path), *wanted = memory_print("%s/", path);
+    enum outcome outcome = DONE;
+
+    while (access(existing, F_OK) != 0 && errno == ENOENT && strlen(existing) > 1)
+        existing[path_parent(view_of(existing)).length] = '\0';
+    if (access(existing, W_OK | X_OK) != 0)
+        outcome = report_errno_at(report, errno, wanted, "cannot write to %s", path);
+    free(wanted);
+    free(existing);
+    return outcome;
+}
+
+static enum outcome
+check_directory(const char *path, struct report *report)
+{
+    const enum outcome outcome = check_empty(path, report);
+
+    return outcome == DONE ? check_writable(path, report) : outcome;
+}
+
+static enum outcome
+check_bucket(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct backend_args args;
+    struct place place;
+    enum outcome outcome;
+
+    backend_args_of(conf, backup, &args);
+    outcome = place_look(backend_kind_of(conf, backup), &args, &place, report);
+    if (outcome != DONE || (place.is_empty && !place.marker.id[0]))
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%.200s has files, and init takes over no files. Choose a new prefix, such as %.100s/knarr",
+        backup->place, backup->bucket->name);
+}
+
+static enum outcome
+check_places(const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = check_directory(conf->workspace, report);
+
+    for (size_t i = 0; i < conf->backup_count && outcome == DONE; i++)
+        outcome = conf->backups[i].bucket ? check_bucket(conf, &conf->backups[i], report)
+                                          : check_directory(conf->backups[i].place, report);
+    return outcome;
+}
+
+enum outcome
+draft_check(const struct draft *self, struct report *report)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+    char *text = NULL;
+    enum outcome outcome = draft_text(self, &text, report);
+    size_t first = 0;
+
+    if (outcome != DONE)
+        return outcome;
+    if (conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE) {
+        outcome = check_places(conf, report);
+    } else {
+        while (first + 1 < problems.count && strstr(problems.at[first].text, "warning: "))
+            first++;
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "%s", problems.at[first].text);
+    }
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    free(text);
+    return outcome;
+}
+
+/* ---- the file ------------------------------------------------------------------------------ */
+
+/* O_EXCL also refuses a file or a link that has appeared during the questions. */
+static enum outcome
+write_new(const char *file, const char *text, struct report *report)
+{
+    const int fd = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    enum outcome outcome = DONE;
+
+    if (fd < 0)
+        return report_errno_at(report, errno, file, "cannot create %s", file);
+    if (dprintf(fd, "%s", text) < 0 || fsync(fd) != 0) {
+        outcome = report_errno(report, errno, "cannot write %s", file);
+        unlink(file);
+    }
+    close(fd);
+    return outcome;
+}
+
+enum outcome
+draft_save(const struct draft *self, const char *file, struct report *report)
+{
+    char *text = NULL, *directory = view_dup(path_parent(view_of(file)));
+    enum outcome outcome = draft_text(self, &text, report);
+
+    if (outcome == DONE) {
+        mkdir(directory, 0700); /* write_new() reports a failure */
+        outcome = write_new(file, text, report);
+    }
+    free(directory);
+    free(text);
+    return outcome;
+}
+
+void
+draft_fini(struct draft *self)
+{
+    free(self->directory);
+    free(self->disk);
+    free(self->bucket);
+    free(self->endpoint);
+    free(self->region);
+    free(self->access_key);
+    free(self->secret_key);
+}

@@ -1,0 +1,28 @@
+#ifndef CLI_KNARRD_INIT_DRAFT_H
+#define CLI_KNARRD_INIT_DRAFT_H
+
+/*
+ * draft - the answers for a first configuration, their checks, and the file.
+ */
+
+#include "base/outcome.h"
+
+/* All texts are on the heap, or NULL. */
+struct draft {
+    char *directory; /* the workspace; may be relative or begin with "~" */
+    char *disk;      /* the directory of the backup "disk"; NULL: no such backup */
+    char *bucket;    /* "NAME" or "NAME/PREFIX" of the backup "bucket"; NULL: no such backup */
+    char *endpoint, *region;
+    char *access_key, *secret_key; /* NULL: the keys of the AWS tools */
+    int port;                      /* of HTTP */
+};
+
+/* DONE: the configuration is valid, and every place answers and has no files.  Changes nothing. */
+enum outcome draft_check(const struct draft *, struct report *);
+
+/* Creates `file` with mode 0600, and its directory with mode 0700.  REFUSED if the file exists. */
+enum outcome draft_save(const struct draft *, const char *file, struct report *);
+
+void draft_fini(struct draft *);
+
+#endif

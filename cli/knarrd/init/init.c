@@ -1,0 +1,318 @@
+#include "cli/knarrd/init/init.h"
+
+#include "base/memory.h"
+#include "base/system/listener.h"
+#include "cli/knarrd/doctor/doctor.h"
+#include "cli/knarrd/help.h"
+#include "cli/knarrd/init/draft.h"
+#include "cli/knarrd/init/prompt.h"
+#include "conf/places.h"
+
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define USER_FILE "~/.openviking/ov.conf"
+#define SERVICE_FILE "/etc/openviking/ov.conf"
+#define DIRECTORY "~/knarr"
+
+enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+enum { HTTP_PORT = 1933, PORT_STEP = 10, PORTS_TRIED = 10 }; /* 1934 and 1935 are for ZeroMQ */
+enum { ATTEMPTS_MAX = 10 };                                  /* for each question */
+
+struct setup {
+    struct draft draft;
+    char *config; /* the value of --config, or NULL */
+    char *file;   /* the absolute path of the new configuration */
+    bool asks;    /* the answers come from the terminal */
+    struct report report;
+};
+
+static enum outcome
+refuse(struct setup *self, const char *sentence)
+{
+    return report_set(&self->report, REFUSED, CAUSE_CONFIG, "%s", sentence);
+}
+
+static bool
+exists(const char *path)
+{
+    struct stat about;
+
+    return lstat(path, &about) == 0;
+}
+
+/* ---- the file ------------------------------------------------------------------------------ */
+
+/* The user's own file comes first in the search, so the user's commands would leave the service. */
+static enum outcome
+check_service(struct setup *self)
+{
+    char *answer = NULL;
+    bool is_wanted;
+
+    if (!exists(SERVICE_FILE))
+        return DONE;
+    if (self->asks) {
+        puts("The service knarr has the configuration " SERVICE_FILE ".\n"
+             "With a server of your own, your commands no longer reach the service.");
+        prompt_line("Set up a server of your own? (yes or no)", &answer);
+    }
+    is_wanted = answer && (*answer == 'y' || *answer == 'Y');
+    free(answer);
+    return is_wanted ? DONE
+                     : refuse(self,
+                           "the service has the configuration " SERVICE_FILE
+                           ": add backups there. For a server of your own: knarr init "
+                           "--config " USER_FILE);
+}
+
+/* The file that all other commands will find. */
+static enum outcome
+choose_file(struct setup *self)
+{
+    const char *variable = getenv("OPENVIKING_CONFIG_FILE");
+    const char *named = self->config ? self->config : variable && *variable ? variable : NULL;
+
+    self->file = places_absolute(named ? named : USER_FILE);
+    if (!self->file)
+        return refuse(self, "the home directory is unknown; name a file with --config");
+    if (exists(self->file))
+        return report_set(&self->report, REFUSED, CAUSE_ALREADY_EXISTS,
+            "%.300s exists, and init replaces no configuration. Edit the file, or name a new file "
+            "with --config",
+            self->file);
+    return named ? DONE : check_service(self);
+}
+
+/* Another server on this machine may have the usual port. */
+static int
+free_port(void)
+{
+    struct report report;
+
+    for (int port = HTTP_PORT; port < HTTP_PORT + PORTS_TRIED * PORT_STEP; port += PORT_STEP) {
+        const int listener = listener_open("127.0.0.1", (unsigned) port, &report);
+
+        if (listener >= 0) {
+            close(listener);
+            return port;
+        }
+    }
+    return HTTP_PORT; /* doctor reports the conflict */
+}
+
+/* ---- questions ----------------------------------------------------------------------------- */
+
+static void
+forget(char **answer)
+{
+    free(*answer);
+    *answer = NULL;
+}
+
+static bool
+ask_directory(struct draft *draft)
+{
+    forget(&draft->directory);
+    draft->directory = memory_print(DIRECTORY);
+    return prompt_line("Directory for your files, new or empty", &draft->directory);
+}
+
+static bool
+ask_disk(struct draft *draft)
+{
+    forget(&draft->disk);
+    return prompt_line("Backup in a directory on a second disk (Enter: no such backup)",
+        &draft->disk);
+}
+
+/* After a failure, the address and the region keep their values as defaults. */
+static bool
+ask_bucket(struct draft *draft)
+{
+    forget(&draft->bucket);
+    forget(&draft->access_key);
+    forget(&draft->secret_key);
+    if (!prompt_line("Backup in an S3 bucket, as NAME or NAME/PREFIX (Enter: no such backup)",
+            &draft->bucket))
+        return false;
+    if (!draft->bucket)
+        return true;
+    if (!draft->region)
+        draft->region = memory_print("us-east-1");
+    return prompt_line(draft->endpoint ? "  Address" : "  Address, as https://HOST (Enter: AWS)",
+               &draft->endpoint) &&
+        prompt_line("  Region", &draft->region) &&
+        prompt_line("  Access key (Enter: the keys of the AWS tools)", &draft->access_key) &&
+        (!draft->access_key || prompt_secret("  Secret key (not shown)", &draft->secret_key));
+}
+
+/* Repeats the question until the answer passes the check. */
+static enum outcome
+ask(struct setup *self, bool (*question)(struct draft *))
+{
+    for (int i = 0; i < ATTEMPTS_MAX && question(&self->draft); i++) {
+        if (draft_check(&self->draft, &self->report) == DONE)
+            return DONE;
+        printf("  %s\n", self->report.text);
+    }
+    putchar('\n');
+    return refuse(self, "no usable answer; nothing was written");
+}
+
+static enum outcome
+ask_all(struct setup *self)
+{
+    enum outcome outcome = ask(self, ask_directory);
+
+    if (outcome == DONE)
+        outcome = ask(self, ask_disk);
+    return outcome == DONE ? ask(self, ask_bucket) : outcome;
+}
+
+/* Every user can read the arguments of a process, so the secret key has no option. */
+static enum outcome
+take_options(struct setup *self)
+{
+    struct draft *draft = &self->draft;
+
+    if (!draft->directory)
+        draft->directory = memory_print(DIRECTORY);
+    if (draft->access_key)
+        prompt_secret("Secret key (not shown)", &draft->secret_key);
+    if (draft->access_key && !draft->secret_key)
+        return refuse(self, "--access-key needs the secret key as a line on standard input");
+    return draft_check(draft, &self->report);
+}
+
+/* ---- the end ------------------------------------------------------------------------------- */
+
+/* Prints a command with --config, if the command would not find the file by itself. */
+static void
+print_command(const struct setup *self, const char *program, const char *rest)
+{
+    const char *file = self->file;
+
+    printf("    %s", program);
+    if (self->config) {
+        fputs(" --config '", stdout);
+        for (; *file; file++)
+            if (*file == '\'')
+                fputs("'\\''", stdout);
+            else
+                putchar(*file);
+        putchar('\'');
+    }
+    printf(" %s\n", rest);
+}
+
+static int
+finish(const struct setup *self)
+{
+    printf("Wrote %s.\n", self->file);
+    if (!doctor(self->file, false)) {
+        printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
+        print_command(self, "knarr", "doctor");
+        return EXIT_FAILED;
+    }
+    if (!self->draft.disk && !self->draft.bucket)
+        puts("\nThere is no backup yet, so each file has only a single copy. See ov.conf(5).");
+    puts("\nNext, start the server, write a file, and look at the backups:\n");
+    print_command(self, "knarrd", "&");
+    print_command(self, "knarr", "write hello.txt --content hello --wait");
+    print_command(self, "knarr", "sync status");
+    return EXIT_DONE;
+}
+
+static const char *
+usage_mistake(const struct setup *self)
+{
+    const struct draft *draft = &self->draft;
+    const char *texts[] = { self->config, draft->directory, draft->disk, draft->bucket };
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (texts[i] && !*texts[i])
+            return "the value of an option is empty";
+    if (!draft->bucket && (draft->endpoint || draft->region || draft->access_key))
+        return "--s3-endpoint, --region and --access-key need --bucket";
+    if (draft->port > UINT16_MAX)
+        return "--port is at most 65535";
+    if (self->asks && !isatty(STDIN_FILENO))
+        return "questions need a terminal; give the answers with --dir, --disk or --bucket";
+    return NULL;
+}
+
+static int
+run(struct setup *self, const char *surplus)
+{
+    enum outcome outcome;
+
+    self->asks = !self->draft.directory && !self->draft.disk && !self->draft.bucket;
+    if (surplus) {
+        fprintf(stderr, "knarr init: unexpected argument '%s'; see knarr init --help\n", surplus);
+        return EXIT_USAGE;
+    }
+    if (usage_mistake(self)) {
+        fprintf(stderr, "knarr init: %s\n", usage_mistake(self));
+        return EXIT_USAGE;
+    }
+    if (self->draft.port < 0)
+        self->draft.port = free_port();
+    outcome = choose_file(self);
+    if (outcome == DONE)
+        outcome = self->asks ? ask_all(self) : take_options(self);
+    if (outcome == DONE)
+        outcome = draft_save(&self->draft, self->file, &self->report);
+    if (outcome == DONE)
+        return finish(self);
+    fflush(stdout);
+    fprintf(stderr, "knarr init: %s\n", self->report.text);
+    return EXIT_FAILED;
+}
+
+int
+init(int argc, const char **argv)
+{
+    struct setup self = { .draft = { .port = -1 } };
+    struct draft *draft = &self.draft;
+    int wants_help = 0, status = EXIT_DONE;
+    const struct poptOption table[] = {
+        { "dir", 0, POPT_ARG_STRING, &draft->directory, 0,
+            "the new or empty directory for the files; default: " DIRECTORY, "DIR" },
+        { "disk", 0, POPT_ARG_STRING, &draft->disk, 0,
+            "a backup in a new or empty directory on a second disk", "DIR" },
+        { "bucket", 0, POPT_ARG_STRING, &draft->bucket, 0,
+            "a backup in an S3 bucket: NAME or NAME/PREFIX", "S3PATH" },
+        { "s3-endpoint", 0, POPT_ARG_STRING, &draft->endpoint, 0,
+            "the address of the S3 service; default: AWS", "URL" },
+        { "region", 0, POPT_ARG_STRING, &draft->region, 0, "default: us-east-1", "REGION" },
+        { "access-key", 0, POPT_ARG_STRING, &draft->access_key, 0,
+            "the secret key follows on standard input; default: the keys of the AWS tools", "ID" },
+        { "port", 0, POPT_ARG_INT, &draft->port, 0, "of HTTP; default: 1933, or a free port above",
+            "PORT" },
+        { "config", 'c', POPT_ARG_STRING, &self.config, 0,
+            "the new file; default: $OPENVIKING_CONFIG_FILE, or " USER_FILE, "FILE" },
+        { "help", '?', POPT_ARG_NONE, &wants_help, 0, "print this text", NULL },
+        POPT_TABLEEND,
+    };
+    poptContext context = poptGetContext(NULL, argc, argv, table, 0);
+    const int problem = poptGetNextOpt(context);
+
+    if (problem < -1) {
+        help_refuse(table, context, problem);
+        status = EXIT_USAGE;
+    } else if (wants_help) {
+        help_print_all(table);
+    } else {
+        status = run(&self, poptGetArg(context));
+    }
+    poptFreeContext(context);
+    draft_fini(draft);
+    free(self.config);
+    free(self.file);
+    return status;
+}
