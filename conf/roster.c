@@ -18,6 +18,12 @@ is_secret(struct view file)
         view_is((struct view){ file.at + file.length - end.length, end.length }, end.at);
 }
 
+static bool
+is_invitation(const char *name)
+{
+    return strncmp(name, ROSTER_INVITATION, strlen(ROSTER_INVITATION)) == 0;
+}
+
 /* The backup for a key file; empty for the key of the server. */
 static struct view
 backup_of(const char *file)
@@ -25,6 +31,8 @@ backup_of(const char *file)
     const char *number = strstr(file, "..");
     const struct view name = { file, number ? (size_t) (number - file) : strlen(file) };
 
+    if (is_invitation(file))
+        return view_of(file + strlen(ROSTER_INVITATION));
     return view_is(name, "server") ? view_of("") : name;
 }
 
@@ -56,13 +64,16 @@ is_unchanged(const struct roster_key *key, const struct stat *found)
         key->changed.tv_nsec == found->st_ctim.tv_nsec && key->changed.tv_sec + 1 < key->read_s;
 }
 
-/* False for a file without a key. */
+/* False for a file without a key, and for an expired invitation. */
 static bool
 load(struct roster_key *key)
 {
     zcert_t *found = zcert_load(key->file);
+    const bool expires = is_invitation(strrchr(key->file, '/') + 1);
 
-    if (found)
+    if (found && expires && zcert_meta(found, "expires"))
+        key->expires_s = strtoull(zcert_meta(found, "expires"), NULL, 10);
+    if (found && (!expires || key->expires_s > (uint64_t) key->read_s))
         snprintf(key->text, sizeof key->text, "%s", zcert_public_txt(found));
     zcert_destroy(&found);
     return *key->text;
@@ -77,7 +88,7 @@ add(struct roster *self, const struct roster *before, char *file, struct view ba
     bool is_key;
 
     is_key = disk->statat(AT_FDCWD, file, &found) == 0 && S_ISREG(found.st_mode);
-    if (is_key && is_unchanged(known, &found))
+    if (is_key && is_unchanged(known, &found) && !known->expires_s)
         snprintf(key.text, sizeof key.text, "%s", known->text);
     else
         is_key = is_key && load(&key);
@@ -158,6 +169,19 @@ roster_has(const struct roster *self, const char *text)
         if (streq(self->keys[i].text, text))
             return true;
     return false;
+}
+
+char *
+roster_free_file(const char *directory, const char *backup)
+{
+    char *file = memory_print("%s/%s", directory, backup);
+    struct stat found;
+
+    for (unsigned i = 2; disk->statat(AT_FDCWD, file, &found) == 0; i++) {
+        free(file);
+        file = memory_print("%s/%s..%u", directory, backup, i);
+    }
+    return file;
 }
 
 void

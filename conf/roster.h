@@ -10,6 +10,7 @@
  *     server, server_secret      the keys of the server
  *     eu-west                    the key of a worker for the backup eu-west
  *     eu-west..2, eu-west..3     further keys for eu-west; no remote backup has ".." in its name
+ *     .invitation..eu-west       the key of an invitation (invitation.h), with the time of its end
  *
  * Administrators add and remove files by hand, and editors leave copies such as "eu-west~". Two
  * files may have the same key.
@@ -17,14 +18,20 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 #include <time.h>
+
+/* A server without invitations takes such a file for the key of a backup ".invitation". */
+#define ROSTER_INVITATION ".invitation.."
 
 struct roster_key {
     char *file; /* the path */
     char *backup;
     char text[41]; /* the public key, in Z85 */
     bool is_new;   /* since the last refresh */
+    /* Not 0: an invitation, which opens no backup. A roster has no expired invitations. */
+    uint64_t expires_s;
 
     /* State of the file at the last read. */
     struct timespec changed;
@@ -49,5 +56,8 @@ const struct roster_key *roster_twin(const struct roster *, size_t key);
 void roster_read(struct roster *, const char *directory, const char *backup);
 bool roster_has(const struct roster *, const char *text);
 void roster_clear(struct roster *);
+
+/* The path for a further key of the backup, on the heap. */
+char *roster_free_file(const char *directory, const char *backup);
 
 #endif

@@ -31,7 +31,9 @@ hear_some(struct hub *self)
         got = message_receive(zsock_resolve(self->handles), true, &envelope);
         if (got == 0)
             break;
-        if (got > 0)
+        if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
+            visits_answer(self, envelope);
+        else if (got > 0)
             handle_hear(self, &envelope);
         envelope_close(&envelope);
     }
@@ -65,6 +67,7 @@ thread_main(zsock_t *pipe, void *arg)
         handles_tick(self);
     }
     sessions_free(self);
+    visits_free(self);
     handles_free(self);
     outlet_close(&self->journal);
     OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */

@@ -8,6 +8,7 @@
  *     hub_handle.c    channels of handles
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
+ *     hub_invitation.c, hub_visit.c   `knarr-worker join` and `knarr worker list`
  */
 
 #include "actors/runtime/door.h"
@@ -73,6 +74,7 @@ struct hub {
     unsigned strays; /* stray messages since the last tick */
     struct session *sessions;
     struct mount *mounts;
+    struct worker_visit *visits;
     uint64_t look_ms; /* next check for killed programs */
 };
 
@@ -103,6 +105,19 @@ void keys_end(struct hub *);
 bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
 /* Why the backup has no worker. */
 void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
+
+/*
+ * hub_invitation.c.  False: the key `text` (may be NULL) is no invitation for the backup.  Else the
+ * report has the reason of a refusal, or an empty text.
+ */
+bool invitation_hear(struct hub *, const char *text, const char *address,
+    const struct message_hail *, struct report *);
+
+/* hub_visit.c */
+void visits_begin(struct hub *, const struct session *, const char *address, struct view program);
+void visits_end(struct hub *, const struct session *);
+void visits_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
+void visits_free(struct hub *);
 
 enum { VACANT_MS = 1500 };
 

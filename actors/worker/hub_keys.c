@@ -60,7 +60,8 @@ static const struct roster_key *
 find(const struct roster *keys, const char *backup, const char *text)
 {
     for (size_t i = 0; i < keys->count; i++)
-        if (streq(keys->keys[i].backup, backup) && streq(keys->keys[i].text, text))
+        if (streq(keys->keys[i].backup, backup) && streq(keys->keys[i].text, text) &&
+            !keys->keys[i].expires_s)
             return &keys->keys[i];
     return NULL;
 }

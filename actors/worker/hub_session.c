@@ -66,6 +66,7 @@ vacancy_free(struct hub *self, struct vacancy *vacancy)
 static void
 session_free(struct hub *self, struct session *session)
 {
+    visits_end(self, session);
     DL_DELETE(self->sessions, session);
     link_end(&session->link);
     body_clear(&session->peer);
@@ -98,15 +99,22 @@ key_of(const struct parcel *parcel)
     return property_of(parcel, "User-Id");
 }
 
+static const char *
+address_of(const struct parcel *parcel)
+{
+    const char *address = property_of(parcel, "Peer-Address");
+
+    return address ? address : "";
+}
+
 /* Key and address tell the operator later which key belongs to which machine. */
 static void
 log_joined(const struct session *session, const struct parcel *parcel, struct view program)
 {
-    const char *address = property_of(parcel, "Peer-Address");
     char *name = view_dup(program);
 
     LOG(INFO, "worker_joined", "backup=%s program=%s address=%s key=%s", session->backup,
-        log_quote(name), log_quote(address ? address : ""),
+        log_quote(name), log_quote(address_of(parcel)),
         log_quote(session->key ? session->key : ""));
     free(name);
 }
@@ -149,6 +157,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     link_begin(&session->link, draw(), m->packs, m->rate);
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
+    visits_begin(self, session, address_of(parcel), m->program);
     answer_hail(self, parcel, session, "");
     handles_serve(self, session);
     message_send(zsock_resolve(outlet_socket(&self->journal)), view_of(""),
@@ -179,13 +188,11 @@ is_there(struct hub *self, struct session *session)
 static void
 log_rival(struct session *session, const struct parcel *parcel)
 {
-    const char *address = property_of(parcel, "Peer-Address");
-
     if (session->has_rival)
         return;
     session->has_rival = true;
     LOG(WARN, "second_worker", "backup=%s address=%s", session->backup,
-        log_quote(address ? address : ""));
+        log_quote(address_of(parcel)));
 }
 
 /* Why the server cannot use a worker of this kind; or NULL. */
@@ -240,6 +247,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
     if (is_same && older->link.session == m->session) {
         door_welcome(self->door, parcel->connection);
         session_resume(self, parcel, older, m->heard);
+        visits_begin(self, older, address_of(parcel), m->program);
     } else if (older && !is_same && is_there(self, older)) {
         log_rival(older, parcel);
         answer_hail(self, parcel, NULL, "another worker has this backup");
@@ -257,8 +265,12 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     char *backup = view_dup(m->backup);
     const char *reason = refusal(m);
     char why[REASON_BYTES];
+    const bool is_allowed = keys_allow(self, key_of(parcel), backup, why);
+    struct report report;
 
-    if (!keys_allow(self, key_of(parcel), backup, why))
+    if (!is_allowed && invitation_hear(self, key_of(parcel), address_of(parcel), m, &report))
+        answer_hail(self, parcel, NULL, report.text);
+    else if (!is_allowed)
         LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
     else if (reason)
         answer_hail(self, parcel, NULL, reason);

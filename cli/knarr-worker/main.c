@@ -2,6 +2,7 @@
  * knarr-worker - gives a server access to the place of one backup, usually on another machine.
  *
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
+ *     knarr-worker join LINE           set up this machine, with a line of `knarr worker invite`
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -10,6 +11,7 @@
 #include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/system/notify.h"
+#include "cli/knarr-worker/join.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
@@ -79,28 +81,56 @@ serve(const struct conf *conf)
     return EXIT_FAILED;
 }
 
+/* The line "-" comes from standard input: other users can see the arguments of a process. */
+static int
+run_join(const char *line, const char *config, const char *directory)
+{
+    struct invitation invitation;
+    struct report report;
+    char typed[1024];
+
+    if (streq(line, "-"))
+        line = scanf("%1023s", typed) == 1 ? typed : "";
+    if (!invitation_parse(&invitation, line)) {
+        fprintf(stderr, "knarr-worker: this is no complete line of 'knarr worker invite'\n");
+        return EXIT_USAGE;
+    }
+    if (join(&invitation, config, directory, &report) == DONE)
+        return EXIT_DONE;
+    fprintf(stderr, "knarr-worker: %s\n", report.text);
+    return EXIT_FAILED;
+}
+
 int
 main(int argc, char **argv)
 {
-    char *named = NULL;
+    char *named = NULL, *directory = NULL;
     int wants_version = 0, status = EXIT_USAGE, got;
     const struct poptOption table[] = {
-        { "config", 'c', POPT_ARG_STRING, &named, 0, "else $OPENVIKING_CONFIG_FILE, ...", "FILE" },
+        { "config", 'c', POPT_ARG_STRING, &named, 0, "the configuration; join writes it", "FILE" },
+        { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the place of the files", "DIR" },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
         POPT_AUTOHELP POPT_TABLEEND,
     };
     poptContext words = poptGetContext(NULL, argc, (const char **) argv, table, 0);
+    const char **rest;
     struct conf *conf;
 
+    poptSetOtherOptionHelp(words, "--config FILE | join LINE [--dir DIR] [--config FILE]");
     got = poptGetNextOpt(words);
+    rest = poptGetArgs(words);
     fault_install();
     if (got < -1) {
         fprintf(stderr, "%s: %s\n", poptBadOption(words, 0), poptStrerror(got));
     } else if (wants_version) {
         puts("knarr-worker " KNARR_VERSION);
         status = EXIT_DONE;
-    } else if (poptPeekArg(words) || !named) {
-        fprintf(stderr, "usage: knarr-worker --config FILE\n");
+    } else if (rest && streq(rest[0], "join") && rest[1] && !rest[2]) {
+        status = run_join(rest[1], named, directory);
+    } else if (rest || !named || directory) {
+        fprintf(stderr,
+            "usage: knarr-worker --config FILE\n"
+            "       knarr-worker join LINE [--dir DIR] [--config FILE]\n");
     } else if ((conf = load(named))) {
         status = serve(conf);
         conf_free(&conf);
@@ -108,5 +138,6 @@ main(int argc, char **argv)
     }
     poptFreeContext(words);
     free(named);
+    free(directory);
     return status;
 }

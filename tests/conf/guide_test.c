@@ -147,7 +147,8 @@ the_installed_configuration_loads_with_and_without_its_examples(void)
     switch_examples_on(text);
     parsed = parse_text(text);
     expect_problems(&parsed, (const char *const[]){ NULL });
-    check(parsed.conf->backup_count == 2 && parsed.conf->curve_dir);
+    check(parsed.conf->backup_count == 3 && parsed.conf->curve_dir);
+    check(parsed.conf->worker_curve_dir);
     parsed_free(&parsed);
     free(text);
 }

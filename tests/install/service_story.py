@@ -119,6 +119,19 @@ def has_a_worker(machine):
     same(machine.say("cat", "/srv/far/default/resources/sixth"), "sixth")
 
 
+def invites_a_worker(machine):
+    """The machine is both server and worker."""
+    configure(machine, {"name": "eu-west", "backend": "remote"}, worker_endpoint="tcp://*:1935",
+              worker_curve_dir="/etc/knarr/workers")
+    line = machine.shell("knarr worker invite eu-west --host 127.0.0.1 2>/dev/null").strip()
+    machine.say("systemctl", "restart", "knarr")
+    has(machine.say("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
+    write(machine, "invited", *WAIT)
+    same(machine.say("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")
+    until(lambda: "connected" in machine.say("knarr", "worker", "list"), "the list shows the worker")
+    machine.say("systemctl", "disable", "--now", "knarr-worker@eu-west")
+
+
 def guides_example_works(machine):
     """Its paths are relative, and a client is called from anywhere."""
     machine.say("cp", "/usr/share/doc/knarr/minimal.conf", "/etc/openviking/ov.conf")
@@ -160,6 +173,7 @@ SENTENCES = [
     ("a backup that knarr may not write to says the command that helps", names_the_owner),
     ("a disk that is mounted later is a backup", disk_comes_later),
     ("the service listens on tcp", serves_by_tcp),
+    ("a join starts the service of an invited worker", invites_a_worker),
     ("the guide's minimal configuration works as it is", guides_example_works),
     ("a worker is a service, too", has_a_worker),
     ("an upgrade restarts the server and its workers, and keeps the configuration", upgrade_restarts),

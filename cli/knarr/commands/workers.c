@@ -3,9 +3,6 @@
 #include "base/memory.h"
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/options.h"
-#include "cli/knarr/output/json.h"
-#include "cli/knarr/output/text.h"
-#include "conf/conf.h"
 #include "conf/roster.h"
 
 #include <czmq.h>
@@ -13,10 +10,27 @@
 /* The arguments and the keys of one command. */
 struct desk {
     char *directory;
-    const char *backup; /* NULL: all backups */
-    zcert_t *key;       /* may be NULL */
+    const char *backup;
+    zcert_t *key; /* may be NULL */
     struct roster roster;
 };
+
+struct conf *
+workers_conf(void)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+
+    if (conf_load(&conf, options.config, &problems) != DONE)
+        for (size_t i = 0; i < problems.count; i++) {
+            char *line = conf_problem_line(&problems.at[i], problems.file);
+
+            call_failed("%s", line);
+            free(line);
+        }
+    conf_problems_free(&problems);
+    return conf;
+}
 
 /*
  * The directory with the workers' keys; NULL if the configuration has none, and the reason is
@@ -25,18 +39,14 @@ struct desk {
 static char *
 worker_directory(void)
 {
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
+    struct conf *conf = workers_conf();
     char *directory = NULL;
 
-    if (conf_load(&conf, options.config, &problems) != DONE)
-        call_failed("the configuration is wrong; `knarr doctor` tells where");
-    else if (!conf->worker_curve_dir)
+    if (conf && !conf->worker_curve_dir)
         call_failed("the configuration has no storage.agfs.knarr.worker_curve_dir: workers are not "
                     "asked for keys");
-    else
+    else if (conf)
         directory = memory_print("%s", conf->worker_curve_dir);
-    conf_problems_free(&problems);
     conf_free(&conf);
     return directory;
 }
@@ -63,12 +73,12 @@ public_key(const char *given)
     return key;
 }
 
-/* Reads the arguments [BACKUP [KEY]]. */
+/* Reads the arguments BACKUP [KEY]. */
 static enum exit_code
 desk_open(struct desk *self, const struct call *call)
 {
     *self = (struct desk){ .backup = call->arguments[0] };
-    if (self->backup && !is_backup_name(self->backup))
+    if (!is_backup_name(self->backup))
         return call_usage(call, "'%s' is no name of a backup", self->backup);
     self->directory = worker_directory();
     if (!self->directory)
@@ -103,18 +113,6 @@ have_server_keys(const char *directory)
     return code;
 }
 
-static char *
-free_file(const struct desk *self)
-{
-    char *file = memory_print("%s/%s", self->directory, self->backup);
-
-    for (unsigned i = 2; access(file, F_OK) == 0; i++) {
-        free(file);
-        file = memory_print("%s/%s..%u", self->directory, self->backup, i);
-    }
-    return file;
-}
-
 static enum exit_code
 add_key(struct desk *self)
 {
@@ -125,7 +123,7 @@ add_key(struct desk *self)
     code = have_server_keys(self->directory);
     if (code != EXIT_DONE)
         return code;
-    file = free_file(self);
+    file = roster_free_file(self->directory, self->backup);
     if (zcert_save_public(self->key, file) != 0)
         code = call_failed("%s cannot be written: %s", file, strerror(errno));
     free(file);
@@ -207,42 +205,6 @@ run_worker_revoke(struct call *call)
 
     if (code == EXIT_DONE)
         code = remove_keys(&desk);
-    desk_close(&desk);
-    return code;
-}
-
-/* ---- list --------------------------------------------------------------------------------- */
-
-static void
-print_json(const struct roster *roster)
-{
-    struct json json = { stdout, false };
-
-    json_open(&json, NULL, '[');
-    for (size_t i = 0; i < roster->count; i++) {
-        json_open(&json, NULL, '{');
-        json_text(&json, "backup", roster->keys[i].backup);
-        json_text(&json, "key", roster->keys[i].text);
-        json_text(&json, "file", roster->keys[i].file);
-        json_close(&json, '}');
-    }
-    json_close(&json, ']');
-    json_end(&json);
-}
-
-enum exit_code
-run_worker_list(struct call *call)
-{
-    struct desk desk;
-    enum exit_code code = desk_open(&desk, call);
-
-    if (code == EXIT_DONE && options.json)
-        print_json(&desk.roster);
-    for (size_t i = 0; !options.json && i < desk.roster.count; i++) {
-        printf("%s  ", desk.roster.keys[i].text);
-        text_print(stdout, desk.roster.keys[i].backup);
-        printf("\n");
-    }
     desk_close(&desk);
     return code;
 }

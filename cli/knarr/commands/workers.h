@@ -7,9 +7,17 @@
  */
 
 #include "cli/knarr/call.h"
+#include "conf/conf.h"
+
+/* The server's configuration; NULL: the problems are printed. */
+struct conf *workers_conf(void);
 
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
+
+/* In cli/knarr/workers/. */
+extern const struct poptOption invite_options[];
+enum exit_code run_worker_invite(struct call *);
 enum exit_code run_worker_list(struct call *);
 
 #endif

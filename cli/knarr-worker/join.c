@@ -1,0 +1,213 @@
+#include "cli/knarr-worker/join.h"
+
+#include "base/memory.h"
+#include "conf/places.h"
+
+#include <czmq.h>
+#include <jansson.h>
+#include <libgen.h>
+#include <pwd.h>
+#include <spawn.h>
+#include <sys/wait.h>
+
+struct joining {
+    const struct invitation *invitation;
+    char *config, *key, *secret, *server_key; /* absolute paths of the new files */
+    char *place;
+    char *text;  /* of the configuration */
+    uid_t owner; /* the user of the package's service; or OWNER_UNCHANGED */
+};
+
+/* ---- before the line is used ------------------------------------------------------------------ */
+
+/* NULL without a home directory. */
+static char *
+choose_path(const char *given, const char *directory, const char *name, const char *ending)
+{
+    char *usual = memory_print("%s/%s%s", directory, name, ending);
+    char *path = places_absolute(given ? given : usual);
+
+    free(usual);
+    return path;
+}
+
+static char *
+parent_of(const char *path)
+{
+    char *copy = memory_print("%s", path), *parent = memory_print("%s", dirname(copy));
+
+    free(copy);
+    return parent;
+}
+
+/* The keys are beside the configuration.  NULL for a path that a configuration cannot hold. */
+static char *
+compose(struct joining *self)
+{
+    const char *name = self->invitation->backup;
+    char *directory = parent_of(self->config), *text = NULL;
+    json_t *json;
+
+    self->key = memory_print("%s/%s.key", directory, name);
+    self->secret = memory_print("%s_secret", self->key);
+    self->server_key = memory_print("%s/%s.server", directory, name);
+    json = json_pack("{s:s+, s:s, s:s, s:{s:s, s:s, s:{s:s}}}", "server", "tcp://",
+        self->invitation->address, "key", self->key, "server_key", self->server_key, "backup",
+        "name", name, "backend", "local", "local", "local_dir", self->place);
+    if (json && !strchr(directory, '$') && !strchr(self->place, '$'))
+        text = json_dumps(json, JSON_INDENT(2));
+    json_decref(json);
+    free(directory);
+    return text;
+}
+
+static enum outcome
+make_directory(const char *path, struct report *report)
+{
+    char *inside = memory_print("%s/", path);
+    enum outcome outcome = DONE;
+
+    if (zsys_dir_create("%s", path) != 0 || access(inside, W_OK | X_OK) != 0)
+        outcome = report_errno_at(report, errno, inside, "cannot use the directory %.200s", path);
+    free(inside);
+    return outcome;
+}
+
+/* An existing directory keeps its owner: a wrong --dir must not give away a system directory. */
+static enum outcome
+make_place(const struct joining *self, struct report *report)
+{
+    const bool is_new = access(self->place, F_OK) != 0;
+    const enum outcome outcome = make_directory(self->place, report);
+    struct stat found;
+
+    if (outcome != DONE)
+        return outcome;
+    if (is_new &&
+        (chmod(self->place, 0750) != 0 || lchown(self->place, self->owner, (gid_t) -1) != 0))
+        return report_errno(report, errno, "cannot set the owner of %.200s", self->place);
+    if (self->owner != OWNER_UNCHANGED && stat(self->place, &found) == 0 &&
+        found.st_uid != self->owner)
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%.200s does not belong to the user knarr; change the owner, or name a new directory",
+            self->place);
+    return DONE;
+}
+
+static enum outcome
+prepare(struct joining *self, struct report *report)
+{
+    const char *const files[] = { self->config, self->key, self->secret, self->server_key };
+    char *directory;
+    enum outcome outcome;
+    struct stat found;
+
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        if (lstat(files[i], &found) == 0)
+            return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+                "%s exists. To join again, stop the worker and remove %s and "
+                "%.*s.{key,key_secret,server}",
+                files[i], self->config, (int) (strlen(self->key) - strlen(".key")), self->key);
+    directory = parent_of(self->config);
+    outcome = make_directory(directory, report);
+    free(directory);
+    return outcome == DONE ? make_place(self, report) : outcome;
+}
+
+/* ---- the join ----------------------------------------------------------------------------------- */
+
+static enum outcome
+enrol_and_save(const struct joining *self, struct report *report)
+{
+    zcert_t *pair = zcert_new();
+    const char *public_key = zcert_public_txt(pair);
+    enum outcome outcome = join_enrol(self->invitation, public_key, report);
+    char server_key[CURVE_TEXT_BYTES], *text = memory_print("%s\n", self->text);
+
+    zmq_z85_encode(server_key, self->invitation->server_key, CURVE_KEY_BYTES);
+    if (outcome == DONE)
+        outcome = invitation_save_key(self->key, public_key, zcert_secret_txt(pair), 0, self->owner,
+            report);
+    if (outcome == DONE)
+        outcome =
+            invitation_save_key(self->server_key, server_key, NULL, 0, OWNER_UNCHANGED, report);
+    if (outcome == DONE)
+        outcome = invitation_save(self->config, text, 0644, OWNER_UNCHANGED, report);
+    if (outcome == DONE)
+        printf("This machine has the backup '%s' of %s.\n"
+               "    files          %s\n"
+               "    configuration  %s\n"
+               "    public key     %s\n",
+            self->invitation->backup, self->invitation->address, self->place, self->config,
+            public_key);
+    fflush(stdout);
+    zcert_destroy(&pair);
+    free(text);
+    return outcome;
+}
+
+static enum outcome
+start_service(const char *backup, struct report *report)
+{
+    char *unit = memory_print("knarr-worker@%s", backup);
+    char *const words[] = { (char[]){ "systemctl" }, (char[]){ "enable" }, (char[]){ "--now" },
+        (char[]){ "--quiet" }, unit, NULL };
+    enum outcome outcome = DONE;
+    int status = 1;
+    pid_t child;
+
+    if (posix_spawnp(&child, words[0], NULL, NULL, words, environ) == 0)
+        waitpid(child, &status, 0);
+    if (status == 0)
+        printf("The service %s runs now, and after each boot.\n", unit);
+    else
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+            "the join is complete, but this command failed: systemctl enable --now %s", unit);
+    free(unit);
+    return outcome;
+}
+
+static enum outcome
+start(const struct joining *self, struct report *report)
+{
+    const bool is_service = self->owner != OWNER_UNCHANGED;
+
+    if (is_service && access("/run/systemd/system", F_OK) == 0)
+        return start_service(self->invitation->backup, report);
+    printf("Start the worker, and let the same command run after each boot:\n"
+           "    %sknarr-worker --config '%s'\n",
+        is_service ? "runuser -u knarr -- " : "", self->config);
+    return DONE;
+}
+
+enum outcome
+join(const struct invitation *invitation, const char *config, const char *directory,
+    struct report *report)
+{
+    const bool is_root = geteuid() == 0;
+    const struct passwd *service = is_root && !config ? getpwnam("knarr") : NULL;
+    struct joining self = { invitation, .owner = service ? service->pw_uid : OWNER_UNCHANGED };
+    enum outcome outcome;
+
+    zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
+    umask(022);             /* the service must pass through new parent directories */
+    self.config = choose_path(config, is_root ? "/etc/knarr" : "~/.config/knarr",
+        invitation->backup, ".conf");
+    self.place = choose_path(directory, is_root ? "/var/lib/knarr" : "~/.local/share/knarr",
+        invitation->backup, "");
+    self.text = self.config && self.place ? compose(&self) : NULL;
+    outcome = self.text ? prepare(&self, report)
+                        : report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+                              "give --config and --dir as paths in UTF-8, without '$' and '~'");
+    if (outcome == DONE)
+        outcome = enrol_and_save(&self, report);
+    if (outcome == DONE)
+        outcome = start(&self, report);
+    free(self.config);
+    free(self.key);
+    free(self.secret);
+    free(self.server_key);
+    free(self.place);
+    free(self.text);
+    return outcome;
+}

@@ -1,0 +1,20 @@
+#ifndef CLI_KNARR_WORKER_JOIN_H
+#define CLI_KNARR_WORKER_JOIN_H
+
+/*
+ * join - makes this machine a worker, with a line of `knarr worker invite` (conf/invitation.h).
+ *
+ * The worker's key pair is created here, and only the public key leaves the machine.  A line works
+ * once, so local problems are reported before the line is used.  No file is replaced.
+ */
+
+#include "conf/invitation.h"
+
+/* `config` is the file to write, `directory` the place of the backup; NULL: the default. */
+enum outcome join(const struct invitation *, const char *config, const char *directory,
+    struct report *);
+
+/* Ask the server to allow `public_key` (Z85).  After DONE, the invitation is used up. */
+enum outcome join_enrol(const struct invitation *, const char *public_key, struct report *);
+
+#endif

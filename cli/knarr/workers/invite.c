@@ -1,0 +1,215 @@
+/*
+ * knarr worker invite: creates an invitation (conf/invitation.h).  Standard output has only the
+ * line, for scripts.  The explanation goes to standard error.
+ */
+#include "cli/knarr/commands/workers.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/text.h"
+#include "conf/invitation.h"
+#include "conf/roster.h"
+
+#include <czmq.h>
+
+enum { VALID_MS = 15 * 60 * 1000, VALID_MAX_MS = 24 * 3600 * 1000 };
+
+static char *given_host, *given_valid;
+
+const struct poptOption invite_options[] = {
+    { "host", 0, POPT_ARG_STRING, &given_host, 0,
+        "the address of this server, as the worker reaches it; else the host name", "HOST[:PORT]" },
+    { "valid", 0, POPT_ARG_STRING, &given_valid, 0,
+        "the time until the line expires; else 15m, at most 24h", "TIME" },
+    POPT_TABLEEND,
+};
+
+static bool
+is_same_directory(const char *path, const char *other_path)
+{
+    struct stat found, other;
+
+    return streq(path, other_path) ||
+        (stat(path, &found) == 0 && stat(other_path, &other) == 0 && found.st_dev == other.st_dev &&
+            found.st_ino == other.st_ino);
+}
+
+/* False: the missing lines of ov.conf are printed. */
+static bool
+is_prepared(const struct conf *conf, const char *name)
+{
+    const bool listens = conf->worker_curve_dir && conf->worker_endpoint &&
+        strncmp(conf->worker_endpoint, "tcp://", 6) == 0;
+    const char *kind = NULL;
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        if (streq(conf->backups[i].name, name))
+            kind = conf->backups[i].kind;
+    if (kind && !streq(kind, "remote")) {
+        call_failed("the backup '%s' is \"%s\"; only a \"remote\" backup has a worker", name, kind);
+        return false;
+    }
+    if (listens && conf->curve_dir && is_same_directory(conf->curve_dir, conf->worker_curve_dir)) {
+        call_failed("worker_curve_dir must differ from curve_dir: else the line would be the key "
+                    "of a client");
+        return false;
+    }
+    if (kind && listens)
+        return true;
+    call_failed("add this to %s, and repeat the command:", conf->file);
+    if (!kind)
+        fprintf(stderr,
+            "  in storage.agfs.backups.items:  { \"name\": \"%s\", \"backend\": \"remote\" }\n",
+            name);
+    if (!listens)
+        fprintf(stderr,
+            "  in storage.agfs.knarr:          \"worker_endpoint\": \"tcp://*:1935\", "
+            "\"worker_curve_dir\": \"%s\"\n",
+            strncmp(conf->file, "/etc/", 5) == 0 ? "/etc/knarr/workers" : "~/.openviking/workers");
+    return false;
+}
+
+/* The endpoint is "tcp://ADDRESS:PORT".  A wildcard address is of no use to a worker. */
+static void
+choose_address(struct invitation *invitation, const char *endpoint)
+{
+    const char *address = endpoint + strlen("tcp://"), *port = strrchr(address, ':');
+    const char *colon = given_host ? strrchr(given_host, ':') : NULL;
+    char own[HOST_NAME_MAX + 1] = "";
+    const char *host = given_host;
+
+    if (!host && (strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0) &&
+        gethostname(own, sizeof own - 1) == 0)
+        host = own;
+    if (!host || (colon && !strchr(colon, ']')))
+        port = "";
+    snprintf(invitation->address, sizeof invitation->address, "%s%s", host ? host : address, port);
+}
+
+/* With sudo, new files belong to the user of the server, which owns the workspace. */
+static uid_t
+owner_of(const struct conf *conf)
+{
+    struct stat workspace;
+
+    return geteuid() == 0 && stat(conf->workspace, &workspace) == 0 ? workspace.st_uid
+                                                                    : OWNER_UNCHANGED;
+}
+
+static enum outcome
+make_server_keys(const struct conf *conf, const char *file, struct report *report)
+{
+    const char *directory = conf->worker_curve_dir;
+    const bool is_new = access(directory, F_OK) != 0;
+    zcert_t *pair = zcert_new();
+    enum outcome outcome;
+
+    if (is_new &&
+        (zsys_dir_create("%s", directory) != 0 || chmod(directory, 0750) != 0 ||
+            lchown(directory, owner_of(conf), (gid_t) -1) != 0))
+        outcome = report_errno(report, errno, "cannot create the directory %.200s", directory);
+    else
+        outcome = invitation_save_key(file, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
+            owner_of(conf), report);
+    zcert_destroy(&pair);
+    return outcome;
+}
+
+static enum outcome
+load_server_key(const struct conf *conf, struct invitation *invitation, struct report *report)
+{
+    char *file = memory_print("%s/server", conf->worker_curve_dir);
+    enum outcome outcome = access(file, F_OK) == 0 ? DONE : make_server_keys(conf, file, report);
+    zcert_t *key = outcome == DONE ? zcert_load(file) : NULL;
+
+    if (key)
+        memcpy(invitation->server_key, zcert_public_key(key), CURVE_KEY_BYTES);
+    else if (outcome == DONE)
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "cannot read the key %.200s", file);
+    zcert_destroy(&key);
+    free(file);
+    return outcome;
+}
+
+/* The server keeps only the public key.  The new invitation replaces the previous invitation. */
+static enum outcome
+record(const struct conf *conf, struct invitation *invitation, uint64_t expires_s,
+    struct report *report)
+{
+    char *file =
+        memory_print("%s/" ROSTER_INVITATION "%s", conf->worker_curve_dir, invitation->backup);
+    zcert_t *pair = zcert_new();
+    enum outcome outcome;
+
+    memcpy(invitation->secret_key, zcert_secret_key(pair), CURVE_KEY_BYTES);
+    unlink(file);
+    outcome =
+        invitation_save_key(file, zcert_public_txt(pair), NULL, expires_s, owner_of(conf), report);
+    zcert_destroy(&pair);
+    free(file);
+    return outcome;
+}
+
+static void
+print_line(const struct invitation *invitation, uint64_t expires_s)
+{
+    char *line = invitation_print(invitation), until[TEXT_SIZE_BYTES];
+
+    puts(line);
+    fflush(stdout);
+    fprintf(stderr,
+        "\nIf ov.conf has changed, restart the server now. Then, on the other machine:\n"
+        "    sudo knarr-worker join LINE\n"
+        "That machine must reach %s; --host sets a different address.\n"
+        "Keep the line secret: the first machine that uses the line gets the backup '%s'.\n"
+        "The line works once, until %s.\n",
+        invitation->address, invitation->backup, text_time(expires_s * 1000000000, until));
+    free(line);
+}
+
+static enum exit_code
+invite(const struct call *call, const struct conf *conf, uint64_t valid_ms)
+{
+    const uint64_t expires_s = (clock_wall_ns() / 1000000 + valid_ms) / 1000;
+    struct invitation invitation = { .backup = "" }, parsed;
+    struct report report;
+    bool is_well_formed;
+    char *line;
+
+    snprintf(invitation.backup, sizeof invitation.backup, "%s", call->arguments[0]);
+    choose_address(&invitation, conf->worker_endpoint);
+    line = invitation_print(&invitation);
+    is_well_formed = invitation_parse(&parsed, line);
+    free(line);
+    if (!is_well_formed)
+        return call_usage(call, "'%s' is no address; for example: --host storage.example.com",
+            invitation.address);
+    if (load_server_key(conf, &invitation, &report) != DONE ||
+        record(conf, &invitation, expires_s, &report) != DONE)
+        return call_failed("%s", report.text);
+    print_line(&invitation, expires_s);
+    return EXIT_DONE;
+}
+
+enum exit_code
+run_worker_invite(struct call *call)
+{
+    enum exit_code code = EXIT_FAILED;
+    struct conf *conf;
+    uint64_t valid_ms;
+
+    if (!invitation_allows_name(call->arguments[0]))
+        return call_usage(call,
+            "'%s' cannot be invited: use letters, digits, '-', '_' and '.', and not 'server'",
+            call->arguments[0]);
+    if (!option_seconds(call, "--valid", given_valid, &valid_ms))
+        return EXIT_USAGE;
+    if (valid_ms > VALID_MAX_MS)
+        return call_usage(call, "--valid: at most 24h");
+    conf = workers_conf();
+    if (conf && is_prepared(conf, call->arguments[0]))
+        code = invite(call, conf, valid_ms ? valid_ms : VALID_MS);
+    conf_free(&conf);
+    return code;
+}

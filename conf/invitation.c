@@ -1,0 +1,141 @@
+#include "conf/invitation.h"
+
+#include "base/disk.h"
+#include "base/hex.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PREFIX "knarr1:"
+#define DIGITS "0123456789"
+#define PLAIN DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+
+bool
+invitation_allows_name(const char *backup)
+{
+    return *backup && !strchr(".-", *backup) && backup[strspn(backup, PLAIN)] == '\0' &&
+        !strstr(backup, "..") && strcmp(backup, "server") != 0;
+}
+
+char *
+invitation_print(const struct invitation *self)
+{
+    char server[2 * CURVE_KEY_BYTES + 1], secret[2 * CURVE_KEY_BYTES + 1];
+
+    hex_write(server, self->server_key, CURVE_KEY_BYTES);
+    hex_write(secret, self->secret_key, CURVE_KEY_BYTES);
+    return memory_print(PREFIX "%s@%s/%s%s", self->backup, self->address, server, secret);
+}
+
+/* Copy the leading `allowed` characters, and skip the `separator` after them. */
+static bool
+parse_part(const char **line, const char *allowed, char separator, char *into, size_t room)
+{
+    const size_t length = strspn(*line, allowed);
+
+    if (length == 0 || length >= room || (*line)[length] != separator)
+        return false;
+    memcpy(into, *line, length);
+    *line += length + 1;
+    return true;
+}
+
+static void
+parse_key(const char *digits, uint8_t key[CURVE_KEY_BYTES])
+{
+    for (size_t i = 0; i < CURVE_KEY_BYTES; i++)
+        key[i] = (uint8_t) strtoul((char[]){ digits[2 * i], digits[2 * i + 1], '\0' }, NULL, 16);
+}
+
+static bool
+has_port(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    const unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
+
+    return port >= 1 && port <= 65535 && colon > address &&
+        colon[1 + strspn(colon + 1, DIGITS)] == '\0';
+}
+
+bool
+invitation_parse(struct invitation *self, const char *line)
+{
+    char keys[4 * CURVE_KEY_BYTES + 1] = "";
+
+    memset(self, 0, sizeof *self);
+    if (strncmp(line, PREFIX, strlen(PREFIX)) != 0)
+        return false;
+    line += strlen(PREFIX);
+    if (!parse_part(&line, PLAIN, '@', self->backup, sizeof self->backup) ||
+        !parse_part(&line, PLAIN ":[]", '/', self->address, sizeof self->address) ||
+        !parse_part(&line, DIGITS "abcdef", '\0', keys, sizeof keys))
+        return false;
+    parse_key(keys, self->server_key);
+    parse_key(keys + 2 * CURVE_KEY_BYTES, self->secret_key);
+    return strlen(keys) == sizeof keys - 1 && invitation_allows_name(self->backup) &&
+        has_port(self->address);
+}
+
+/* ---- files ------------------------------------------------------------------------------------ */
+
+static bool
+sync_parent(const char *path)
+{
+    char *copy = memory_print("%s", path);
+    const int fd = disk->openat(AT_FDCWD, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const bool is_synced = fd >= 0 && disk->sync(fd) == 0;
+
+    if (fd >= 0)
+        disk->close(fd);
+    free(copy);
+    return is_synced;
+}
+
+enum outcome
+invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)
+{
+    const int fd = disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    enum outcome outcome = DONE;
+
+    if (fd < 0)
+        return report_errno_at(report, errno, path, "cannot create %.200s", path);
+    if (fchown(fd, owner, (gid_t) -1) != 0 || disk->chmod(fd, mode) != 0 ||
+        disk_write_all(fd, text, strlen(text), 0) != 0 || disk->sync(fd) != 0 ||
+        !sync_parent(path)) {
+        outcome = report_errno(report, errno, "cannot write %.200s", path);
+        disk->unlinkat(AT_FDCWD, path, 0);
+    }
+    disk->close(fd);
+    return outcome;
+}
+
+/* czmq's own function neither syncs nor refuses to follow a symbolic link. */
+enum outcome
+invitation_save_key(const char *path, const char *public_key, const char *secret_key,
+    uint64_t expires_s, uid_t owner, struct report *report)
+{
+    char *expires = memory_print("    expires = \"%" PRIu64 "\"\n", expires_s);
+    char *text = memory_print("metadata\n%scurve\n    public-key = \"%s\"\n",
+        expires_s ? expires : "", public_key);
+    enum outcome outcome = DONE;
+
+    if (secret_key) {
+        char *secret_path = memory_print("%s_secret", path);
+        char *secret_text = memory_print("%s    secret-key = \"%s\"\n", text, secret_key);
+
+        outcome = invitation_save(secret_path, secret_text, 0600, owner, report);
+        free(secret_path);
+        free(secret_text);
+    }
+    if (outcome == DONE)
+        outcome = invitation_save(path, text, 0644, owner, report);
+    free(expires);
+    free(text);
+    return outcome;
+}

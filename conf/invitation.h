@@ -1,0 +1,49 @@
+#ifndef CONF_INVITATION_H
+#define CONF_INVITATION_H
+
+/*
+ * invitation - the line from `knarr worker invite` to `knarr-worker join`.
+ *
+ *     knarr1:BACKUP@HOST:PORT/KEYS
+ *
+ * KEYS has 128 hexadecimal digits: the public key of the server, and the secret key of the
+ * invitation. The secret key never opens a backup. The key only admits a single request, for a
+ * limited time: allow the public key of a new worker (actors/worker/hub_invitation.c). So a line in
+ * a shell's history or in a chat is worthless after the join.
+ */
+
+#include "base/outcome.h"
+
+#include <stdint.h>
+#include <sys/types.h>
+
+enum { CURVE_KEY_BYTES = 32, CURVE_TEXT_BYTES = 41 /* Z85, with a NUL */ };
+
+struct invitation {
+    char backup[129];
+    char address[262]; /* "HOST:PORT" */
+    uint8_t server_key[CURVE_KEY_BYTES], secret_key[CURVE_KEY_BYTES];
+};
+
+/* True for a name that is safe in a file name, in the name of a service and in a shell. */
+bool invitation_allows_name(const char *backup);
+/* The line, on the heap. */
+char *invitation_print(const struct invitation *);
+/* False for a malformed line. A line comes from outside, and root may run the join. */
+bool invitation_parse(struct invitation *, const char *line);
+
+/* ---- the files of both sides ---------------------------------------------------------------- */
+
+#define OWNER_UNCHANGED ((uid_t) -1)
+
+/* Create a durable file. An existing file is an error, and a failure leaves no file. */
+enum outcome invitation_save(const char *path, const char *text, mode_t, uid_t owner,
+    struct report *);
+/*
+ * The same for a certificate in czmq's format; keys are in Z85. With a `secret_key`, also creates
+ * PATH_secret. `expires_s` is the end of an invitation, since the epoch; 0 for an ordinary key.
+ */
+enum outcome invitation_save_key(const char *path, const char *public_key, const char *secret_key,
+    uint64_t expires_s, uid_t owner, struct report *);
+
+#endif
