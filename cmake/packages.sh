@@ -17,6 +17,7 @@ packages_build="
 packages_test="
     clang-format git binutils dpkg-dev file
     python3 python3-zmq python3-msgpack python3-cryptography
+    python3-fsspec python3-pip python3-setuptools python3-wheel
     mount util-linux mandoc procps
     radosgw ceph-mon ceph-osd ceph-common
     swift-proxy swift-account swift-container swift-object memcached

@@ -13,8 +13,12 @@ import time
 from support import PATIENCE_SECONDS, content_of, has, main, same, tree, until
 
 MIB = 1 << 20
-CLIENT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/examples",
-                      "knarr_client.py")
+CLIENT = """
+import sys
+sys.path.insert(0, %r)
+import knarr
+print(getattr(knarr.Client(sys.argv[1], timeout=%d), sys.argv[2])(*sys.argv[3:]))
+""" % (os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../client/python"), PATIENCE_SECONDS)
 
 
 def peak_kb(process):
@@ -299,7 +303,7 @@ def python_client(place):
     wanted = make_file(place.path("source"), size)
 
     def client(*words):
-        client = subprocess.Popen([sys.executable, CLIENT, place.endpoint(), *words], text=True,
+        client = subprocess.Popen([sys.executable, "-Bc", CLIENT, place.endpoint(), *words], text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         place.clients.append(client)
         peak = peak_of(client)
@@ -308,18 +312,12 @@ def python_client(place):
         same(client.returncode, 0, complaint)
         return said
 
-    has(client("put", place.path("source"), "viking://resources/by-python"), "seq ",
-        "%d bytes" % size)
+    has(client("put", place.path("source"), "viking://resources/by-python"), "seq=", "size=%d" % size)
     client("get", "viking://resources/by-python", place.path("got"))
     same(hash_of(place.path("got")), wanted)
     has(client("ls", "viking://resources"), "by-python")
     place.in_sync()
     same(hash_of(place.path("b1/default/resources/by-python")), wanted)
-
-
-def python_client_is_short(place):
-    """The example that the documentation promises."""
-    same(content_of(CLIENT).count(b"\n") < 80, True)
 
 
 # ---- clients that die -----------------------------------------------------------------------------------
@@ -389,8 +387,7 @@ stories = [
     ("directories can be put and got", directories),
     ("thousands of small files are put and got, also across a restart", batches),
     ("a pipe gets what is read, and stays a pipe", through_a_pipe),
-    ("the Python example puts and gets", python_client),
-    ("the Python example is short", python_client_is_short),
+    ("the Python client puts and gets", python_client),
     ("dates stand for variables in URIs", dates_in_uris),
     ("a client killed in an upload leaves nothing and blocks nobody", client_dies),
     ("a server killed in an upload keeps the old version", server_dies),

@@ -20,8 +20,8 @@ import msgpack
 from reference import Tree
 from support import backup, flaky, main, same, tree, until
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/examples"))
-from knarr_client import Knarr  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../client/python"))
+from knarr.connection import Connection, Error  # noqa: E402
 
 OPERATIONS = int(os.environ.get("KNARR_MODEL_OPERATIONS", 100000))
 SEED = int(os.environ.get("KNARR_STORY_SEED", 1))
@@ -185,16 +185,16 @@ class Clients:
         self.connect()
 
     def connect(self):
-        self.knarr = Knarr(self.place.endpoint())
+        self.knarr = Connection(self.place.endpoint(), timeout=240)
         self.asked = {}
 
     def ask(self, lane):
         tag, fields, body, _ = lane.request
         chunk = self.knarr.chunk
-        id = self.knarr.ask(tag, *fields, body=body[:chunk])
+        id = self.knarr.request(tag, *fields, body=body[:chunk])
         for offset in range(chunk, len(body), chunk):
             piece = body[offset:offset + chunk]
-            self.knarr.say("DATA", id, offset, int(offset + len(piece) == len(body)), body=piece)
+            self.knarr.send("DATA", id, offset, int(offset + len(piece) == len(body)), body=piece)
         self.asked[id] = lane
 
     def hear(self):
@@ -236,18 +236,18 @@ def found_in(clients, lane):
     """The tree as the server tells it, content and all."""
     knarr, entries, body, after, has_more = clients.knarr, {}, b"", "", True
     while has_more:
-        knarr.ask("LIST", lane.uri(""), after, 10000, 0, 1)
+        knarr.request("LIST", lane.uri(""), after, 10000, 0, 1)
         try:
-            _, (_, _, has_more, after), page = knarr.hear("PAGE")
-        except RuntimeError as failure:
-            assert "not_found" in str(failure), failure
+            _, (_, _, has_more, after), page = knarr.receive("PAGE")
+        except Error as failure:
+            assert failure.cause == "not_found", failure
             return {}
         body += page
     for path, (mode, size, is_directory) in lane.told(body).items():
         content = None if is_directory else b""
         while content is not None and len(content) < size:
-            knarr.ask("READ", lane.uri(path), len(content), knarr.chunk, 0, 0, 0, 0)
-            content += knarr.hear("CONTENT")[2]
+            knarr.request("READ", lane.uri(path), len(content), knarr.chunk, 0, 0, 0, 0)
+            content += knarr.receive("CONTENT")[2]
         entries[path] = (mode, content)
     return entries
 

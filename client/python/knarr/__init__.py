@@ -1,0 +1,14 @@
+"""The Python client of knarr.  docs/PYTHON.md is the guide.
+
+    with knarr.Client() as store:
+        store.put("a.jpg", "photos/a.jpg", wait=True)
+        with store.open("photos/a.jpg") as file:
+            file.read(16)
+"""
+
+from .client import Client, Entry
+from .connection import Error
+from .files import Receipt
+
+__all__ = ["Client", "Entry", "Error", "Receipt"]
+__version__ = "0.1.0"

@@ -1,0 +1,196 @@
+"""Client: files by their names."""
+
+import collections
+import contextlib
+import errno
+import io
+import json
+import os
+import shutil
+import subprocess
+
+import zmq.auth
+
+from .connection import UNKNOWN, Connection, NotHeard, unpack
+from .files import READ_BYTES, READS_IN_FLIGHT, Reader, TextWriter, Writer, receipt_of
+
+SCHEME = "viking://"
+HOW = {"w": 0, "a": 1, "x": 2}
+ATTEMPTS = 3
+PAGE_ENTRIES = 1000
+
+Entry = collections.namedtuple("Entry", "uri is_directory mode size mtime_ns")
+
+
+def uri_of(name):
+    name = os.fsdecode(name)
+    if name.startswith("/"):
+        raise ValueError("%r: a name is relative, as in 'photos/a.jpg', or begins with viking://" % name)
+    return name if name.startswith(SCHEME) else SCHEME + "resources" + ("/" + name if name else "")
+
+
+def wish_of(wait=False, acks=None, timeout=None):
+    return UNKNOWN if acks is None else acks, int(bool(wait)), max(1, round(timeout * 1000)) if timeout else 0
+
+
+def entries_of(body):
+    return [Entry(uri, bool(is_directory), *rest[:3]) for _, uri, is_directory, *rest in unpack(body)]
+
+
+def local_endpoint():
+    """The knarr command knows all rules of ov.conf."""
+    if not shutil.which("knarr"):
+        raise ValueError("name the server's endpoint: without the knarr command, the client cannot read ov.conf")
+    done = subprocess.run(["knarr", "health", "--json"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise ConnectionError(errno.ECONNREFUSED, done.stderr.strip())
+    return json.loads(done.stdout)["endpoint"]
+
+
+def load_keys(server_key, key):
+    if not server_key and not key:
+        return None
+    if not server_key or not key:
+        raise ValueError("server_key and key belong together")
+    return zmq.auth.load_certificate(server_key)[0], *zmq.auth.load_certificate(os.fspath(key) + "_secret")
+
+
+class Client:
+    """The files of an account.  Threads may share a client.
+
+    endpoint          "ipc:///..." or "tcp://..."; None: as the knarr command finds the server
+    account, user     "": the server's defaults
+    server_key, key   files from `knarr keygen`, for an encrypted connection
+    timeout           seconds of silence until the server counts as lost
+
+    A name is a URI, or a path below viking://resources.  Methods that change files return a Receipt, and accept:
+    wait=True for all backups, acks=N for N backups, timeout=SECONDS for these waits.  Failures are OSErrors.
+    """
+
+    def __init__(self, endpoint=None, *, account="", user="", server_key=None, key=None, timeout=30):
+        self._arguments = (endpoint or local_endpoint(), account, user, load_keys(server_key, key), timeout)
+        self._idle = []
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def __del__(self):
+        self.close()
+
+    def close(self):
+        while getattr(self, "_idle", None):
+            self._idle.pop().close()
+
+    def _take(self):
+        """A connection without an open request."""
+        with contextlib.suppress(IndexError):
+            while True:
+                connection = self._idle.pop()
+                if connection.is_usable():
+                    return connection
+                connection.close()
+        return Connection(*self._arguments)
+
+    def _give(self, connection):
+        self._idle.append(connection)
+
+    def _run(self, function, repeats=NotHeard):
+        """After a failure, answers may still be on their way.  So the connection is not used again."""
+        for attempt in range(1, ATTEMPTS + 1):
+            try:
+                with contextlib.ExitStack() as on_failure:
+                    connection = self._take()
+                    on_failure.callback(connection.close)
+                    result = function(connection)
+                    on_failure.pop_all()
+                self._give(connection)
+                return result
+            except repeats:
+                if attempt == ATTEMPTS:
+                    raise
+
+    def _read(self, function):
+        """A read changes nothing, so a new connection can always repeat the read."""
+        return self._run(function, ConnectionError)
+
+    def _page(self, *request):
+        return self._read(lambda connection: connection.call("PAGE", *request))
+
+    def _change(self, *request):
+        return receipt_of(self._run(lambda connection: connection.call("ANSWER", *request))[0])
+
+    def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **wish):
+        """Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
+        kind, is_text = mode.replace("b", "", 1).replace("t", "", 1), "b" not in mode
+        if kind == "r" and not wish:
+            file = io.BufferedReader(Reader(self, uri_of(name), min_seq), READ_BYTES)
+            return io.TextIOWrapper(file, encoding, newline=newline) if is_text else file
+        if kind not in HOW:
+            raise ValueError("the mode is r, w, a or x, and only a write can wait")
+        wish = wish_of(**wish)
+        file = Writer(self, uri_of(name), HOW[kind], wish)
+        return TextWriter(file, encoding, newline=newline) if is_text else file
+
+    def put(self, source, name, **wish):
+        """Store a local file: a path, or a binary file object."""
+        with contextlib.nullcontext(source) if hasattr(source, "read") else open(source, "rb") as file:
+            with self.open(name, "wb", **wish) as target:
+                shutil.copyfileobj(file, target, READ_BYTES)
+        return target.receipt
+
+    def get(self, name, target, *, min_seq=0):
+        """Fetch a file to a binary file object, or to a path.  The path changes only when the copy is whole and durable."""
+        with self.open(name, min_seq=min_seq) as source, opened_for_get(target) as file:
+            shutil.copyfileobj(source, file, 2 * READS_IN_FLIGHT * READ_BYTES)
+
+    def stat(self, name):
+        return entries_of(self._page("STAT", uri_of(name))[1])[0]
+
+    def ls(self, name="", *, recursive=False):
+        """A list of Entry, also for names that begin with a dot."""
+        entries, more, after = [], True, ""
+        while more:
+            fields, body = self._page("LIST", uri_of(name), after, PAGE_ENTRIES, int(not recursive), 1)
+            more, after = fields[2:4]
+            entries += entries_of(body)
+        return entries
+
+    def rm(self, name, *, recursive=False, **wish):
+        """A missing file is no error."""
+        if not os.fsdecode(name):
+            raise ValueError("the name is empty")
+        return self._change("DELETE", uri_of(name), int(bool(recursive)), *wish_of(**wish))
+
+    def mkdir(self, name, **wish):
+        """Also creates the parents.  A write needs no mkdir."""
+        return self._change("MAKE", uri_of(name), 0, *wish_of(**wish))
+
+    def mv(self, name, new_name, **wish):
+        return self._change("MOVE", uri_of(name), uri_of(new_name), *wish_of(**wish))
+
+
+@contextlib.contextmanager
+def opened_for_get(target):
+    if hasattr(target, "write"):
+        yield target
+        return
+    if os.path.exists(target) and not os.path.isfile(target):  # a device or a pipe must not be replaced
+        with open(target, "wb") as file:
+            yield file
+        return
+    target = os.path.realpath(os.fsdecode(target))
+    temporary = os.path.join(os.path.dirname(target), ".knarr-get-" + os.urandom(8).hex())
+    try:
+        with open(temporary, "xb") as file:
+            if os.path.exists(target):
+                shutil.copymode(target, temporary)
+            yield file
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(temporary, target)
+    finally:
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(temporary)

@@ -1,0 +1,136 @@
+"""A connection to the server, as docs/PROTOCOL.md describes it.  For a single thread at a time."""
+
+import errno
+import os
+import time
+
+import msgpack
+import zmq
+
+PROTOCOL = 1
+UNKNOWN = 2**64 - 1  # a size; for `acks`: as configured
+PING_SECONDS = 2
+NOT_GREETED = "GREET must come first"
+
+CAUSES = {
+    "not_found": errno.ENOENT, "already_exists": errno.EEXIST, "permission_denied": errno.EACCES,
+    "not_a_directory": errno.ENOTDIR, "is_a_directory": errno.EISDIR, "directory_not_empty": errno.ENOTEMPTY,
+    "invalid_path": errno.EINVAL, "invalid_argument": errno.EINVAL, "no_space": errno.ENOSPC,
+    "too_large": errno.EFBIG, "timeout": errno.ETIMEDOUT, "conflict": errno.ESTALE,
+}
+
+
+class Error(OSError):
+    """A refusal by the server.  Also an instance of Python's class for the cause, such as FileNotFoundError.
+
+    cause   a name from docs/PROTOCOL.md: "not_found"
+    retry   True: the same request may succeed later
+    seq     not 0: the primary has the change, but too few backups have acknowledged the change
+    """
+
+
+class NotHeard(ConnectionError):
+    """The request had no effect.  A new connection can safely repeat the request."""
+
+
+CLASSES = {kind: type(kind.__name__, (Error, kind), {}) for kind in (
+    FileNotFoundError, FileExistsError, PermissionError, NotADirectoryError, IsADirectoryError, TimeoutError)}
+
+
+def refusal(cause, reason, retry=False, seq=0):
+    number = CAUSES.get(cause, errno.EIO)
+    error = CLASSES.get(type(OSError(number, "")), Error)(number, reason)
+    error.cause, error.retry, error.seq = cause, retry, seq
+    return error
+
+
+def unpack(data):
+    """The messages in a header or a body."""
+    unpacker = msgpack.Unpacker(unicode_errors="surrogateescape")
+    unpacker.feed(data)
+    return list(unpacker)
+
+
+class Connection:
+    """`keys`: the server's public key, and the client's public and secret key.  `timeout`: seconds of silence."""
+
+    def __init__(self, endpoint, account="", user="", keys=None, timeout=30):
+        self.endpoint, self.timeout, self.last_id, self.process = endpoint, timeout, 0, os.getpid()
+        self.socket = zmq.Context.instance().socket(zmq.DEALER)
+        self.socket.linger, self.socket.ipv6, self.socket.sndhwm = 0, "[" in endpoint, 0
+        self.poller, self.monitor = zmq.Poller(), None
+        self.poller.register(self.socket, zmq.POLLIN)
+        try:
+            if keys:
+                self.socket.curve_serverkey, self.socket.curve_publickey, self.socket.curve_secretkey = keys
+            self.socket.connect(endpoint)
+            self.send("GREET", PROTOCOL, "knarr for Python", account, user)
+            self.server, self.chunk, self.credit = self.receive("WELCOME")[1][1:4]
+            # Without the monitor, ZeroMQ would hide a restart of the server.
+            self.monitor = self.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED, "inproc://" + os.urandom(16).hex())
+            self.poller.register(self.monitor, zmq.POLLIN)
+        except BaseException:
+            self.close()
+            raise
+
+    def close(self):
+        if self.monitor and not self.socket.closed and self.process == os.getpid():
+            self.socket.disable_monitor()
+            self.monitor.close(0)
+        self.socket.close()
+
+    __del__ = close  # ZeroMQ would wait for ever to deliver an event to a closed monitor
+
+    def is_usable(self):
+        """False after a disconnection, with a message such as LEAVING, and in the child after a fork."""
+        return self.process == os.getpid() and not self.poller.poll(0)
+
+    def send(self, *header, body=b""):
+        frames = [msgpack.packb(header, unicode_errors="surrogateescape"), body]
+        self.socket.send_multipart(frames if len(body) else frames[:1])
+
+    def request(self, tag, *fields, body=b""):
+        """Send a message with a new id, and return the id."""
+        self.last_id += 1
+        self.send(tag, self.last_id, *fields, body=body)
+        return self.last_id
+
+    def wait(self):
+        """Until a message arrives.  A busy server answers PING."""
+        end = time.monotonic() + self.timeout
+        while True:
+            ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout)))
+            if self.socket in ready or self.socket.poll(0):
+                return
+            if ready:
+                raise ConnectionResetError(errno.ECONNRESET, "the connection to %s was lost; a change may or may not "
+                                           "have happened" % self.endpoint)
+            if time.monotonic() >= end:
+                raise TimeoutError(errno.ETIMEDOUT, "no answer from %s. Does the server run, and are the permissions "
+                                   "and keys right?" % self.endpoint)
+            if self.monitor:
+                self.send("PING", 0)
+
+    def receive(self, *tags):
+        """The next message with a wanted tag: the tag, the fields and the body.  A failed ANSWER raises Error."""
+        while True:
+            self.wait()
+            header, *body = self.socket.recv_multipart()
+            tag, *fields = unpack(header)[0]
+            if tag == "LEAVING" and fields[0] < max(self.last_id, 1):
+                raise NotHeard(errno.ECONNRESET, "the server stops")
+            if tag == "ANSWER" and fields[1] != 0:
+                number, outcome, cause, reason, seq = fields[:5]
+                if reason != NOT_GREETED:
+                    raise refusal(cause, reason, outcome == 1, seq)
+                if number:  # the answer to a PING says nothing about the request
+                    raise NotHeard(errno.ECONNRESET, "the server has forgotten the connection")
+                raise ConnectionResetError(errno.ECONNRESET, "the server has forgotten the connection; a change may or "
+                                           "may not have happened")
+            if tag in tags and fields[0] != 0:
+                return tag, fields, body[0] if body else b""
+
+    def call(self, answer, tag, *fields, body=b""):
+        """A request with a single answer: the answer's fields and body."""
+        self.request(tag, *fields, body=body)
+        return self.receive(answer)[1:]

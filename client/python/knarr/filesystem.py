@@ -1,0 +1,101 @@
+"""viking:// for fsspec, and so for pandas, dask and pyarrow.  A path is a URI without the scheme: "resources/a.csv"."""
+
+import datetime
+import os
+
+from fsspec import AbstractFileSystem
+
+from .client import SCHEME, Client
+
+
+def info_of(entry):
+    return {"name": entry.uri[len(SCHEME):].rstrip("/"), "type": "directory" if entry.is_directory else "file",
+            "size": entry.size, "mode": entry.mode, "mtime": entry.mtime_ns / 1e9}
+
+
+class KnarrFileSystem(AbstractFileSystem):
+    """The options are the arguments of knarr.Client, and `wait` and `acks` for all changes."""
+
+    protocol = "viking"
+
+    def __init__(self, endpoint=None, *, account="", user="", server_key=None, key=None, timeout=30, wait=False, acks=None,
+                 **options):
+        super().__init__(**options)
+        self.client = Client(endpoint, account=account, user=user, server_key=server_key, key=key, timeout=timeout)
+        self.wish = {"wait": wait, "acks": acks}
+
+    def _uri(self, path):
+        return SCHEME + self._strip_protocol(path).lstrip("/")
+
+    def info(self, path, **_):
+        return info_of(self.client.stat(self._uri(path)))
+
+    def ls(self, path, detail=True, **_):
+        found = [self.info(path)]
+        if found[0]["type"] == "directory":
+            found = [info_of(entry) for entry in self.client.ls(self._uri(path))]
+        return found if detail else [info["name"] for info in found]
+
+    def exists(self, path, **_):
+        """fsspec's own method takes every failure for a missing file, and the caller may then overwrite the file."""
+        try:
+            return bool(self.info(path))
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+
+    def modified(self, path):
+        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
+
+    def _open(self, path, mode="rb", autocommit=True, **_):
+        if "r" in mode:
+            file = self.client.open(self._uri(path), mode)
+            file.size = file.raw.size
+            return file
+        if not autocommit:
+            raise NotImplementedError("knarr has no transactions over several files")
+        return self.client.open(self._uri(path), mode, **self.wish)
+
+    def get_file(self, rpath, lpath, **_):
+        if not hasattr(lpath, "write"):
+            is_directory = self.info(rpath)["type"] == "directory"
+            os.makedirs(lpath if is_directory else os.path.dirname(lpath) or ".", exist_ok=True)
+            if is_directory:
+                return
+        self.client.get(self._uri(rpath), lpath)
+
+    def cp_file(self, path1, path2, **_):
+        if self.info(path1)["type"] == "directory":
+            self.makedirs(path2, exist_ok=True)
+            return
+        with self.client.open(self._uri(path1)) as source:
+            self.client.put(source, self._uri(path2), **self.wish)
+
+    def mkdir(self, path, create_parents=True, **_):
+        self.client.mkdir(self._uri(path), **self.wish)
+
+    def makedirs(self, path, exist_ok=False):
+        try:
+            if not (exist_ok and self.isdir(path)):
+                self.mkdir(path)
+        except FileExistsError:
+            if not (exist_ok and self.isdir(path)):
+                raise
+
+    def rm_file(self, path):
+        self.client.rm(self._uri(path), **self.wish)
+
+    def rm(self, path, recursive=False, maxdepth=None):
+        if maxdepth is not None:
+            raise NotImplementedError("knarr removes a directory as a whole")
+        for name in self.expand_path(path):
+            self.client.rm(self._uri(name), recursive=recursive, **self.wish)
+
+    def rmdir(self, path):
+        raise NotImplementedError("knarr removes a directory only with rm(path, recursive=True)")
+
+    def mv(self, path1, path2, **_):
+        """A rename on the server; into `path2`, if that is a directory."""
+        names, target = self.expand_path(path1), self._uri(path2)
+        is_into = len(names) > 1 or str(path2).endswith("/") or self.isdir(path2)
+        for name in names:
+            self.client.mv(self._uri(name), target + "/" + os.path.basename(name) if is_into else target, **self.wish)
