@@ -73,14 +73,34 @@ install(FILES ${pages_8} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(FILES README.md LICENSE docs/OPERATIONS.md docs/HTTP.md docs/PROTOCOL.md docs/examples/minimal.conf
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/monitoring DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES docs/PYTHON.md packaging/copyright packaging/changelog DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docs/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docker/kubernetes DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+
+# The Python client, with the metadata that pip would write: fsspec finds viking:// there.
+set(python_directory lib/python3/dist-packages)
+set(python_metadata ${CMAKE_BINARY_DIR}/install/knarr-${PROJECT_VERSION}.dist-info)
+file(WRITE ${python_metadata}/METADATA "Metadata-Version: 2.1\nName: knarr\nVersion: ${PROJECT_VERSION}\n")
+file(WRITE ${python_metadata}/entry_points.txt "[fsspec.specs]\nviking = knarr.filesystem:KnarrFileSystem\n")
+install(DIRECTORY client/python/knarr ${python_metadata} DESTINATION ${python_directory}
+        PATTERN __pycache__ EXCLUDE)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_PACKAGE_NAME knarr)
 set(CPACK_PACKAGE_VENDOR "The knarr developers")
-set(CPACK_PACKAGE_CONTACT "The knarr developers <knarr@localhost>")
+set(CPACK_PACKAGE_CONTACT "The knarr developers <maintainers@knarr.example.org>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "${PROJECT_DESCRIPTION}")
+set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "\
+knarr is a storage server that copies every file to other disks, to S3 and
+to other regions. This package has the server, the worker for other machines,
+the command line, the HTTP gateway, and client libraries for C and Python.")
 set(CPACK_STRIP_FILES ON)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_SOURCE_DIR}/packaging/finish.cmake)
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "python3, python3-zmq, python3-msgpack")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS python3-fsspec)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)

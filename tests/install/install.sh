@@ -53,9 +53,13 @@ dpkg-deb --field "$package" Depends | grep -q libczmq4
 dpkg-deb --ctrl-tarfile "$package" | tar -t | grep -q postinst
 dpkg-deb --extract "$package" "$place/root"
 for file in bin/knarr bin/knarrd bin/knarr-worker bin/knarr-gateway lib/systemd/system/knarr-worker@.service bin/openviking bin/openviking-server lib/systemd/system/knarr.service \
-    lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8; do
+    lib/sysusers.d/knarr.conf lib/pkgconfig/knarr.pc share/man/man8/knarrd.8.gz \
+    share/doc/knarr/examples/python_client.py share/doc/knarr/examples/kubernetes/server.yaml; do
     [ -s "$place/root/usr/$file" ]
 done
 [ -s "$place/root/usr/share/zsh/vendor-completions/_knarr" ]
 grep -q '^ExecStart=/usr/bin/knarrd ' "$place/root/usr/lib/systemd/system/knarr.service"
 LD_LIBRARY_PATH="$place/root/usr/lib" "$place/root/usr/bin/openviking" --version
+PYTHONPATH="$place/root/usr/lib/python3/dist-packages" /usr/bin/python3 -c '
+import fsspec
+assert fsspec.get_filesystem_class("viking").__module__ == "knarr.filesystem"'

@@ -188,6 +188,12 @@ def package_of(build, directory):
     return next(os.path.join(directory, name) for name in os.listdir(directory) if name.endswith(".deb"))
 
 
+def passes_lintian(package):
+    done = subprocess.run(["lintian", "--fail-on", "error", package], capture_output=True, text=True)
+    same(done.returncode, 0, done.stdout + done.stderr)
+    print("ok lintian finds no error", flush=True)
+
+
 def tell(machine):
     until(lambda: machine.init() and machine.run("systemctl", "is-system-running").stdout == "running\n", "the boot")
     for user in (MEMBER, STRANGER):
@@ -209,7 +215,9 @@ def main():
     os.makedirs(kept, exist_ok=True)
     try:
         with tempfile.TemporaryDirectory(prefix="knarr-package-") as directory:
-            with Machine(kept, package_of(build, directory)) as machine:
+            package = package_of(build, directory)
+            passes_lintian(package)
+            with Machine(kept, package) as machine:
                 tell(machine)
     except Unable as why:
         print("skipped:", why)
