@@ -1,6 +1,7 @@
 # knarr in a container: its programs and the libraries they load, and nothing else, not even a shell.
 #
 #     docker build -f docker/Dockerfile -t knarr .
+#     docker run -d -v knarr:/var/lib/knarr --name knarr knarr
 #
 # knarrd reads /etc/openviking/ov.conf and keeps its files in /var/lib/knarr, as user 1934.  The rest may be read-only.
 # A worker is the same image with another command: knarr-worker --config FILE, and without the health check.
@@ -21,7 +22,8 @@ FROM scratch AS program
 COPY --from=build /image /
 USER 1934:1934
 WORKDIR /var/lib/knarr
-ENV HOME=/var/lib/knarr PATH=/usr/bin
+# An empty key is an error.  Without the variable, the key in http.conf would be the variable's name.
+ENV HOME=/var/lib/knarr PATH=/usr/bin KNARR_ROOT_KEY=
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["knarr", "health"]
 CMD ["knarrd"]
 

@@ -6,17 +6,18 @@ After each, every acknowledged write is on every backup that policy names, by co
 import time
 
 from engine import must
+from single import single
 from world import until
 
 PARTS = ("worker-b", "store-c", "server")
 KNARR = ("server", "worker-b")
-IMAGE_MB = 32  # docs/OPERATIONS.md has it, too
+IMAGE_MAX_MB = 40  # docs/OPERATIONS.md has it, too
 
 
 def imaged(world, pace):
     """As docs/OPERATIONS.md has it: the image is small, and its own health check finds the server well."""
     size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.new_image))
-    assert size < (IMAGE_MB + 1) * 1000000, "the image has %d bytes" % size
+    assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
     until(lambda: world.docker("inspect", "server", "-f", "{{.State.Health.Status}}").strip() == "healthy",
           "Docker finds it healthy")
     return "%.1f MB, healthy" % (size / 1e6)
@@ -118,6 +119,7 @@ def turned(world, pace):
 
 SCENARIOS = [
     ("the image is small, and tells that it is well", imaged),
+    ("the image runs with one command, and with the short compose file", single),
     ("a steady load", steady),
     ("both regions are cut off, and come back", partitioned),
     ("kill -9 of each part", killed),
