@@ -234,6 +234,11 @@ struct backend_args {
      * torn. A log has such a file, and the change is repeated before the file counts as present.
      */
     bool keeps_flushed;
+    /*
+     * local, s3: files that a change takes from their paths stay readable for this number of days,
+     * under the paths of base/names/past.h. 0: no versions are kept.
+     */
+    uint64_t keep_days;
 
     struct bucket *bucket; /* s3 */
     struct sealed_args sealed;

@@ -148,6 +148,8 @@ backend_new(const struct backend_args *args)
     self->place = memory_copy(args->place, strlen(args->place));
     self->is_careless = args->is_careless;
     self->keeps_flushed = args->keeps_flushed && !args->is_careless;
+    self->keep_days = args->keep_days;
+    self->keeps_versions = args->keep_days > 0 && !args->is_reader && !args->is_trial;
     self->top = memory_new(sizeof *self->top + 1);
     self->top->references = 1;
     self->top->fd = -1;

@@ -4,6 +4,7 @@
  */
 #include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
 
 #include <errno.h>
@@ -234,6 +235,8 @@ local_begin(struct backend *self, struct change *change)
     outcome = check_names(self, change, &is_absent, &report);
     if (outcome == DONE)
         self->is_dirty = true; /* even if the change fails */
+    if (outcome == DONE && !is_absent)
+        outcome = versions_keep(self, change, false, &report);
     if (outcome == DONE && change->kind == PUT) {
         put_begin(self, change);
         return;

@@ -17,6 +17,7 @@
  *     local_keeps.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
  *     local_rights.c     directories without write permission for the owner
+ *     local_versions.h   kept versions
  *
  * Functions that take a directory's fd and a name never follow a link.
  */
@@ -30,6 +31,7 @@ enum {
     TRIES_MAX = 16,           /* when another process changes the place concurrently */
     PARENT_MODE = 0755,       /* of directories created on demand */
     MODE_MASK = 0777,         /* set-id bits are never kept */
+    DAY_PATH_BYTES = 64,      /* of a day with kept versions */
     PREALLOCATE_MIN = 8 << 20 /* bytes */
 };
 
@@ -92,6 +94,12 @@ struct backend {
     bool has_lent;               /* some parent has is_lent set */
 
     struct snapshot *snapshot;
+
+    uint64_t keep_days;
+    bool keeps_versions; /* this handle writes records and removes expired days */
+    char day_path[DAY_PATH_BYTES];
+    uint64_t day_date, tend_ms; /* the date of day_path; when to look at the days again */
+    uint64_t record_ns;         /* wall clock: of the last record */
 };
 
 /* Fail with a report that names the action, the path and the root. */

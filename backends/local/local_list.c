@@ -18,9 +18,11 @@
  */
 #include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/past.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -284,6 +286,8 @@ list_path(struct backend *self, struct listing *listing, struct report *report)
 
     if (path_check(self->name, listing->path, report) != DONE)
         return REFUSED;
+    if (past_time(view_of(listing->path)) > 0)
+        return past_list(self, listing, report);
     if (names_differ(self, listing->path, NULL))
         return local_failed(self, ENOENT, "list", listing->path, report);
     if (strlen(listing->after) > NAME_BYTES_MAX)

@@ -8,6 +8,7 @@
  */
 #include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -76,6 +77,11 @@ complete(struct backend *self, struct change *change)
         temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
             name_of(change->path)) != 0) {
         outcome = local_failed(self, errno, "finish", change->path, &report);
+        abandon(self, change, outcome, &report);
+        return;
+    }
+    outcome = versions_keep(self, change, true, &report);
+    if (outcome != DONE) {
         abandon(self, change, outcome, &report);
         return;
     }

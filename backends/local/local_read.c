@@ -4,7 +4,9 @@
  */
 #include "backends/local/local_internal.h"
 
+#include "backends/local/local_versions.h"
 #include "backends/request.h"
+#include "base/names/past.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -60,18 +62,31 @@ no_file(struct backend *self, const char *path, struct report *report)
 }
 
 static enum outcome
+open_path(struct backend *self, const char *act, const char *path, int flags, int *fd,
+    struct report *report)
+{
+    if (path_check(self->name, path, report) != DONE)
+        return REFUSED;
+    if (past_time(view_of(path)) > 0)
+        return past_open(self, path, flags, fd, report);
+    if (names_differ(self, path, NULL))
+        return local_failed(self, ENOENT, act, path, report);
+    *fd = disk->openat(self->root, below_root(path), flags, 0);
+    if (*fd < 0 && errno == ENXIO) /* a socket */
+        return no_file(self, path, report);
+    return *fd < 0 ? open_failed(self, act, path, report) : DONE;
+}
+
+static enum outcome
 look_up(struct backend *self, struct lookup *lookup, struct report *report)
 {
     struct stat found;
-    int fd, result;
+    int fd = -1, result;
+    const enum outcome outcome =
+        open_path(self, "look at", lookup->path, O_PATH | O_NOFOLLOW | O_CLOEXEC, &fd, report);
 
-    if (path_check(self->name, lookup->path, report) != DONE)
-        return REFUSED;
-    if (names_differ(self, lookup->path, NULL))
-        return local_failed(self, ENOENT, "look at", lookup->path, report);
-    fd = disk->openat(self->root, below_root(lookup->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
-    if (fd < 0)
-        return open_failed(self, "look at", lookup->path, report);
+    if (outcome != DONE)
+        return outcome;
     result = disk->stat(fd, &found);
     if (result != 0)
         local_failed(self, errno, "look at", lookup->path, report);
@@ -124,19 +139,12 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
 static enum outcome
 read_path(struct backend *self, struct reading *reading, struct report *report)
 {
-    enum outcome outcome;
-    int fd;
+    int fd = -1;
+    enum outcome outcome = open_path(self, "read", reading->path,
+        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, &fd, report);
 
-    if (path_check(self->name, reading->path, report) != DONE)
-        return REFUSED;
-    if (names_differ(self, reading->path, NULL))
-        return local_failed(self, ENOENT, "read", reading->path, report);
-    fd = disk->openat(self->root, below_root(reading->path),
-        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
-    if (fd < 0 && errno == ENXIO) /* a socket */
-        return no_file(self, reading->path, report);
-    if (fd < 0)
-        return open_failed(self, "read", reading->path, report);
+    if (outcome != DONE)
+        return outcome;
     outcome = read_open(self, fd, reading, report);
     disk->close(fd);
     return outcome;
@@ -148,6 +156,7 @@ local_read(struct backend *self, struct reading *reading)
     struct report report = { .cause = CAUSE_NONE };
     enum outcome outcome;
 
+    days_tend(self); /* an idle store only reads its marker, once a minute */
     reading->got = 0;
     outcome = read_path(self, reading, &report);
     reading->ended(reading, outcome, &report);

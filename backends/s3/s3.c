@@ -24,12 +24,14 @@ host_of(const struct bucket *bucket)
                                  : memory_print("%s.%s", bucket->name, host);
 }
 
+static void s3_close(struct backend **);
+
+/* Without kept versions, only the first request shows whether the service is reachable. */
 static enum outcome
 s3_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {
     struct backend *self = memory_new(sizeof *self);
 
-    (void) report; /* the first request shows whether the service is reachable */
     assert(args->bucket);
     self->name = memory_copy(args->name, strlen(args->name));
     self->bucket = bucket_hold(args->bucket);
@@ -45,6 +47,11 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->is_sealed = is_sealing(&args->sealed);
     self->is_primary = args->is_primary;
     self->claims = claims_new();
+    self->keep_days = args->keep_days;
+    if (self->keep_days > 0 && !args->is_reader && versioning_demand(self, report) != DONE) {
+        s3_close(&self);
+        return RETRY;
+    }
     *backend = self;
     return DONE;
 }

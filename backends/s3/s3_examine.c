@@ -203,6 +203,124 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
     return outcome;
 }
 
+/* ---- kept versions -------------------------------------------------------------------------- */
+
+struct settings {
+    const char *prefix; /* of the place */
+    bool is_versioned;
+    struct s3_keeping keeping;
+    /* of the lifecycle rule that is being read */
+    uint64_t rule_days;
+    bool is_rule_off;
+};
+
+#define RULE "LifecycleConfiguration/Rule"
+#define RETENTION "ObjectLockConfiguration/Rule/DefaultRetention/"
+
+/* Can a rule for this prefix meet a file of the place? */
+static bool
+overlaps(const char *rule, const char *place)
+{
+    const size_t length = strlen(place);
+
+    if (strlen(rule) <= length)
+        return strncmp(rule, place, strlen(rule)) == 0;
+    return length == 0 || (strncmp(rule, place, length) == 0 && rule[length] == '/');
+}
+
+static void
+end_rule(struct settings *settings)
+{
+    uint64_t *days = &settings->keeping.expiry_days;
+
+    if (!settings->is_rule_off && settings->rule_days > 0 &&
+        (*days == 0 || settings->rule_days < *days))
+        *days = settings->rule_days;
+    settings->rule_days = 0;
+    settings->is_rule_off = false;
+}
+
+static void
+on_setting(void *context, const char *path, char *text)
+{
+    struct settings *settings = context;
+    const char *last = strrchr(path, '/');
+
+    if (strcmp(path, "VersioningConfiguration/Status") == 0)
+        settings->is_versioned = strcmp(text, "Enabled") == 0;
+    else if (strcmp(path, RETENTION "Days") == 0)
+        settings->keeping.lock_days = strtoull(text, NULL, 10);
+    else if (strcmp(path, RETENTION "Years") == 0)
+        settings->keeping.lock_days = 365 * strtoull(text, NULL, 10);
+    else if (strcmp(path, RULE "/NoncurrentVersionExpiration/NoncurrentDays") == 0)
+        settings->rule_days = strtoull(text, NULL, 10);
+    else if (strcmp(path, RULE "/Status") == 0)
+        settings->is_rule_off |= strcmp(text, "Enabled") != 0;
+    else if (last && strcmp(last, "/Prefix") == 0)
+        settings->is_rule_off |= !overlaps(text, settings->prefix);
+    else if (strcmp(path, RULE) == 0)
+        end_rule(settings);
+}
+
+static enum outcome
+read_settings(struct backend *self, char *take_query, struct settings *settings,
+    struct report *report)
+{
+    struct question question = { .ask.query = take_query };
+    const enum outcome outcome = hear(self, &question, HTTP_GET, report);
+
+    settings->prefix = self->bucket->prefix;
+    if (outcome == DONE)
+        xml_read(ask_answer(&question.ask), on_setting, settings);
+    ask_end(&question.ask);
+    return outcome;
+}
+
+enum outcome
+versioning_demand(struct backend *self, struct report *report)
+{
+    struct settings settings = { .is_versioned = false };
+
+    if (read_settings(self, query_of("versioning", "", (char *) NULL), &settings, report) != DONE &&
+        report->cause != CAUSE_UNSUPPORTED)
+        return RETRY;
+    if (settings.is_versioned)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_CONFIG,
+        "%s: \"keep_days\" needs the bucket's own versions: enable versioning for the bucket "
+        "%.100s",
+        self->name, self->bucket->name);
+}
+
+enum outcome
+s3_examine_keeping(const struct backend_args *args, struct s3_keeping *keeping,
+    struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_find("s3");
+    struct settings settings = { .is_versioned = false };
+    struct backend *self = NULL;
+    struct report why;
+    enum outcome outcome = kind->open(&self, args, report);
+
+    if (outcome == DONE)
+        outcome = versioning_demand(self, report);
+    if (outcome == DONE)
+        outcome = read_settings(self,
+            query_of("max-keys", "1", "prefix", self->bucket->prefix, "versions", "",
+                (char *) NULL),
+            &settings, report);
+    if (outcome == DONE) {
+        read_settings(self, query_of("object-lock", "", (char *) NULL), &settings, &why);
+        settings.keeping.is_expiry_known =
+            read_settings(self, query_of("lifecycle", "", (char *) NULL), &settings, &why) ==
+                DONE ||
+            why.cause == CAUSE_NOT_FOUND;
+    }
+    *keeping = settings.keeping;
+    kind->close(&self);
+    return outcome;
+}
+
 /* ---- unfinished uploads --------------------------------------------------------------------- */
 
 struct count {

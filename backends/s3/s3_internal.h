@@ -34,6 +34,7 @@
  *     s3_etag.c     computes the ETag of local bytes
  *     s3_read.c     lookup and read
  *     s3_list.c     list
+ *     s3_past.c     finds the objects of an earlier time
  *
  * Names in the code:
  *
@@ -104,6 +105,7 @@ struct backend {
     struct claims *claims; /* locks on the paths of changes */
     struct task *tasks;
     bool is_primary;
+    uint64_t keep_days;
     struct failed *failed; /* s3_failed.c */
     struct tag *tags;      /* s3_tag.c */
     struct recent *recents;
@@ -196,6 +198,7 @@ struct ask {
 /* The first header with a name wins: the service would refuse a signature over duplicates. */
 void ask_header(struct ask *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+void ask_header_md5(struct ask *); /* of the body */
 void ask_begin(struct backend *, struct ask *);
 void ask_end(struct ask *);
 struct view ask_answer(const struct ask *); /* the response body, unless `into` is set */
@@ -467,6 +470,9 @@ void object_cancel(struct task *);
 void object_free(struct task *);
 void change_begin(struct task *);
 void tree_move(struct task *); /* s3_move.c */
+
+/* s3_examine.c: RETRY unless the bucket keeps versions. Waits for the response. */
+enum outcome versioning_demand(struct backend *, struct report *);
 
 /* ---- s3_read.c, s3_list.c ---- */
 

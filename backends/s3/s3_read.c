@@ -11,7 +11,9 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
+#include "backends/s3/s3_past.h"
 #include "base/crypto/seal.h"
+#include "base/names/past.h"
 
 #include <inttypes.h>
 #include <utlist.h>
@@ -34,20 +36,24 @@ struct look {
     char *wide;       /* buffer for an extended range; NULL: the caller's buffer */
     bool is_early;    /* waits for the previous piece */
     bool is_unproven; /* waits for the block hashes */
+    struct past past; /* for a path of the past: the search for the version */
 };
 
 static struct look *
 look_new(struct backend *self, const char *path, struct report *report)
 {
+    const uint64_t at_ns = past_time(view_of(path));
     struct look *look;
-    char *key =
-        path_check(self->name, path, report) == DONE ? key_of(self, path, false, report) : NULL;
+    char *key = NULL;
 
+    if (path_check(self->name, path, report) == DONE && past_check(self, at_ns, report) == DONE)
+        key = key_of(self, past_plain(view_of(path)).at, false, report);
     if (!key)
         return NULL;
     look = memory_new(sizeof *look);
     look->place = self;
-    look->path = path;
+    look->path = past_plain(view_of(path)).at;
+    look->past.at_ns = at_ns;
     look->key = key;
     DL_APPEND(self->looks, look);
     return look;
@@ -58,6 +64,7 @@ look_free(struct look *look)
 {
     DL_DELETE(look->place->looks, look);
     ask_end(&look->ask);
+    past_end(&look->past);
     free(look->wide);
     free(look->key);
     free(look);
@@ -126,7 +133,7 @@ tell_missing(struct look *look)
 {
     struct report report;
 
-    if (key_to_theirs(look->place, look->key))
+    if (look->past.at_ns == 0 && key_to_theirs(look->place, look->key))
         ask_first(look);
     else
         tell(look,
@@ -172,7 +179,8 @@ look_below(struct look *look)
 {
     char *prefix;
 
-    if (!key_fits_xml(look->key)) { /* the response would not be valid XML */
+    /* The past has no lookup of directories. An unfit key would make the response invalid XML. */
+    if (look->past.at_ns > 0 || !key_fits_xml(look->key)) {
         tell_missing(look);
         return;
     }
@@ -201,12 +209,45 @@ on_head(struct ask *ask, enum outcome outcome, const struct report *report)
         tell(look, outcome, report);
 }
 
+static char *
+version_query(const struct look *look)
+{
+    return look->past.count > 0 ? query_of("versionId", look->past.found->id, (char *) NULL) : NULL;
+}
+
+static void
+on_version(struct past *past, enum outcome outcome, const struct report *report)
+{
+    if (outcome != DONE)
+        tell(past->owner, outcome, report);
+    else if (past->count == 0)
+        tell_missing(past->owner);
+    else
+        ask_first(past->owner);
+}
+
+static void
+look_begin(struct look *look)
+{
+    if (!look->path[1]) {
+        tell_directory(look, 0, 0);
+    } else if (look->past.at_ns == 0) {
+        ask_first(look);
+    } else {
+        look->past.is_one_key = true;
+        look->past.owner = look;
+        look->past.ended = on_version;
+        past_begin(look->place, &look->past, look->key);
+    }
+}
+
 static void
 ask_head(struct look *look)
 {
     ask_end(&look->ask);
     look->ask.method = HTTP_HEAD;
     look->ask.key = memory_copy(look->key, strlen(look->key));
+    look->ask.query = version_query(look);
     look->ask.heard = on_head;
     ask_begin(look->place, &look->ask);
 }
@@ -222,10 +263,7 @@ s3_lookup(struct backend *self, struct lookup *lookup)
         return;
     }
     look->lookup = lookup;
-    if (lookup->path[1])
-        ask_first(look);
-    else
-        tell_directory(look, 0, 0);
+    look_begin(look);
 }
 
 /* ---- read ----------------------------------------------------------------------------------- */
@@ -466,6 +504,7 @@ ask_first(struct look *look)
     look->ask.method = HTTP_GET;
     look->ask.key = memory_copy(look->key, strlen(look->key));
     look->ask.into = look->wide ? look->wide : reading->into;
+    look->ask.query = version_query(look);
     look->ask.room = look->room;
     look->ask.takes_start = look->from == 0;
     if (needs_range(look))
@@ -488,8 +527,5 @@ s3_read(struct backend *self, struct reading *reading)
         return;
     }
     look->reading = reading;
-    if (reading->path[1])
-        ask_first(look);
-    else
-        tell_directory(look, 0, 0);
+    look_begin(look);
 }

@@ -2,6 +2,7 @@
 
 #include "backends/waited.h"
 #include "base/memory.h"
+#include "base/names/past.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -20,7 +21,7 @@ sealed_owner(const struct backend *self, const char *path, const char *owner)
 {
     if (self->how.owner)
         return self->how.owner;
-    return owner ? owner : path;
+    return past_time(view_of(path)) > 0 ? past_plain(view_of(path)).at : owner ? owner : path;
 }
 
 /* ---- sizes ---------------------------------------------------------------------------- */

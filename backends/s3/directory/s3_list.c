@@ -9,7 +9,9 @@
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
 #include "backends/s3/request/xml.h"
+#include "backends/s3/s3_past.h"
 #include "base/clock.h"
+#include "base/names/past.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -177,6 +179,7 @@ struct shelf {
     bool is_there;
     unsigned empty_pages;
     uint64_t taken_ms, changes;
+    struct past past; /* for a path of the past */
 };
 
 static void
@@ -184,6 +187,7 @@ shelf_free(struct shelf *shelf)
 {
     DL_DELETE(shelf->place->shelves, shelf);
     ask_end(&shelf->ask);
+    past_end(&shelf->past);
     for (size_t i = 0; i < shelf->count; i++)
         free(shelf->items[i].name);
     free(shelf->items);
@@ -384,6 +388,22 @@ ask_page(struct shelf *shelf, const char *token)
     ask_begin(shelf->place, &shelf->ask);
 }
 
+static void
+on_versions(struct past *past, enum outcome outcome, const struct report *report)
+{
+    struct shelf *shelf = past->owner;
+
+    if (outcome != DONE) {
+        tell(shelf, outcome, report);
+        return;
+    }
+    for (size_t i = 0; i < past->count; i++)
+        add_item(shelf, &past->found[i].listed);
+    past_end(past);
+    sort(shelf);
+    tell_page(shelf);
+}
+
 /* A shelf that has the next page, or NULL. */
 static struct shelf *
 shelf_find(const struct backend *self, const struct listing *listing)
@@ -400,6 +420,7 @@ shelf_find(const struct backend *self, const struct listing *listing)
 void
 s3_list(struct backend *self, struct listing *listing)
 {
+    const uint64_t at_ns = past_time(view_of(listing->path));
     struct report report;
     struct shelf *shelf = shelf_find(self, listing);
     char *key;
@@ -410,8 +431,9 @@ s3_list(struct backend *self, struct listing *listing)
         tell_page(shelf);
         return;
     }
-    key = path_check(self->name, listing->path, &report) == DONE
-        ? key_of(self, listing->path, true, &report)
+    key = path_check(self->name, listing->path, &report) == DONE &&
+            past_check(self, at_ns, &report) == DONE
+        ? key_of(self, past_plain(view_of(listing->path)).at, true, &report)
         : NULL;
     if (!key) {
         listing->ended(listing, REFUSED, &report);
@@ -426,5 +448,9 @@ s3_list(struct backend *self, struct listing *listing)
     shelf->changes = self->changes;
     DL_APPEND(self->shelves, shelf);
     shelves_tidy(self);
-    ask_page(shelf, NULL);
+    shelf->past = (struct past){ .at_ns = at_ns, .owner = shelf, .ended = on_versions };
+    if (at_ns > 0)
+        past_begin(self, &shelf->past, key);
+    else
+        ask_page(shelf, NULL);
 }

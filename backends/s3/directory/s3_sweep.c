@@ -196,16 +196,6 @@ add_escaped(struct bytes *out, const char *text)
         }
 }
 
-/* Services require an MD5 of this body, even with other checksums. */
-static void
-add_md5(struct ask *ask)
-{
-    char text[S3_MD5_BASE64_BYTES];
-
-    s3_md5_base64(ask->body, text);
-    ask_header(ask, "content-md5", "%s", text);
-}
-
 static void
 add_to_batch(struct bytes *body, const char *key)
 {
@@ -226,7 +216,7 @@ delete_batch(struct sweep *sweep)
     one->ask.proof = "DeleteResult";
     one->ask.query = query_of("delete", "", (char *) NULL);
     one->ask.body = (struct view){ page->body.at, page->body.length };
-    add_md5(&one->ask);
+    ask_header_md5(&one->ask); /* services require the MD5, even with other checksums */
     one->ask.heard = on_batch_deleted;
 }
 

@@ -59,6 +59,15 @@ ask_header(struct ask *ask, const char *name, const char *format, ...)
     ask->headers[at] = (struct s3_header){ name, value };
 }
 
+void
+ask_header_md5(struct ask *ask)
+{
+    char text[S3_MD5_BASE64_BYTES];
+
+    s3_md5_base64(ask->body, text);
+    ask_header(ask, "content-md5", "%s", text);
+}
+
 static void
 drop_header(struct ask *ask, const char *name)
 {
@@ -362,6 +371,8 @@ wake_resting(struct backend *self)
 void
 ask_begin(struct backend *self, struct ask *ask)
 {
+    if (self->keep_days > 0 && ask->method == HTTP_PUT)
+        ask_header_md5(ask); /* Amazon demands the header in a bucket with Object Lock */
     ask->place = self;
     ask->tries = ask->lost_tries = 0;
     ask->state = ask->due_ms > 0 ? ASK_RESTING : ASK_WAITING;

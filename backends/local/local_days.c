@@ -1,0 +1,190 @@
+/*
+ * The days in /.knarr-versions; see local_versions.h.
+ *
+ * An expired day is first renamed, so no reader sees a part of a day. The removal then takes at
+ * most REMOVAL_MS at a time. Names that are not days are never removed.
+ */
+#include "backends/local/local_versions.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+#define EXPIRED INTERNAL_PREFIX "-expired"
+
+enum { S_PER_DAY = 86400, TEND_MS = 30000, REMOVAL_MS = 500 };
+
+int
+directory_names(struct backend *self, const char *path, struct bytes *names)
+{
+    const int dir = disk->openat(self->root, path[1] ? path + 1 : ".",
+        O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    void *stream = NULL;
+    const char *name;
+    unsigned char type;
+    int more, error;
+
+    *names = (struct bytes){ NULL, 0, 0 };
+    if (dir < 0)
+        return errno == ENOENT || errno == ENOTDIR ? 0 : -1;
+    more = disk->list(dir, &stream, &name, &type);
+    for (; more > 0; more = disk->list(dir, &stream, &name, &type))
+        bytes_add(names, (struct view){ name, strlen(name) + 1 });
+    error = errno;
+    disk->list_end(&stream);
+    disk->close(dir);
+    errno = error;
+    return more;
+}
+
+static struct day
+day_of(uint64_t date, uint64_t serial)
+{
+    const time_t seconds = (time_t) (date * S_PER_DAY);
+    struct day day = { .date = date, .serial = serial };
+    struct tm parts;
+    char text[16];
+
+    gmtime_r(&seconds, &parts);
+    strftime(text, sizeof text, "%Y-%m-%d", &parts);
+    snprintf(day.path, sizeof day.path, VERSIONS "/%s.%" PRIu64, text, serial);
+    return day;
+}
+
+/* True only for a name that day_of() makes. */
+static bool
+day_parse(const char *name, struct day *day)
+{
+    struct tm parts = { 0 };
+    const char *serial = strptime(name, "%Y-%m-%d.", &parts);
+
+    if (!serial || timegm(&parts) < 0)
+        return false;
+    *day = day_of((uint64_t) timegm(&parts) / S_PER_DAY, strtoull(serial, NULL, 10));
+    return strcmp(name_of(day->path), name) == 0;
+}
+
+static int
+by_date(const void *one, const void *other)
+{
+    return strcmp(((const struct day *) one)->path, ((const struct day *) other)->path);
+}
+
+int
+days_read(struct backend *self, struct days *days)
+{
+    struct bytes names;
+    const int result = directory_names(self, VERSIONS, &names);
+    struct day day;
+
+    *days = (struct days){ NULL, 0 };
+    for (size_t at = 0; result == 0 && at < names.length; at += strlen(names.at + at) + 1) {
+        if (!day_parse(names.at + at, &day))
+            continue;
+        days->at = memory_resize(days->at, (days->count + 1) * sizeof day);
+        days->at[days->count++] = day;
+    }
+    if (days->count > 0)
+        qsort(days->at, days->count, sizeof day, by_date);
+    bytes_free(&names);
+    return result;
+}
+
+/* The day with this date; a new day gets the next serial number. */
+static struct day
+day_find(const struct days *days, uint64_t date)
+{
+    uint64_t highest = 0;
+
+    for (size_t i = 0; i < days->count; i++) {
+        if (days->at[i].date == date)
+            return days->at[i];
+        if (days->at[i].serial > highest)
+            highest = days->at[i].serial;
+    }
+    return day_of(date, highest + 1);
+}
+
+static bool
+is_expired(const struct backend *self, const struct day *day, const struct day *today)
+{
+    return today->date > day->date && today->date - day->date > self->keep_days &&
+        today->serial > day->serial && today->serial - day->serial > self->keep_days;
+}
+
+static void
+expire(struct backend *self, int dir, const struct days *days, const struct day *today)
+{
+    const uint64_t until_ns = clock_ns() + REMOVAL_MS * UINT64_C(1000000);
+    struct report report;
+    enum outcome outcome = local_remove_tree(self, dir, EXPIRED, VERSIONS, until_ns, &report);
+
+    for (size_t i = 0; i < days->count && outcome == DONE; i++) {
+        const char *name = name_of(days->at[i].path);
+
+        if (!is_expired(self, &days->at[i], today))
+            continue;
+        if (disk_rename(dir, name, dir, EXPIRED) != 0) {
+            outcome = local_failed(self, errno, "remove", days->at[i].path, &report);
+            break;
+        }
+        LOG(INFO, "versions_expired", "backup=%s day=%s", log_quote(self->name), name);
+        outcome = local_remove_tree(self, dir, EXPIRED, VERSIONS, until_ns, &report);
+    }
+    if (outcome != DONE && clock_ns() <= until_ns)
+        LOG(WARN, "versions_not_expired", "reason=%s", log_quote(report.text));
+}
+
+/* Expired days go first, because the disk may be full. */
+static enum outcome
+begin_day(struct backend *self, int dir, uint64_t date, struct report *report)
+{
+    struct days days;
+    struct day today;
+
+    if (days_read(self, &days) != 0)
+        return local_failed(self, errno, "list", VERSIONS, report);
+    today = day_find(&days, date);
+    expire(self, dir, &days, &today);
+    free(days.at);
+    if (disk->mkdirat(dir, name_of(today.path), PARENT_MODE) != 0 && errno != EEXIST)
+        return local_failed(self, errno, "make", today.path, report);
+    memcpy(self->day_path, today.path, sizeof today.path);
+    self->day_date = date;
+    self->tend_ms = clock_ms() + TEND_MS;
+    return DONE;
+}
+
+enum outcome
+days_enter(struct backend *self, uint64_t now_ns, struct report *report)
+{
+    enum outcome outcome;
+    int dir;
+
+    if (self->day_date == now_ns / NS_PER_DAY && clock_ms() < self->tend_ms)
+        return DONE;
+    /* Private, because the directories of a record lack the modes of the real directories. */
+    if (disk->mkdirat(self->root, name_of(VERSIONS), 0700) != 0 && errno != EEXIST)
+        return local_failed(self, errno, "make", VERSIONS, report);
+    dir = disk->openat(self->root, name_of(VERSIONS), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (dir < 0)
+        return local_failed(self, errno, "open", VERSIONS, report);
+    outcome = begin_day(self, dir, now_ns / NS_PER_DAY, report);
+    disk->close(dir);
+    return outcome;
+}
+
+void
+days_tend(struct backend *self)
+{
+    struct report report; /* the next change that needs a record reports the failure */
+
+    if (self->keeps_versions)
+        days_enter(self, clock_wall_ns(), &report);
+}

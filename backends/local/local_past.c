@@ -1,0 +1,309 @@
+/*
+ * Answers for the paths of the past (base/names/past.h), from the records of local_versions.h.
+ *
+ * The writer makes a record before the change. So a reader opens the present file first, and looks
+ * for a record afterwards: without a record, the open file is the right file.
+ */
+#include "backends/local/local_versions.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/past.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+struct past {
+    struct backend *place;
+    uint64_t at_ns;
+    struct report *report;
+};
+
+static enum outcome
+past_failed(const struct past *past, int error, const char *path)
+{
+    return local_failed(past->place, error, "find an earlier version of", path, past->report);
+}
+
+static enum outcome
+check_time(const struct past *past)
+{
+    const struct backend *self = past->place;
+    enum outcome outcome = DONE;
+    struct days days;
+
+    if (self->keep_days == 0)
+        return report_set(past->report, REFUSED, CAUSE_UNSUPPORTED,
+            "backup '%s' keeps no versions: its \"keep_days\" is not set", self->name);
+    if (days_read(past->place, &days) != 0)
+        return past_failed(past, errno, "/");
+    if (days.count == 0)
+        outcome = report_set(past->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "backup '%s' has no versions yet", self->name);
+    else if (past->at_ns / NS_PER_DAY < days.at[0].date)
+        outcome = report_set(past->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "backup '%s' has no versions from before %.10s (UTC)", self->name,
+            name_of(days.at[0].path));
+    free(days.at);
+    return outcome;
+}
+
+/* ---- one path -------------------------------------------------------------------------------- */
+
+struct finding {
+    char *record; /* the first record after the time; or NULL */
+    uint64_t until_ns;
+    char *directory; /* a directory with records of paths below; or NULL */
+};
+
+static int
+search_day(const struct past *past, const struct day *day, const char *path, struct finding *found)
+{
+    char *directory = memory_print("%s%s", day->path, path[1] ? path : "");
+    struct bytes names;
+    const int result = directory_names(past->place, directory, &names);
+    uint64_t ns;
+
+    for (size_t at = 0; at < names.length; at += strlen(names.at + at) + 1) {
+        const char *name = names.at + at;
+
+        if (!record_time(name, &ns)) {
+            if (!found->directory && !name_is_temporary(name))
+                found->directory = memory_copy(directory, strlen(directory));
+            continue;
+        }
+        ns += day->date * NS_PER_DAY;
+        if (ns <= past->at_ns || (found->record && ns >= found->until_ns))
+            continue;
+        free(found->record);
+        found->record = memory_print("%s/%s", directory, name);
+        found->until_ns = ns;
+    }
+    bytes_free(&names);
+    free(directory);
+    return result;
+}
+
+static int
+search(const struct past *past, const char *path, struct finding *found)
+{
+    struct days days;
+    int result = days_read(past->place, &days);
+
+    for (size_t i = 0; i < days.count && result == 0; i++)
+        if (days.at[i].date >= past->at_ns / NS_PER_DAY)
+            result = search_day(past, &days.at[i], path, found);
+    free(days.at);
+    return result;
+}
+
+/* A modification time after the end of the version is no sign of the start of the version. */
+static bool
+is_file_of_then(const struct past *past, int fd, uint64_t until_ns)
+{
+    struct stat found;
+    uint64_t mtime_ns;
+
+    if (disk->stat(fd, &found) != 0)
+        return true; /* the caller meets the error, too */
+    mtime_ns = entry_of(past->place, &found).mtime_ns;
+    return S_ISREG(found.st_mode) && (mtime_ns <= past->at_ns || mtime_ns > until_ns);
+}
+
+static bool
+is_directory(int fd)
+{
+    struct stat found;
+
+    return fd >= 0 && disk->stat(fd, &found) == 0 && S_ISDIR(found.st_mode);
+}
+
+/* Returns `present`, another fd, or -1 with errno. */
+static int
+choose(const struct past *past, const struct finding *found, int present, int flags)
+{
+    const int root = past->place->root;
+
+    if (found->record && !strstr(name_of(found->record), ABSENT)) {
+        const int fd = disk->openat(root, found->record + 1, flags, 0);
+
+        if (fd < 0 && errno == ENOENT)
+            errno = EAGAIN; /* the writer has just renewed the record */
+        if (fd < 0 || is_file_of_then(past, fd, found->until_ns))
+            return fd;
+        disk->close(fd);
+    }
+    if (is_directory(present) ||
+        (present >= 0 && !found->record && is_file_of_then(past, present, clock_wall_ns())))
+        return present;
+    errno = ENOENT;
+    return found->directory ? disk->openat(root, found->directory + 1, flags, 0) : -1;
+}
+
+static enum outcome
+open_then(const struct past *past, const char *path, int flags, int *fd)
+{
+    struct backend *self = past->place;
+    struct finding found = { NULL, 0, NULL };
+    enum outcome outcome = DONE;
+    int present = -1;
+
+    *fd = -1;
+    if (!names_differ(self, path, NULL)) {
+        present = disk->openat(self->root, path[1] ? path + 1 : ".", flags, 0);
+        if (present < 0 && errno != ENOENT && errno != ENOTDIR && errno != ELOOP)
+            return past_failed(past, errno, path);
+    }
+    if (search(past, path, &found) == 0)
+        *fd = choose(past, &found, present, flags);
+    if (*fd < 0)
+        outcome = past_failed(past, errno, path);
+    if (present >= 0 && present != *fd)
+        disk->close(present);
+    free(found.record);
+    free(found.directory);
+    return outcome;
+}
+
+enum outcome
+past_open(struct backend *self, const char *path, int flags, int *fd, struct report *report)
+{
+    const struct past past = { self, past_time(view_of(path)), report };
+    const enum outcome outcome = check_time(&past);
+
+    return outcome == DONE ? open_then(&past, past_plain(view_of(path)).at, flags, fd) : outcome;
+}
+
+/* ---- a directory ----------------------------------------------------------------------------- */
+
+/* The next names of the present directory, and of the same directory in each day. */
+struct candidates {
+    struct listing listing; /* must be first */
+    char **names;
+    size_t count;
+    bool has_more;
+    enum outcome outcome;
+    struct report *report;
+};
+
+static void
+on_found(struct listing *listing, const char *name, const struct entry *entry)
+{
+    struct candidates *all = (struct candidates *) listing;
+
+    (void) entry;
+    all->names = memory_resize(all->names, (all->count + 1) * sizeof *all->names);
+    all->names[all->count++] = memory_copy(name, strlen(name));
+}
+
+static void
+on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
+{
+    struct candidates *all = (struct candidates *) listing;
+
+    all->has_more |= listing->has_more;
+    if (outcome == DONE || report->cause == CAUSE_NOT_FOUND ||
+        report->cause == CAUSE_NOT_A_DIRECTORY)
+        return;
+    all->outcome = outcome;
+    *all->report = *report;
+}
+
+static int
+by_name(const void *one, const void *other)
+{
+    return strcmp(*(char *const *) one, *(char *const *) other);
+}
+
+static void
+gather(const struct past *past, const char *path, struct candidates *all)
+{
+    struct days days;
+
+    all->listing.path = path;
+    local_list(past->place, &all->listing);
+    if (days_read(past->place, &days) != 0)
+        all->outcome = past_failed(past, errno, path);
+    for (size_t i = 0; i < days.count && all->outcome == DONE; i++) {
+        char *directory = memory_print("%s%s", days.at[i].path, path[1] ? path : "");
+
+        all->listing.path = directory;
+        if (days.at[i].date >= past->at_ns / NS_PER_DAY)
+            local_list(past->place, &all->listing);
+        free(directory);
+    }
+    free(days.at);
+    if (all->count > 0)
+        qsort(all->names, all->count, sizeof *all->names, by_name);
+}
+
+static enum outcome
+tell_name(const struct past *past, struct listing *listing, const char *name, bool *has_told)
+{
+    const char *directory = past_plain(view_of(listing->path)).at;
+    char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
+    enum outcome outcome = DONE;
+    struct stat found;
+    int fd = -1;
+
+    if (!path_is_internal(view_of(path)))
+        outcome = open_then(past, path, O_PATH | O_NOFOLLOW | O_CLOEXEC, &fd);
+    if (fd >= 0 && disk->stat(fd, &found) != 0) {
+        outcome = past_failed(past, errno, path);
+    } else if (fd >= 0) {
+        const struct entry entry = entry_of(past->place, &found);
+
+        listing->found(listing, name, &entry);
+        *has_told = true;
+    }
+    if (fd >= 0)
+        disk->close(fd);
+    free(path);
+    return outcome != DONE && past->report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+}
+
+/* Each source gives `limit` names, so only the first `limit` different names have no gap. */
+static enum outcome
+list_some(const struct past *past, struct listing *listing, char **after, bool *has_told)
+{
+    struct candidates all = {
+        .listing = { .after = *after,
+            .limit = listing->limit,
+            .found = on_found,
+            .ended = on_listed },
+        .report = past->report,
+    };
+    size_t i = 0, taken = 0;
+
+    gather(past, past_plain(view_of(listing->path)).at, &all);
+    for (; i < all.count && all.outcome == DONE; i++) {
+        if (strcmp(all.names[i], *after) == 0)
+            continue;
+        if (taken++ == listing->limit)
+            break;
+        free(*after);
+        *after = memory_copy(all.names[i], strlen(all.names[i]));
+        all.outcome = tell_name(past, listing, *after, has_told);
+    }
+    listing->has_more = all.has_more || i < all.count;
+    for (i = 0; i < all.count; i++)
+        free(all.names[i]);
+    free(all.names);
+    return all.outcome;
+}
+
+enum outcome
+past_list(struct backend *self, struct listing *listing, struct report *report)
+{
+    const struct past past = { self, past_time(view_of(listing->path)), report };
+    char *after = memory_copy(listing->after, strlen(listing->after));
+    enum outcome outcome = check_time(&past);
+    bool has_told = false;
+
+    listing->has_more = outcome == DONE;
+    while (outcome == DONE && listing->has_more && !has_told)
+        outcome = list_some(&past, listing, &after, &has_told);
+    free(after);
+    return outcome;
+}
