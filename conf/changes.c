@@ -91,6 +91,12 @@ history_text(const struct conf_backend *backend)
 }
 
 static char *
+keep_days_text(const struct conf_backend *backend)
+{
+    return memory_print("%" PRIu64, backend->keep_days);
+}
+
+static char *
 encryption_text(const struct conf_backend *backend)
 {
     return memory_print("%s", backend->is_sealed ? "true" : "false");
@@ -223,6 +229,7 @@ static const struct {
     { "max_bytes", max_bytes_text },
     { "refill", refill_text },
     { "history", history_text },
+    { "keep_days", keep_days_text },
     { "operations", operations_text },
     { "encryption.enabled", encryption_text },
 };

@@ -51,7 +51,8 @@ struct conf_backend {
     enum refill refill;       /* memory: when files return after a restart */
     bool receives;            /* has the operation "write", or no list of operations */
     bool serves_reads;
-    bool has_history; /* also receives files that are older than the backup */
+    bool has_history;   /* also receives files that are older than the backup */
+    uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
     unsigned read_priority;
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;

@@ -3,6 +3,7 @@
 #include "actors/place/place.h"
 #include "actors/reader/reader.h"
 #include "base/memory.h"
+#include "base/names/past.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -127,16 +128,16 @@ end(struct browse *self)
 
 /* ---- listing and lookups ------------------------------------------------------------------ */
 
-/* A file that was removed after the listing is not a failure. */
+/* A file that was removed after the listing is not a failure. But the past does not change. */
 static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
     struct found *found = (struct found *) lookup;
     struct browse *self = found->browse;
-    const bool was_listed = self->listing.limit > 0;
+    const bool may_be_gone = self->listing.limit > 0 && past_time(view_of(self->path)) == 0;
 
     found->is_there = outcome == DONE;
-    if (outcome != DONE && !(was_listed && report->cause == CAUSE_NOT_FOUND)) {
+    if (outcome != DONE && !(may_be_gone && report->cause == CAUSE_NOT_FOUND)) {
         self->outcome = outcome;
         self->report = *report;
     }
@@ -177,11 +178,11 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     struct browse *self = (struct browse *) listing;
     const bool is_root = !self->path[1];
     char *path = memory_print("%s/%s", is_root ? "" : self->path, name);
+    const struct view plain = past_plain(view_of(path));
 
     free(self->last);
     self->last = memory_copy(name, strlen(name));
-    if (path_flaw(view_of(path)) || path_is_internal(view_of(path)) ||
-        (is_root && place_is_own_name(name)))
+    if (path_flaw(plain) || path_is_internal(plain) || (is_root && place_is_own_name(name)))
         free(path);
     else
         add(self, path, entry);

@@ -12,6 +12,7 @@
 
 #include "actors/reader/reader.h"
 #include "base/memory.h"
+#include "base/names/past.h"
 #include "base/names/uri.h"
 #include "transport/limit.h"
 
@@ -202,7 +203,7 @@ copy_path(struct request *r, struct view path)
     const char *flaw = path_flaw(path);
     struct report report;
 
-    if (!flaw && !path_is_internal(path)) {
+    if (!flaw && !path_is_internal(past_plain(path))) {
         r->path = view_dup(path);
         return true;
     }

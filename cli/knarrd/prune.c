@@ -157,6 +157,7 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct co
     struct backend_args args;
 
     backend_args_of(conf, backend, &args);
+    args.keep_days = backend->keep_days;
     args.is_reader = backend == &conf->primary;
     side->kind = waited_kind(backend_kind_of(conf, backend));
     return side->kind->open(&side->backend, &args, report);

@@ -12,6 +12,7 @@ enum { NAME_BYTES = 128 };
 struct item {
     char *name, *backend;
     bool has_history;
+    uint64_t keep_days;
     struct conf_backend *backup; /* the result */
 };
 
@@ -123,6 +124,7 @@ static const struct key item_keys[] = {
     { ROW_TEXT("name", item, name, NULL) },
     { ROW_TEXT("backend", item, backend, NULL) },
     { ROW_FLAG("history", item, has_history, true) },
+    { ROW_NUMBER("keep_days", item, keep_days, 0, 0, 36500, "days") },
     { ROW_SEEN("local", KEY_OBJECT) },
     { ROW_SEEN("localfs", KEY_OBJECT) },
     { ROW_SEEN("memory", KEY_OBJECT) },
@@ -172,6 +174,22 @@ check_remote_name(struct reader *self, const struct spot *item_spot, const char 
             "the name of a remote backup cannot have '..' in it");
 }
 
+static void
+check_keeping(struct reader *self, const struct spot *item_spot, const struct conf_backend *backup)
+{
+    const struct spot spot = { item_spot, "keep_days", 0 };
+
+    if (strcmp(backup->kind, "remote") == 0)
+        complain(self, &spot,
+            "the worker keeps the versions: set keep_days in the worker's configuration, in "
+            "'backup'");
+    else if (strcmp(backup->kind, "memory") == 0 || strcmp(backup->kind, "null") == 0)
+        complain(self, &spot, "a '%s' backup cannot keep versions; 'local' and 's3' can",
+            backup->kind);
+    else if (!backup->receives)
+        complain(self, &spot, "a backup without the operation 'write' gets no versions to keep");
+}
+
 void
 read_item(struct reader *self, json_t *json, const struct spot *spot, void *unused)
 {
@@ -182,6 +200,7 @@ read_item(struct reader *self, json_t *json, const struct spot *spot, void *unus
     set_defaults(&item_object, &item);
     read_object(self, json, spot, &item_object, &item);
     item.backup->has_history = item.has_history;
+    item.backup->keep_days = item.keep_days;
     if (json_is_object(json)) {
         require(self, json, spot, "name");
         require(self, json, spot, "backend");
@@ -194,6 +213,8 @@ read_item(struct reader *self, json_t *json, const struct spot *spot, void *unus
         check_remote_name(self, spot, item.name);
     if (kind)
         parameters_settle(self, json, spot, kind, item.backup);
+    if (kind && item.keep_days > 0)
+        check_keeping(self, spot, item.backup);
     read_excludes(self, json, spot, item.backup);
     free(item.name);
     free(item.backend);

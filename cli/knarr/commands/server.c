@@ -10,6 +10,7 @@
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/commands/reload.h"
 #include "cli/knarr/commands/restore.h"
+#include "cli/knarr/commands/restore_at.h"
 #include "cli/knarr/commands/workers.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
@@ -154,6 +155,8 @@ run_restore(struct call *call)
     bool is_missing = false, is_newer = false;
     int count = 0;
 
+    if (restore_has_time(call))
+        return restore_at(call);
     for (int i = 0; i < call->count; i++)
         if (strcmp(call->arguments[i], "--missing") == 0)
             is_missing = true;
@@ -233,9 +236,12 @@ const struct command server_commands[] = {
     { "verify", "[--content] [--repair] [--json]",
         "Compare every backup with the primary; with --repair, mend the wrong copies.", no_options,
         0, -1, run_verify },
-    { "restore", "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]",
-        "Copy a backup to the primary, whose disk was lost; or what the primary lacks.", no_options,
-        0, -1, run_restore },
+    { "restore",
+        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force] | NAME [URI] --at TIME "
+        "[--overwrite] [--dry-run]",
+        "Copy a backup to the primary, whose disk was lost; or what the primary lacks; or the "
+        "files of an earlier time.",
+        no_options, 0, -1, run_restore },
     { "export", "", "Prepare the workspace for OpenViking of any version; stop the server first.",
         no_options, 0, 0, become_server },
     { "accept", "NAME|primary [--force]",

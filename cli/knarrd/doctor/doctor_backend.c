@@ -221,6 +221,9 @@ look_at_store(struct subject *self)
     char label[CHECK_LABEL_BYTES];
 
     look_at_service(self->patient, &self->args, label_of(self, "service", label));
+    if (self->conf->keep_days > 0)
+        look_at_versions(self->patient, &self->args, self->conf->keep_days,
+            label_of(self, "versions", label));
     look_at_speed(self->patient, self->kind, self->backend, label_of(self, "speed", label));
     look_for_uploads(self->patient, &self->args, label_of(self, "uploads", label));
 }

@@ -108,6 +108,10 @@ void look_for_leftovers(struct patient *, const struct conf_backend *, const cha
 /* doctor_store.c: only for object stores. */
 const char *fix_at_store(enum cause);
 void look_at_service(struct patient *, const struct backend_args *, const char *label);
+
+/* Does the bucket keep versions for `keep_days` days? */
+void look_at_versions(struct patient *, const struct backend_args *, uint64_t keep_days,
+    const char *label);
 void look_at_speed(struct patient *, const struct backend_kind *, struct backend *,
     const char *label);
 void look_for_uploads(struct patient *, const struct backend_args *, const char *label);

@@ -107,6 +107,37 @@ look_at_service(struct patient *patient, const struct backend_args *args, const 
 }
 
 void
+look_at_versions(struct patient *patient, const struct backend_args *args, uint64_t keep_days,
+    const char *label)
+{
+    const char *fix = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
+                      "NoncurrentDays as in keep_days";
+    struct s3_keeping keeping;
+    struct report report;
+    char lock[96] = "no Object Lock is seen";
+
+    if (s3_examine_keeping(args, &keeping, &report) != DONE) {
+        check_fail(patient->checks, label, fix_at_store(report.cause), "%s", report.text);
+        return;
+    }
+    if (keeping.lock_days > 0)
+        snprintf(lock, sizeof lock, "Object Lock protects a version for %" PRIu64 " days",
+            keeping.lock_days);
+    if (!keeping.is_expiry_known)
+        check_warn(patient->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
+            "the bucket keeps versions, but its lifecycle rules cannot be read; %s", lock);
+    else if (keeping.expiry_days == 0)
+        check_warn(patient->checks, label, fix, "the bucket keeps old versions for ever; %s", lock);
+    else if (keeping.expiry_days < keep_days)
+        check_fail(patient->checks, label, fix,
+            "the bucket removes old versions after %" PRIu64 " days, but keep_days is %" PRIu64,
+            keeping.expiry_days, keep_days);
+    else
+        check_pass(patient->checks, label, "the bucket keeps old versions for %" PRIu64 " days; %s",
+            keeping.expiry_days, lock);
+}
+
+void
 look_for_uploads(struct patient *patient, const struct backend_args *args, const char *label)
 {
     struct s3_uploads uploads;

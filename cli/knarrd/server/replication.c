@@ -31,6 +31,7 @@ start_replica(struct server *s, size_t backup, struct report *report)
     char name[REPLICA_NAME_BYTES];
 
     backend_args_of(s->conf, backend, &args.backend);
+    args.backend.keep_days = backend->keep_days;
     replica_name(name, backup);
     s->replicas[backup] = actor_start(&replica_actor, name, &args, report);
     return s->replicas[backup] ? DONE : REFUSED;

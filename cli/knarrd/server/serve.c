@@ -71,6 +71,7 @@ server_start_store(struct server *s, size_t number, const struct conf_backend *b
         args.has_replica = true;
         args.conf = conf;
         backend_args_of(conf, backend, &args.backend);
+        args.backend.keep_days = backend->keep_days;
     } else {
         args.kind = slow_primary(s, &args.backend);
         args.loan = &s->loan;

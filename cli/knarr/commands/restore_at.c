@@ -1,0 +1,410 @@
+/*
+ * restore --at: a client reads the files of an earlier time from a backup (base/names/past.h), and
+ * writes them to the primary.
+ *
+ *     the primary has                 without --overwrite     with --overwrite
+ *     no such file                    restored                restored
+ *     the same file                   nothing                 nothing
+ *     another version                 named, and stays        replaced, if the backup has the
+ *                                                             primary's version to keep
+ *
+ * No file is removed. A restored file keeps its time, so an interrupted restore can start again.
+ */
+
+#include "cli/knarr/commands/restore_at.h"
+
+#include "base/clock.h"
+#include "base/content_hash.h"
+#include "base/names/past.h"
+#include "base/names/uri.h"
+#include "cli/knarr/moment.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/output/progress.h"
+#include "cli/knarr/output/text.h"
+
+#include <stdlib.h>
+
+enum { COARSE_NS = 10000000 }; /* the finest step of exFAT */
+
+struct file {
+    char *path;              /* of the past */
+    struct knarr_entry then; /* without `uri` */
+    enum knarr_how how;
+};
+
+/* Reading and writing overlap, so each has a connection. */
+struct restoring {
+    struct call *writer, reader;
+    const char *backup, *uri, *time;
+    uint64_t at_ns;
+    bool overwrites, is_dry;
+    struct file *files;
+    uint64_t count, bytes, restored, unchanged, left, failed;
+    bool is_over; /* the server or the backup does not answer any more */
+    struct progress progress;
+};
+
+static const char *
+plain(const char *path)
+{
+    return past_plain(view_of(path)).at;
+}
+
+/* Clears the result. */
+static bool
+is_done(struct restoring *all, struct knarr_result *result)
+{
+    const bool is_so = result->outcome == KNARR_DONE;
+
+    if (!is_so) {
+        all->failed++;
+        all->is_over |= strcmp(result->cause, "timeout") == 0;
+        progress_end(&all->progress);
+        call_refused(result);
+    }
+    knarr_result_clear(result);
+    return is_so;
+}
+
+static bool
+is_missing(const struct knarr_result *result)
+{
+    return result->outcome != KNARR_DONE && strcmp(result->cause, "not_found") == 0;
+}
+
+/* A connection belongs to one account. False: no URI leads to the path, or the server is gone. */
+static bool
+act_for(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    const struct view account = { path + 1, strcspn(path + 1, "/") };
+
+    if (!path_to_uri(view_of(path), uri))
+        return false;
+    if (all->writer->knarr && options.account && view_is(account, options.account))
+        return true;
+    knarr_close(&all->writer->knarr);
+    free(options.account);
+    options.account = view_dup(account);
+    if (call_connect(all->writer))
+        return true;
+    all->failed++;
+    all->is_over = true;
+    return false;
+}
+
+static bool
+take_entry(void *context, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) context = *entry;
+    return true;
+}
+
+static void
+tell(const char *before, const char *uri, const char *after)
+{
+    fputs(before, stdout);
+    text_print(stdout, uri);
+    puts(after);
+}
+
+/* ---- the comparison -------------------------------------------------------------------------- */
+
+static bool
+take_for_hash(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    (void) size;
+    XXH3_128bits_update(context, bytes, length);
+    return true;
+}
+
+static bool
+hash_file(struct knarr *knarr, const char *name, const struct knarr_need *need, XXH128_hash_t *hash)
+{
+    XXH3_state_t *state = content_hash_new();
+    struct knarr_result result;
+    const bool is_read =
+        knarr_get(knarr, name, 0, UINT64_MAX, take_for_hash, state, need, &result) == KNARR_DONE;
+
+    *hash = XXH3_128bits_digest(state);
+    XXH3_freeState(state);
+    knarr_result_clear(&result);
+    return is_read;
+}
+
+static bool
+has_same_content(struct restoring *all, const char *path, const char *uri)
+{
+    const struct knarr_need backup = { .backup = all->backup };
+    const struct knarr_need fresh = { .consistency = KNARR_FRESH };
+    XXH128_hash_t one, other;
+
+    return hash_file(all->reader.knarr, path, &backup, &one) &&
+        hash_file(all->writer->knarr, uri, &fresh, &other) && XXH128_isEqual(one, other);
+}
+
+/* On a disk with coarse times, two versions may have one time, and one version two times. */
+static bool
+is_same(struct restoring *all, const struct knarr_entry *then, const char *uri,
+    const struct knarr_entry *here)
+{
+    const bool is_exact = then->mtime_ns % COARSE_NS != 0;
+
+    return then->size == here->size &&
+        ((is_exact && then->mtime_ns == here->mtime_ns) || has_same_content(all, then->uri, uri));
+}
+
+static void
+add_file(struct restoring *all, const struct knarr_entry *then, enum knarr_how how)
+{
+    all->files = memory_resize(all->files, (all->count + 1) * sizeof *all->files);
+    all->files[all->count++] = (struct file){ view_dup(view_of(then->uri)), *then, how };
+    all->bytes += then->size;
+}
+
+static void
+compare_file(struct restoring *all, const struct knarr_entry *then)
+{
+    struct knarr_entry here = { .size = 0 };
+    struct knarr_result result;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (!act_for(all, plain(then->uri), uri))
+        return;
+    knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
+    if (is_missing(&result)) {
+        knarr_result_clear(&result);
+        add_file(all, then, KNARR_CREATE);
+        return;
+    }
+    if (!is_done(all, &result))
+        return;
+    if (!here.is_directory && is_same(all, then, uri, &here)) {
+        all->unchanged++;
+    } else if (!here.is_directory && all->overwrites) {
+        add_file(all, then, KNARR_REPLACE);
+    } else {
+        all->left++;
+        tell("", uri,
+            here.is_directory ? " is a directory now, and stays" : " has changed, and stays");
+    }
+}
+
+static bool
+note_account(void *context, const struct knarr_entry *entry)
+{
+    bool *is_account = context;
+
+    *is_account |= name_shows_account(path_name(view_of(entry->uri)), entry->is_directory);
+    return !*is_account;
+}
+
+/* Lists the next directory from inside the callback: between two pages, the connection is free. */
+static bool
+compare(void *context, const struct knarr_entry *then)
+{
+    struct restoring *all = context;
+    const char *path = plain(then->uri);
+    struct knarr_result result;
+    bool is_wanted = !path[1] || strchr(path + 1, '/');
+
+    if (!then->is_directory) {
+        compare_file(all, then);
+        return !all->is_over;
+    }
+    if (!is_wanted) { /* other people's directories may be beside the accounts */
+        knarr_list_copy(all->reader.knarr, all->backup, then->uri, false, note_account, &is_wanted,
+            &result);
+        is_done(all, &result);
+    }
+    if (is_wanted) {
+        knarr_list_copy(all->reader.knarr, all->backup, then->uri, false, compare, all, &result);
+        is_done(all, &result);
+    }
+    return !all->is_over;
+}
+
+/* A lookup of the past need not find a directory. */
+static void
+find_files(struct restoring *all, const char *path)
+{
+    char *start = past_path(all->at_ns, path);
+    struct knarr_entry then = { .is_directory = true };
+    struct knarr_result result;
+
+    knarr_list_copy(all->reader.knarr, all->backup, start, true, take_entry, &then, &result);
+    then.uri = start;
+    if (is_missing(&result) || is_done(all, &result))
+        compare(all, &then);
+    knarr_result_clear(&result);
+    free(start);
+}
+
+/* ---- one file -------------------------------------------------------------------------------- */
+
+struct piece {
+    struct restoring *all;
+    const struct file *file;
+    uint64_t offset, version;
+    char *into;
+    size_t got;
+    struct knarr_result result; /* of the last read */
+};
+
+static bool
+take(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    struct piece *piece = context;
+
+    memcpy(piece->into + piece->got, bytes, length);
+    piece->got += length;
+    return size == piece->file->then.size;
+}
+
+static ssize_t
+read_more(void *context, void *into, size_t room)
+{
+    struct piece *piece = context;
+    const struct knarr_need need = { .backup = piece->all->backup, .version = piece->version };
+
+    piece->into = into;
+    piece->got = 0;
+    knarr_result_clear(&piece->result);
+    if (knarr_get(piece->all->reader.knarr, piece->file->path, piece->offset, room, take, piece,
+            &need, &piece->result) != KNARR_DONE)
+        return -1;
+    piece->version = piece->result.version;
+    piece->offset += piece->got;
+    progress_add(&piece->all->progress, piece->got);
+    return (ssize_t) piece->got;
+}
+
+/* If the backup has the primary's version, the backup will keep that version. */
+static bool
+may_replace(struct restoring *all, const char *path, const char *uri)
+{
+    if (has_same_content(all, path, uri))
+        return true;
+    all->left++;
+    progress_end(&all->progress);
+    tell("", uri, " stays: the backup does not have the present version, which would be lost");
+    return false;
+}
+
+static void
+restore_one(struct restoring *all, const struct file *file)
+{
+    const struct knarr_wish wish = { .how = file->how,
+        .mode = file->then.mode,
+        .acks = KNARR_ACKS_CONFIGURED,
+        .mtime_ns = file->then.mtime_ns > 0 ? file->then.mtime_ns : 1 };
+    struct piece piece = { .all = all, .file = file };
+    struct knarr_result result;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (!act_for(all, plain(file->path), uri) ||
+        (file->how == KNARR_REPLACE && !may_replace(all, plain(file->path), uri)))
+        return;
+    if (all->is_dry) {
+        tell(file->how == KNARR_REPLACE ? "would replace " : "would restore ", uri, "");
+        all->restored++;
+        return;
+    }
+    knarr_put(all->writer->knarr, uri, file->then.size, read_more, &piece, &wish, &result);
+    if (is_done(all, &piece.result)) /* a failed read is the cause of the failed write */
+        all->restored += is_done(all, &result);
+    knarr_result_clear(&result);
+}
+
+static enum exit_code
+restore_all(struct restoring *all)
+{
+    char files[TEXT_SIZE_BYTES], same[TEXT_SIZE_BYTES], time[TEXT_SIZE_BYTES];
+
+    if (all->count + all->unchanged + all->left == 0)
+        return all->failed > 0
+            ? EXIT_FAILED
+            : call_failed("'%s' had no file %s %s at %s", all->backup, all->uri ? "in" : "at",
+                  all->uri ? all->uri : "all", text_time(all->at_ns, time));
+    if (!all->is_dry)
+        progress_begin_files(&all->progress, all->count, all->bytes);
+    for (uint64_t i = 0; i < all->count && !all->is_over; i++) {
+        restore_one(all, &all->files[i]);
+        progress_add_file(&all->progress);
+    }
+    progress_end(&all->progress);
+    printf("%s %s file%s from '%s' as of %s; %s unchanged\n",
+        all->is_dry ? "would restore" : "restored", text_count(all->restored, files),
+        all->restored == 1 ? "" : "s", all->backup, text_time(all->at_ns, time),
+        text_count(all->unchanged, same));
+    if (all->left > 0)
+        printf("%s not restored%s\n", text_count(all->left, files),
+            all->overwrites ? "" : ". To replace changed files, add --overwrite");
+    return all->failed + all->left > 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+bool
+restore_has_time(const struct call *call)
+{
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--at") == 0 || strncmp(call->arguments[i], "--at=", 5) == 0)
+            return true;
+    return false;
+}
+
+static enum exit_code
+read_arguments(struct restoring *all, const struct call *call)
+{
+    for (int i = 0; i < call->count; i++) {
+        const char *word = call->arguments[i];
+
+        if (strcmp(word, "--at") == 0)
+            all->time = ++i < call->count ? call->arguments[i] : "";
+        else if (strncmp(word, "--at=", 5) == 0)
+            all->time = word + 5;
+        else if (strcmp(word, "--overwrite") == 0)
+            all->overwrites = true;
+        else if (strcmp(word, "--dry-run") == 0)
+            all->is_dry = true;
+        else if (word[0] == '-' || all->uri)
+            return call_usage(call, "unexpected argument '%s' with --at", word);
+        else
+            *(all->backup ? &all->uri : &all->backup) = word;
+    }
+    if (!all->backup)
+        return call_usage(call, "restore needs the name of a backup");
+    if (!moment_parse(all->time, clock_wall_ns(), &all->at_ns))
+        return call_usage(call, "'%s' is not a time. Examples: '2026-05-12 10:02', 90m, 2h, 3d",
+            all->time);
+    if (all->at_ns > clock_wall_ns())
+        return call_usage(call, "'%s' is in the future", all->time);
+    return EXIT_DONE;
+}
+
+enum exit_code
+restore_at(struct call *call)
+{
+    struct restoring all = { .writer = call, .reader = { .command = call->command } };
+    enum exit_code code = read_arguments(&all, call);
+    char path[PATH_BYTES_MAX + 1] = "/";
+    struct report report;
+
+    if (code != EXIT_DONE)
+        return code;
+    if (!call_connect(&all.reader))
+        return all.reader.status;
+    if (all.uri &&
+        uri_to_path(view_of(all.uri), view_of(options.account ? options.account : "default"),
+            view_of(options.user ? options.user : "default"), path, &report) != DONE) {
+        code = call_failed("%s", report.text);
+    } else {
+        find_files(&all, path);
+        code = restore_all(&all);
+    }
+    for (uint64_t i = 0; i < all.count; i++)
+        free(all.files[i].path);
+    free(all.files);
+    knarr_close(&all.reader.knarr);
+    return code;
+}
