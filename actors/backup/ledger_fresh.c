@@ -135,7 +135,10 @@ ledger_is_down(const struct ledger *ledger, unsigned backup)
     return ledger->backups[backup].is_open;
 }
 
-/* A mark or row at the path always affects the path. A parent's does only if it removes a tree. */
+/*
+ * A mark or row at the path always affects the path. A parent's does only if it removes a tree, or
+ * has replaced such a mark that is still in flight.
+ */
 static bool
 covers(unsigned kind, bool removes, bool is_above)
 {
@@ -157,7 +160,7 @@ ledger_will_change(struct ledger *ledger, unsigned backup, uint64_t attempt, con
         struct catalog_lag row;
 
         if (mark && (mark->state != SENT || mark->attempt != attempt) &&
-            covers(mark->kind, mark->removes, is_above))
+            covers(mark->covers_tree ? LAG_TREE : mark->kind, mark->removes, is_above))
             return true;
         if (!mark && (b->has_rows || b->has_sleepers) &&
             catalog_lag_get(ledger->args.catalog, b->id, above, &row) &&

@@ -250,7 +250,9 @@ find_tree(const struct backup *b, const char *path, bool removes)
 static void
 owe_file(struct ledger *ledger, struct backup *b, const char *path, const struct mark *tree)
 {
-    if (!suffices(ledger_find(b, path), tree))
+    const struct mark *mark = ledger_find(b, path);
+
+    if (!suffices(mark, tree) || (tree->removes && !mark->removes))
         ledger_mark_state(ledger, b, path, tree->seq, LAG_PATH | ledger_flags(tree), 0);
 }
 

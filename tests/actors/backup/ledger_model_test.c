@@ -314,6 +314,13 @@ on_passed(void *context, uint64_t seq, const char *path, bool is_directory)
     ledger_passed(w->ledger, 0, seq, path, is_directory, view_of("it is closed"));
 }
 
+static bool
+copies_by_state(const struct order_copy *copy)
+{
+    return copy->order.kind == LAG_PATH ||
+        (copy->order.kind == PUT && !copy->has_body && copy->order.size > 0);
+}
+
 static enum outcome
 carry_out(struct world *w, const struct order_copy *copy, enum cause *cause)
 {
@@ -326,17 +333,49 @@ carry_out(struct world *w, const struct order_copy *copy, enum cause *cause)
         .mode = copy->order.mode,
         .mtime_ns = copy->order.mtime_ns,
     };
-    bool fetches = copy->order.kind == PUT && !copy->has_body && copy->order.size > 0;
 
     if (copy->order.compares)
         return model_compare(w->primary, w->backup, copy->path, copy->order.attempt, cause);
     if (copy->order.kind == LAG_PRUNE)
         return model_prune(w->primary, w->backup, copy->path, copy->order.attempt,
             copy->order.removes, cause, on_passed, w);
-    if (copy->order.kind == LAG_PATH || fetches)
+    if (copies_by_state(copy))
         return model_path_by_state(w->primary, w->backup, copy->path, copy->order.attempt,
             copy->order.removes, cause);
     return model_apply(w->backup, change, body_view(&copy->body).at, cause);
+}
+
+static bool
+is_changing(const struct world *w, const char *path)
+{
+    for (size_t i = w->answered; i < w->promised_count; i++)
+        if (model_touch(w->promised[i].path, w->promised[i].to, path, NULL))
+            return true;
+    return false;
+}
+
+/*
+ * The store reports each file that only the backup has, unless the order removes files. The journal
+ * holds such a file forever if no change explains the file. In the model, a change always does.
+ */
+static void
+check_holds_nothing(struct world *w, const struct order_copy *copy)
+{
+    const struct order *order = &copy->order;
+    struct model_paths *paths;
+    struct entry entry;
+
+    if (order->removes || order->compares || !(copies_by_state(copy) || order->kind == LAG_PRUNE))
+        return;
+    paths = memory_new(sizeof *paths);
+    paths->at[paths->count++] = memory_copy(copy->path, strlen(copy->path));
+    if (order->kind == LAG_PRUNE && model_look(w->backup, copy->path, &entry) && entry.is_directory)
+        model_collect(w->backup, copy->path, paths);
+    for (size_t i = 0; i < paths->count; i++)
+        if (model_look(w->backup, paths->at[i], &entry) && !entry.is_directory &&
+            !model_look(w->primary, paths->at[i], &entry) && !is_changing(w, paths->at[i]))
+            check(ledger_will_change(w->ledger, 0, order->attempt, paths->at[i]));
+    model_paths_free(paths);
 }
 
 /* A sync by state never removes a file that is equal on the backup and the primary. */
@@ -348,6 +387,7 @@ carry_out_and_keep(struct world *w, const struct order_copy *copy, enum cause *c
 
     if (copy->order.kind >= LAG_TREE)
         model_check_kept(w->primary, w->backup, same);
+    check_holds_nothing(w, copy);
     model_paths_free(same);
     return outcome;
 }
@@ -550,9 +590,11 @@ main(int argc, char **argv)
     still_clock_begin();
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run_seed(seed);
-    if (argc == 1)
-        /* Regression: a parked path was not counted, and the backup was "in sync". */
-        run_seed(1215);
+    if (argc == 1) {
+        run_seed(1215); /* a parked path was not counted, and the backup was "in sync" */
+        run_seed(455);  /* a new change hid the removal of a parent, and a removed file was held */
+        run_seed(3510); /* the same for a removed file that a prune could not check */
+    }
     printf("ok %" PRIu64 " seeds: a backup becomes equal to the primary\n", seeds);
     return 0;
 }
