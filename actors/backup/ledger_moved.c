@@ -50,7 +50,7 @@ ledger_mark_left(struct ledger *ledger, struct backup *b, const char *path, uint
 struct owed_there {
     struct backup *backup;
     bool has_any;
-    char *ready; /* the path of a row without a backoff, or NULL */
+    char *ready; /* the path of a row that is due, or NULL */
 };
 
 static void
@@ -59,7 +59,8 @@ note_row(void *context, const struct catalog_lag *row)
     struct owed_there *owed = context;
 
     owed->has_any = true;
-    if (!owed->ready && row->rest_until_ms == 0 && !ledger_find(owed->backup, row->path))
+    if (!owed->ready && row->rest_until_ms <= clock_wall_ns() / 1000000 &&
+        !ledger_find(owed->backup, row->path))
         owed->ready = memory_copy(row->path, strlen(row->path));
 }
 

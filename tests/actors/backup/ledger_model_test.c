@@ -359,7 +359,7 @@ is_changing(const struct world *w, const char *path)
  * holds such a file forever if no change explains the file. In the model, a change always does.
  */
 static void
-check_holds_nothing(struct world *w, const struct order_copy *copy)
+report_extras(struct world *w, const struct order_copy *copy)
 {
     const struct order *order = &copy->order;
     struct model_paths *paths;
@@ -371,10 +371,15 @@ check_holds_nothing(struct world *w, const struct order_copy *copy)
     paths->at[paths->count++] = memory_copy(copy->path, strlen(copy->path));
     if (order->kind == LAG_PRUNE && model_look(w->backup, copy->path, &entry) && entry.is_directory)
         model_collect(w->backup, copy->path, paths);
-    for (size_t i = 0; i < paths->count; i++)
-        if (model_look(w->backup, paths->at[i], &entry) && !entry.is_directory &&
-            !model_look(w->primary, paths->at[i], &entry) && !is_changing(w, paths->at[i]))
-            check(ledger_will_change(w->ledger, 0, order->attempt, paths->at[i]));
+    for (size_t i = 0; i < paths->count; i++) {
+        const char *path = paths->at[i];
+
+        if (!model_look(w->backup, path, &entry) || entry.is_directory ||
+            model_look(w->primary, path, &entry))
+            continue;
+        check(is_changing(w, path) || ledger_will_change(w->ledger, 0, order->attempt, path));
+        ledger_overtaken(w->ledger, 0, order->attempt);
+    }
     model_paths_free(paths);
 }
 
@@ -387,7 +392,7 @@ carry_out_and_keep(struct world *w, const struct order_copy *copy, enum cause *c
 
     if (copy->order.kind >= LAG_TREE)
         model_check_kept(w->primary, w->backup, same);
-    check_holds_nothing(w, copy);
+    report_extras(w, copy);
     model_paths_free(same);
     return outcome;
 }
@@ -591,9 +596,10 @@ main(int argc, char **argv)
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run_seed(seed);
     if (argc == 1) {
-        run_seed(1215); /* a parked path was not counted, and the backup was "in sync" */
-        run_seed(455);  /* a new change hid the removal of a parent, and a removed file was held */
-        run_seed(3510); /* the same for a removed file that a prune could not check */
+        run_seed(1215);  /* a parked path was not counted, and the backup was "in sync" */
+        run_seed(455);   /* a new change hid the removal of a parent, and a removed file was held */
+        run_seed(3510);  /* the same for a removed file that a prune could not check */
+        run_seed(10236); /* old names filled the memory, and waited for parked new names */
     }
     printf("ok %" PRIu64 " seeds: a backup becomes equal to the primary\n", seeds);
     return 0;
