@@ -112,13 +112,19 @@ pack_lag(struct packing *p, unsigned b)
     struct journal *self = p->journal;
     char uri[URI_BYTES_MAX + 1] = "";
     struct ledger_state state;
-    struct report limited;
+    struct report limited, both;
 
     ledger_state(self->ledger, b, &state);
-    if (gate_is_paused(self, b))
+    if (gate_is_paused(self, b) && strcmp(state.state, "down") == 0) {
+        report_set(&both, RETRY, CAUSE_NONE, "also paused (%s); %s", gate_reason(self, b, &limited),
+            state.reason);
+        state.reason = both.text;
+    } else if (gate_is_paused(self, b)) {
         state.state = "paused";
-    if (gate_is_paused(self, b) || (state.pending > 0 && !*state.reason))
         state.reason = gate_reason(self, b, &limited);
+    } else if (state.pending > 0 && !*state.reason) {
+        state.reason = gate_reason(self, b, &limited);
+    }
     pack(p,
         &(struct message){
             .tag = LAG,

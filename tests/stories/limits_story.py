@@ -6,7 +6,7 @@ import signal
 import time
 
 import encryption_story
-from support import backup, content_of, has, main, same, seconds_of, tree
+from support import backup, content_of, has, main, same, seconds_of, tree, until
 
 ROOT = "viking://resources/"
 KIB = 1 << 10
@@ -37,6 +37,20 @@ def paused(place):
     place.knarr("sync", "resume", "b1")
     place.in_sync()
     same((place.status("b1")["state"], tree(at(place, "b1"))), ("idle", {b"a": b"x", b"b": b"x"}))
+
+
+def paused_and_down(place):
+    begin(place)
+    place.write(ROOT + "a", "x", "--wait")
+    place.in_sync()
+    place.knarr("sync", "pause", "b1")
+    place.stop()
+    os.rename(place.path("b1"), place.path("away"))
+    place.start()
+    until(lambda: place.status("b1")["state"] == "down", "the state is down")
+    has(place.knarr("sync", "status", "--check", code=1), "knarr sync resume b1", "Is the disk mounted?")
+    os.rename(place.path("away"), place.path("b1"))
+    until(lambda: place.status("b1")["state"] == "paused", "the state is paused again")
 
 
 def rate_holds(place):
@@ -97,6 +111,7 @@ def mistakes(place):
 
 
 stories = [
+    ("a pause does not hide a missing disk", paused_and_down),
     ("a pause survives kill -9 and a reload, and waiting clients are told", paused),
     ("a rate holds for one large file and for many small files", rate_holds),
     ("a pause and a new rate act within a file", during_a_file),
