@@ -171,7 +171,18 @@ def with_fsspec(place):
     same(system.ls("resources", detail=False), ["resources/again"])
 
 
+def signs_in_names(place):
+    with started(place) as store:
+        names = ["C#.md", "a%20b", "why?"]
+        for name in names:
+            store.put(io.BytesIO(name.encode()), "d#/" + name)
+        same(sorted(place.on_primary()), ["d#/" + name for name in names])
+        same([read(store, entry.uri).decode() for entry in store.ls("d#")], names)
+        same(read(store, "d%23/C%23.md"), b"C#.md")
+
+
 main([
+    ("names with # and ? work as typed", signs_in_names),
     ("pip installs the client, and the examples run", installed),
     ("put, get, open, ls and rm work for all sizes, and from several threads", files),
     ("no failure leaves half a file", nothing_half),

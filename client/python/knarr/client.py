@@ -6,6 +6,7 @@ import errno
 import io
 import json
 import os
+import re
 import shutil
 import subprocess
 
@@ -18,6 +19,7 @@ SCHEME = "viking://"
 HOW = {"w": 0, "a": 1, "x": 2}
 ATTEMPTS = 3
 PAGE_ENTRIES = 1000
+UNWRITABLE = re.compile("[#?]|%(?=[0-9A-F]{2})(?!23|25|3A|3F|5C|7B)", re.IGNORECASE)  # see base/names/uri.h
 
 Entry = collections.namedtuple("Entry", "uri is_directory mode size mtime_ns")
 
@@ -26,6 +28,7 @@ def uri_of(name):
     name = os.fsdecode(name)
     if name.startswith("/"):
         raise ValueError("%r: a name is relative, as in 'photos/a.jpg', or begins with viking://" % name)
+    name = UNWRITABLE.sub(lambda sign: "%%%02X" % ord(sign[0]), name)
     return name if name.startswith(SCHEME) else SCHEME + "resources" + ("/" + name if name else "")
 
 
