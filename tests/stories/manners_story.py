@@ -4,8 +4,9 @@
 import json
 import os
 import re
+import time
 
-from support import content_of, has, main, same, tree, until
+from support import backup, content_of, has, main, same, tree, until
 from terminal import Terminal
 
 R = "viking://resources/"
@@ -201,7 +202,40 @@ def candidates(place):
         until(lambda: sorted(offered(*arguments)) == expected, arguments)  # completion waits only for a second
 
 
+def signs_in_names(place):
+    place.configure([backup("b1", place.path("b1"), keep_days=1)])
+    place.start()
+    names = ["C#.md", "a%20b", "why?"]
+    for name in names:
+        place.write("d#/" + name, name, "--wait")
+    place.knarr("cp", "-r", "d#", "e")
+    place.knarr("cp", "d#/C#.md", "d#/why?", "f/")
+    place.knarr("mv", "f/why?", "f/how?")
+    place.knarr("put", "-", "f/F#", stdin=b"x")
+    for directory, expected in ("d#", names), ("e", names), ("f", ["C#.md", "F#", "how?"]):
+        same(place.knarr("ls", directory).splitlines(), expected)
+    place.knarr("get", "-r", "d#", "local")
+    has(place.knarr("import", "local", "d#"), "0 sent, 3 were there")
+    for name in names:
+        os.utime(place.path("local", name), (1e9, 1e9))
+    place.knarr("import", "local", "g#", "--wait")
+    before = time.strftime("%F %T")
+    place.knarr("rm", "-r", "g#", "--wait")
+    for uri, said in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):
+        has(place.knarr("restore", "b1", uri, "--at", before), said)
+
+
+def options_of_the_client(place):
+    place.configure()
+    for command, option in ("verify", "--repair"), ("restore", "--at"), ("restore", "--overwrite"), ("restore", "--dry-run"):
+        has(place.knarr(command, "--help"), "\n  %s " % option)
+        has(place.knarr("complete", "knarr %s %s" % (command, option)), option + "\t")
+    same(place.knarr("complete", "knarr restore b1 --at 2h --overwrite --dry"), place.knarr("complete", "knarr restore --dry"))
+
+
 stories = [
+    ("names with # and ? work as typed in short paths, and in cp", signs_in_names),
+    ("help and completion describe the options that knarrd does not know", options_of_the_client),
     ("a short path is below viking://resources", short_paths),
     ("commands take several sources", several_sources),
     ("one mistake gives one error", one_mistake),

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
@@ -93,7 +94,8 @@ copy_entry(void *context, const struct knarr_entry *entry)
     struct copying *self = context;
     const char *below = entry_below(entry->uri, self->source.uri);
     const bool has_slash = !*below || self->target[strlen(self->target) - 1] == '/';
-    char *to = memory_print("%s%s%s", self->target, has_slash ? "" : "/", below);
+    char *joined = memory_print("%s%s%s", self->target, has_slash ? "" : "/", below);
+    char *to = arguments_writable(joined);
     struct knarr_result result;
     bool has_failed;
 
@@ -108,6 +110,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
         self->code = call_refused(&result);
     knarr_result_clear(&result);
     free(to);
+    free(joined);
     return !has_failed || knarr_ping(self->writer, &result) == KNARR_DONE;
 }
 

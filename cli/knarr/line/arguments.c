@@ -1,6 +1,7 @@
 #include "cli/knarr/line/arguments.h"
 
 #include "base/memory.h"
+#include "base/names/uri.h"
 #include "cli/knarr/commands/server.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/line/usage.h"
@@ -15,6 +16,34 @@
 
 #define RESOURCES "viking://resources/"
 
+/* True for a percent sign with two hexadecimal digits that is none of the six escapes. */
+static bool
+is_other_escape(const char *at)
+{
+    char *sign;
+    bool is_other;
+
+    if (at[0] != '%' || !isxdigit((unsigned char) at[1]) || !isxdigit((unsigned char) at[2]))
+        return false;
+    sign = uri_unescape((struct view){ at, 3 });
+    is_other = sign[1] != '\0';
+    free(sign);
+    return is_other;
+}
+
+char *
+arguments_writable(const char *uri)
+{
+    char *escaped = memory_new(3 * strlen(uri) + 1), *end = escaped;
+
+    for (const char *at = uri; *at; at++)
+        if (*at == '#' || *at == '?' || is_other_escape(at))
+            end += snprintf(end, 4, "%%%02X", (unsigned char) *at);
+        else
+            *end++ = *at;
+    return escaped;
+}
+
 char *
 arguments_uri(const char *word)
 {
@@ -23,6 +52,18 @@ arguments_uri(const char *word)
     if (strncmp(word, "./", 2) == 0)
         word += 2;
     return memory_print(RESOURCES "%s", strcmp(word, ".") == 0 ? "" : word);
+}
+
+/* Other commands keep the typed signs, because listings have these signs, too. */
+static bool
+writes_files(const struct command *command)
+{
+    static const char *const names[] = { "write", "put", "import", "truncate", "mv" };
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(command->name, names[i]) == 0)
+            return true;
+    return false;
 }
 
 /* "sync wait 12x" is a mistyped number.  A wait for the path "12x" would succeed at once. */
@@ -141,8 +182,14 @@ arguments_run(struct call *call)
     put_mode_first(&usage, given, count);
     expand_options(&usage);
     words = memory_new(((size_t) count + 1) * sizeof *words);
-    for (int i = 0; i < count; i++)
-        words[i] = expand(usage_slot(&usage, i, count), given[i]);
+    for (int i = 0; i < count; i++) {
+        char *word = expand(usage_slot(&usage, i, count), given[i]);
+        const bool is_short_path = strcmp(word, given[i]) != 0;
+
+        words[i] = is_short_path && writes_files(call->command) ? arguments_writable(word)
+                                                                : memory_print("%s", word);
+        free(word);
+    }
     call->arguments = (const char **) words;
     code = several_run(call, &usage);
     if (code == EXIT_FAILED && count > 0)
@@ -156,15 +203,25 @@ arguments_run(struct call *call)
 
 /* ---- commands of knarrd -------------------------------------------------------------------- */
 
-/* knarrd has the descriptions of the options. */
+/* The client describes its own options, and knarrd describes the other options. */
 static enum exit_code
-print_help(const struct call *call)
+print_help(const struct call *call, const struct usage *usage)
 {
+    const char *heading = "\nOptions for a running server:\n";
     const char *words[] = { "--help", NULL };
     struct call asking = { .command = call->command, .arguments = words, .count = 1 };
 
     printf("%s\nUsage: knarr %s %s\n", call->command->summary, call->command->name,
         call->command->arguments);
+    for (int i = 0; i < usage->option_count; i++) {
+        const struct usage_option *option = &usage->options[i];
+
+        if (!option->row)
+            continue;
+        printf("%s  %s %-*s%s\n", heading, option->name, (int) (22 - strlen(option->name)),
+            option->value, option->row->descrip);
+        heading = "";
+    }
     fflush(stdout);
     return become_server(&asking);
 }
@@ -228,7 +285,7 @@ arguments_pass_on(struct call *call)
     }
     call->arguments = (const char **) words;
     call->count = count;
-    code = options.help ? print_help(call) : run_unless_misspelt(call, &usage);
+    code = options.help ? print_help(call, &usage) : run_unless_misspelt(call, &usage);
     if (code == EXIT_FAILED && count > 0)
         hint(usage.slots[0], words[0]);
     call->arguments = given;

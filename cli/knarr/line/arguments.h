@@ -16,6 +16,12 @@
  */
 char *arguments_uri(const char *word);
 
+/*
+ * The same path, with escapes for the signs that only a write refuses: "C#.md" becomes "C%23.md".
+ * Escapes and calendar variables stay.  The caller frees the result.
+ */
+char *arguments_writable(const char *uri);
+
 /* Checks the number of arguments, and runs the command.  popt has removed the options before. */
 enum exit_code arguments_run(struct call *);
 

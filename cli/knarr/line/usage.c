@@ -6,6 +6,15 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Options that knarrd does not know, of commands that otherwise go to knarrd.  Only for texts. */
+static const struct poptOption client_options[] = {
+    { .longName = "repair", .descrip = "mend damaged and missing copies from a right copy" },
+    { .longName = "at", .descrip = "the files of this time or age: '2026-05-12 10:02', 90m, 3d" },
+    { .longName = "overwrite", .descrip = "with --at: also replace files that have changed" },
+    { .longName = "dry-run", .descrip = "with --at: list the files, and change nothing" },
+    POPT_TABLEEND,
+};
+
 static struct usage_option *
 add_option(struct usage *self, const char *dashes, const char *name)
 {
@@ -47,12 +56,18 @@ static const char *
 read_option(struct usage *self, const char *text, bool is_kept)
 {
     char name[USAGE_WORD_BYTES], value[USAGE_WORD_BYTES] = "";
+    struct usage_option *option;
 
     text = take_word(text, " []|=", name);
     if ((*text == ' ' || *text == '=') && !strchr("-[|", text[1]))
         text = take_word(text + 1, " []", value);
-    if (is_kept)
-        strcpy(add_option(self, "", name)->value, value);
+    if (!is_kept)
+        return text;
+    option = add_option(self, "", name);
+    strcpy(option->value, value);
+    for (const struct poptOption *row = client_options; row->longName; row++)
+        if (strcmp(row->longName, name + 2) == 0)
+            option->row = row;
     return text;
 }
 
