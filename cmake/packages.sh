@@ -29,7 +29,7 @@ packages_test="
 packages_long="
     g++ clang llvm libclang-rt-14-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
-    rclone cadaver davfs2 litmus lintian
+    curl rclone cadaver davfs2 litmus lintian
     zsh fish
 "
 
