@@ -111,7 +111,7 @@ def failures(place):
     serve(place)
     same(len(place.refused("import", "source", "viking://nowhere/x").splitlines()), 1)
     place.write(URI + "/d", "a file")
-    has(place.refused("import", "source", URI + "/d"), "is not a directory")
+    has(place.refused("import", "source", URI + "/d"), "the target must be a directory")
     done = place.run("import", "source", URI)
     same((done.returncode, done.stdout, len(done.stderr.splitlines())),
          (1, b"3 files: 1 sent, 0 were there, 2 failed\n", 1), done.stderr)
