@@ -155,6 +155,18 @@ def without_a_key(place):
     has(place.said(), "server.host", "set server.root_api_key")
 
 
+def unset_variable(place):
+    """The text of the reference would be the key."""
+    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}")):
+        place.configure(server={"port": 0, "root_api_key": reference}, knarr={"http": True})
+        place.start()
+        until(lambda: place.said().count("http_off") > told, "HTTP stays off")
+        same(gateway_of(place), None)
+        has(place.said(), "names a variable that is not set")
+        place.write(A, "other clients are served")
+        same(place.stop(), 0)
+
+
 RAW_PUT = """
 import socket, sys
 connection = socket.socket()
@@ -284,6 +296,7 @@ stories = [
     ("without a key other users of the machine are refused", other_users),
     ("HTTP is no way around the keys of a TCP endpoint", other_endpoints),
     ("without a key a server is for its own machine", without_a_key),
+    ("a root key from a variable that is not set opens nothing", unset_variable),
     ("no trick with a socket hides another user", hidden_users),
     ("the directory of another user is closed on every route", closed_directories),
     ("listings, searches, copies and exports leave out other users", filtered_listings),

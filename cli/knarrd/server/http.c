@@ -124,12 +124,26 @@ start(struct http *self, const struct conf *conf)
     free(program);
 }
 
+/* Without the variable, the configuration keeps the text $NAME, and anybody can guess that key. */
+static bool
+is_unset_variable(const char *key)
+{
+    static const char signs[] = "{}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+
+    return key && key[0] == '$' && key[1 + strspn(key + 1, signs)] == '\0';
+}
+
 int
 http_keep(struct http *self, const struct conf *conf)
 {
     const uint64_t now_ms = clock_ms();
 
     if (!conf->http.is_on) {
+        close_listener(self);
+        return -1;
+    }
+    if (is_unset_variable(conf->http.root_key)) {
+        tell(self, "server.root_api_key names a variable that is not set for the server");
         close_listener(self);
         return -1;
     }
