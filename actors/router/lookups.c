@@ -198,12 +198,12 @@ optional_path(struct request *r, struct view uri)
 
 /* Take a path as the backup names it, not a URI. False: the request was refused and answered. */
 static bool
-copy_path(struct request *r, struct view path)
+copy_path(struct request *r, struct view path, bool allows_past)
 {
     const char *flaw = path_flaw(path);
     struct report report;
 
-    if (!flaw && !path_is_internal(past_plain(path))) {
+    if (!flaw && !path_is_internal(allows_past ? past_plain(path) : path)) {
         r->path = view_dup(path);
         return true;
     }
@@ -218,10 +218,10 @@ has_path(struct request *r, enum message_tag tag, struct view name)
 {
     switch (tag) {
     case STATUS: return optional_path(r, name);
-    case LIST_RECORDS: return name.length == 0 || copy_path(r, name);
+    case LIST_RECORDS: return name.length == 0 || copy_path(r, name, false);
+    case READ_PLACE: return copy_path(r, name, false);
     case READ_COPY:
-    case READ_PLACE:
-    case LIST_COPY: return copy_path(r, name);
+    case LIST_COPY: return copy_path(r, name, true);
     default: return request_paths(r, name, view_of(""));
     }
 }
@@ -508,7 +508,7 @@ on_repair(void *arg, struct envelope *envelope)
     const struct message_repair *m = &envelope_message(envelope)->repair;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !is_backup(r, m->backup) || !copy_path(r, m->path))
+    if (!r || !is_backup(r, m->backup) || !copy_path(r, m->path, false))
         return;
     checksums_forget(r->router);
     tell_journal(r->router,

@@ -130,13 +130,16 @@ def nothing_changed(place):
     with open(at(place, PRIMARY, "taken-over"), "w") as file:
         file.write("no hash")
     begin(place)
-    for name in ("all", "edited", "blocked", "both"):
+    for name in ("all", "edited", "blocked", "both", "tagged"):
         put(place, name, b"good")
     settle(place)
     rot(at(place, "b1", "taken-over"))
     for where in (PRIMARY, "b1", "b2"):
         rot(at(place, where, "all"))
     edit(at(place, PRIMARY, "edited"), b"mine")
+    mtime_ns = os.stat(at(place, PRIMARY, "tagged")).st_mtime_ns
+    edit(at(place, PRIMARY, "tagged"), b"good, with tags")
+    os.utime(at(place, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
     rot(at(place, PRIMARY, "both"))
     edit(at(place, "b1", "both"), b"mine")
     os.remove(at(place, "b1", "blocked"))
@@ -144,6 +147,7 @@ def nothing_changed(place):
     before = [tree(at(place, where)) for where in (PRIMARY, "b1", "b2")]
     has(place.knarr("verify", "--repair", code=1), "taken-over  not mended: no hash is recorded",
         "all  not mended: no copy has the recorded hash", "edited  right: b1; not mended: another program",
+        "tagged  right: b1; not mended: another program",
         "both  right: b2; not mended: another program", "is in the way", "\n0 mended")
     place.in_sync()
     same([tree(at(place, where)) for where in (PRIMARY, "b1", "b2")], before)
@@ -163,6 +167,13 @@ def late_write(place):
     place.knarr("rm", ROOT + "a")
     same(cause(b"good", mtime_ns), "conflict")
     same(tree(at(place, PRIMARY)), {})
+
+
+def past_refused(place):
+    """Such a path would be pending for ever."""
+    begin(place)
+    same(ask(place, "REPAIR", "/.knarr-at/1778580123000000000/default/resources/a", "b1", 4, 0)[0][3], "invalid_path")
+    place.in_sync()
 
 
 def encrypted(place):
@@ -192,7 +203,7 @@ def redirected(place):
 
 
 def not_served(place):
-    place.configure([reading(backup("b1", place.path("b1")))])
+    place.configure([reading(backup("b1", place.path("b1")))], knarr={"read_patience_ms": 1000 * PATIENCE_SECONDS})
     place.start()
     put(place, "small", b"pay 100")
     put(place, "large", LARGE)
@@ -235,6 +246,7 @@ stories = [
     ("the primary is mended from the backup with the recorded hash", primary_mended),
     ("without a copy that is known to be right, nothing changes", nothing_changed),
     ("the write of a repair never replaces a newer change", late_write),
+    ("a path of the past cannot be repaired", past_refused),
     ("encrypted files are mended", encrypted),
     ("redirected files are mended", redirected),
     ("a damaged copy on a backup is not served", not_served),

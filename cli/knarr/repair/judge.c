@@ -9,6 +9,7 @@
  *
  * Damage leaves the time of a file unchanged.  A file with a later time was written by another
  * program, and may exist nowhere else.  No remedy replaces such a file without a second name.
+ * Some programs keep the time.  Damage adds no bytes, so a longer file on the primary stays, too.
  */
 
 #include "cli/knarr/repair/file.h"
@@ -97,6 +98,14 @@ is_obstacle(const struct copy *copy)
 
 #define IN_THE_WAY "another file or directory is in the way; move it away"
 
+static bool
+looks_damaged(const struct copy *copy, const struct copy *right)
+{
+    if (copy->backup == ON_PRIMARY && copy->size > right->size)
+        return false;
+    return copy->is_kept || has_time(copy, right->mtime_ns) || has_time(right, copy->mtime_ns);
+}
+
 /* As if the primary were right. */
 static void
 judge_copy(const struct file *file, struct copy *copy)
@@ -109,8 +118,7 @@ judge_copy(const struct file *file, struct copy *copy)
         note(copy, "different", REMEDY_NONE, IN_THE_WAY);
     else if (!right)
         note(copy, copy->state == COPY_DAMAGED ? "damaged" : "unsure", REMEDY_NONE, NULL);
-    else if (!copy->is_right &&
-        (copy->is_kept || has_time(copy, right->mtime_ns) || has_time(right, copy->mtime_ns)))
+    else if (!copy->is_right && looks_damaged(copy, right))
         note(copy, "damaged", REMEDY_COPY, NULL);
     else if (!copy->is_right ||
         (!copy->is_kept && is_in(file->suspected, copy) &&
