@@ -116,6 +116,13 @@ def copies(place):
     same(stored(place).keys(), before)
 
 
+def copy_to_parent(place):
+    prepare(place, {"d/s/x": b"outer", "d/s/s/x": b"inner"})
+    place.knarr("put", "-r", "d", "d")
+    has(place.refused("cp", "-r", "d/s", "d"), "d/s/x belongs to the source")
+    same([stored(place)[name] for name in ("d/x", "d/s/x", "d/s/s/x")], [b"outer", b"outer", b"inner"])
+
+
 def sizes(place):
     prepare(place, {"d/a": b"x" * 1536, "d/e/.b": b"y" * 512, "d/e/f/c": b""})
     place.knarr("put", "-r", "d", "d")
@@ -240,6 +247,7 @@ stories = [
     ("commands take several sources", several_sources),
     ("one mistake gives one error", one_mistake),
     ("cp copies files and directories", copies),
+    ("cp into a parent does not overwrite the source", copy_to_parent),
     ("du and ls -lh print sizes", sizes),
     ("every command and every group has --help", helps),
     ("a misspelt word gets a suggestion", suggestions),

@@ -87,33 +87,6 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     receipt_print(to, result, self->source.is_directory);
 }
 
-/* False: the server is gone. */
-static bool
-copy_entry(void *context, const struct knarr_entry *entry)
-{
-    struct copying *self = context;
-    const char *below = entry_below(entry->uri, self->source.uri);
-    const bool has_slash = !*below || self->target[strlen(self->target) - 1] == '/';
-    char *joined = memory_print("%s%s%s", self->target, has_slash ? "" : "/", below);
-    char *to = arguments_writable(joined);
-    struct knarr_result result;
-    bool has_failed;
-
-    self->wish.mode = entry->mode & 0777;
-    if (entry->is_directory)
-        knarr_mkdir(self->writer, to, &self->wish, &result);
-    else
-        copy_file(self, entry, to, &result);
-    has_failed = result.outcome != KNARR_DONE &&
-        !(entry->is_directory && strcmp(result.cause, "already_exists") == 0);
-    if (has_failed)
-        self->code = call_refused(&result);
-    knarr_result_clear(&result);
-    free(to);
-    free(joined);
-    return !has_failed || knarr_ping(self->writer, &result) == KNARR_DONE;
-}
-
 /* Compares paths, because a file has several URIs.  The server refuses an invalid URI later. */
 static bool
 is_within(const char *uri, const char *outer_uri)
@@ -126,6 +99,38 @@ is_within(const char *uri, const char *outer_uri)
     return uri_to_path(view_of(uri), account, user, path, &report) == DONE &&
         uri_to_path(view_of(outer_uri), account, user, outer, &report) == DONE &&
         (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
+}
+
+/* False: the server is gone. */
+static bool
+copy_entry(void *context, const struct knarr_entry *entry)
+{
+    struct copying *self = context;
+    const char *below = entry_below(entry->uri, self->source.uri);
+    const bool has_slash = !*below || self->target[strlen(self->target) - 1] == '/';
+    char *joined = memory_print("%s%s%s", self->target, has_slash ? "" : "/", below);
+    char *to = arguments_writable(joined);
+    struct knarr_result result;
+    bool has_failed;
+
+    free(joined);
+    if (is_within(to, self->source.uri)) { /* d/s into d: d/s/s/x would replace d/s/x */
+        self->code = call_failed("%s is not copied: %s belongs to the source", entry->uri, to);
+        free(to);
+        return true;
+    }
+    self->wish.mode = entry->mode & 0777;
+    if (entry->is_directory)
+        knarr_mkdir(self->writer, to, &self->wish, &result);
+    else
+        copy_file(self, entry, to, &result);
+    has_failed = result.outcome != KNARR_DONE &&
+        !(entry->is_directory && strcmp(result.cause, "already_exists") == 0);
+    if (has_failed)
+        self->code = call_refused(&result);
+    knarr_result_clear(&result);
+    free(to);
+    return !has_failed || knarr_ping(self->writer, &result) == KNARR_DONE;
 }
 
 static enum exit_code
