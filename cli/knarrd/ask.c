@@ -1,10 +1,10 @@
 #include "cli/knarrd/ask.h"
 
 #include "base/memory.h"
+#include "base/system/program.h"
 #include "cli/knarrd/places/child.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,12 +17,8 @@ static bool
 become_client(void *context)
 {
     const struct conf *conf = context;
-    char own[PATH_MAX], *beside, *slash;
-    const ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
+    char *beside = program_beside("knarr");
 
-    own[length > 0 ? length : 0] = '\0';
-    slash = strrchr(own, '/');
-    beside = memory_print("%.*s/knarr", slash ? (int) (slash - own) : 0, own);
     execl(beside, "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
     execlp("knarr", "knarr", "--config", conf->file, "sync", "status", "--json", NULL);
     return false;

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/commands/reload.h"
 #include "cli/knarr/commands/restore.h"
@@ -19,7 +20,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -73,18 +73,11 @@ run_health(struct call *call)
 static char *
 find_server(void)
 {
-    char own[PATH_MAX];
-    ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
-    char *slash, *path;
+    char *path = program_beside(SERVER);
 
-    if (length > 0) {
-        own[length] = '\0';
-        slash = strrchr(own, '/');
-        path = memory_print("%.*s/" SERVER, (int) (slash - own), own);
-        if (access(path, X_OK) == 0)
-            return path;
-        free(path);
-    }
+    if (access(path, X_OK) == 0)
+        return path;
+    free(path);
     return memory_copy(SERVER, strlen(SERVER));
 }
 

@@ -4,9 +4,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/listener.h"
+#include "base/system/program.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -69,18 +69,6 @@ listen_as(struct http *self, const struct conf_http *conf)
 
 /* ---- the process --------------------------------------------------------------------------- */
 
-/* The gateway is installed beside this program. */
-static char *
-find_program(void)
-{
-    char own[PATH_MAX], *slash;
-    const ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
-
-    own[length > 0 ? length : 0] = '\0';
-    slash = strrchr(own, '/');
-    return memory_print("%.*s/knarr-gateway", slash ? (int) (slash - own) : 0, own);
-}
-
 /* The server blocks signals, but the gateway needs them. */
 static int
 spawn(struct http *self, const char *program, char *const arguments[])
@@ -107,7 +95,8 @@ spawn(struct http *self, const char *program, char *const arguments[])
 static void
 start(struct http *self, const struct conf *conf)
 {
-    char *program = find_program(), *socket = memory_print("--socket=%d", GATEWAY_SOCKET);
+    char *program = program_beside("knarr-gateway"),
+         *socket = memory_print("--socket=%d", GATEWAY_SOCKET);
     char *server = memory_print("--server=%d", (int) getpid());
     char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server, NULL };
     const int error = spawn(self, program, arguments);

@@ -4,9 +4,9 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -47,14 +47,9 @@ static void
 start(struct schedule *self, const struct conf *conf)
 {
     char *const arguments[] = { "knarr", "--config", conf->file, "verify", "--repair", NULL };
-    char own[PATH_MAX], *program, *slash, *output = memory_print(UNFINISHED, conf->workspace);
-    const ssize_t length = readlink("/proc/self/exe", own, sizeof own - 1);
-    int error;
+    char *program = program_beside("knarr"), *output = memory_print(UNFINISHED, conf->workspace);
+    const int error = spawn(self, program, arguments, output);
 
-    own[length > 0 ? length : 0] = '\0';
-    slash = strrchr(own, '/');
-    program = memory_print("%.*s/knarr", slash ? (int) (slash - own) : 0, own);
-    error = spawn(self, program, arguments, output);
     if (error != 0) {
         LOG(WARN, "repair_not_started", "reason=%s", log_quote(strerror(error)));
         *self = (struct schedule){ .ended_ms = clock_ms() };
