@@ -30,6 +30,13 @@
 #include <string.h>
 #include <utlist.h>
 
+static void
+note_doubt(void *context, const struct catalog_away *away)
+{
+    *(uint64_t *) context = away->kept;
+}
+
+/* After a crash, each open file may have an unknown keeper. Generated ids are above all seqs. */
 void
 away_open(struct journal *self)
 {
@@ -37,6 +44,8 @@ away_open(struct journal *self)
     self->moves.due_ms = self->moves.are_used ? 0 : UINT64_MAX;
     self->moves.tidy_after = self->is_successor ? UINT64_MAX : 0;
     self->moves.doubted = self->next_seq - 1;
+    catalog_aways(self->catalog, true, self->moves.doubted, INT32_MAX, note_doubt,
+        &self->moves.doubted);
     maps_open(self);
 }
 
