@@ -39,6 +39,7 @@ end(void)
 {
     handles_free(&hub);
     sessions_free(&hub);
+    visits_free(&hub);
     /* Without the unbind, the endpoint becomes free only some time later. */
     check(zmq_unbind(zsock_resolve(hub.handles), HANDLES) == 0);
     zsock_destroy(&hub.handles);
