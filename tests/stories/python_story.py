@@ -181,7 +181,24 @@ def signs_in_names(place):
         same(read(store, "d%23/C%23.md"), b"C#.md")
 
 
+def protocol_example(place):
+    def run(*words):
+        return subprocess.run([sys.executable, os.path.join(ROOT, "docs/examples/knarr_client.py"), place.endpoint(), *words],
+                              check=True, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout
+
+    place.configure()
+    place.start()
+    content = os.urandom(3 * MIB + 1)
+    with open(place.path("source"), "wb") as file:
+        file.write(content)
+    has(run("put", place.path("source"), "viking://resources/a"), "%d bytes" % len(content))
+    run("get", "viking://resources/a", place.path("got"))
+    same(content_of(place.path("got")) == content, True)
+    has(run("ls", "viking://resources"), "viking://resources/a")
+
+
 main([
+    ("the example of the protocol puts, gets and lists", protocol_example),
     ("names with # and ? work as typed", signs_in_names),
     ("pip installs the client, and the examples run", installed),
     ("put, get, open, ls and rm work for all sizes, and from several threads", files),
