@@ -66,10 +66,10 @@ function(layer name)
   target_link_libraries(knarr_${name} PUBLIC ${ARGN})
 endfunction()
 
-layer(base PkgConfig::XXHASH PkgConfig::CRYPTO)
+layer(base PkgConfig::XXHASH PkgConfig::CRYPTO PkgConfig::EXPAT)
 layer(conf knarr_base PkgConfig::JANSSON PkgConfig::CZMQ)
 layer(transport knarr_base PkgConfig::ZMQ PkgConfig::MSGPACK PkgConfig::ZSTD)
-layer(backends knarr_base PkgConfig::CURL PkgConfig::EXPAT PkgConfig::JANSSON)
+layer(backends knarr_base PkgConfig::CURL PkgConfig::JANSSON)
 layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)
 layer(client knarr_transport knarr_base)

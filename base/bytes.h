@@ -34,6 +34,26 @@ bytes_add(struct bytes *bytes, struct view more)
 }
 
 static inline void
+bytes_add_text(struct bytes *bytes, const char *text)
+{
+    bytes_add(bytes, view_of(text));
+}
+
+/* The content with a NUL after it. Valid until the next change. */
+static inline char *
+bytes_text(struct bytes *bytes)
+{
+    *bytes_more(bytes, 1) = '\0';
+    return bytes->at;
+}
+
+static inline struct view
+bytes_view(const struct bytes *bytes)
+{
+    return (struct view){ bytes->at ? bytes->at : "", bytes->length };
+}
+
+static inline void
 bytes_free(struct bytes *bytes)
 {
     free(bytes->at);

@@ -34,6 +34,21 @@ view_is(struct view view, const char *text)
     return view_equal(view, view_of(text));
 }
 
+static inline bool
+view_begins(struct view view, const char *prefix)
+{
+    const size_t length = strlen(prefix);
+
+    return view.length >= length && (length == 0 || memcmp(view.at, prefix, length) == 0);
+}
+
+/* The view without its first `count` bytes. */
+static inline struct view
+view_after(struct view view, size_t count)
+{
+    return (struct view){ view.at + count, view.length - count };
+}
+
 /* A copy on the heap with a NUL at the end. The caller frees the copy. */
 char *view_dup(struct view);
 

@@ -1,5 +1,6 @@
 #include "conf/changes.h"
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "conf/policy.h"
 #include "conf/sections/sections.h"
@@ -155,25 +156,77 @@ compare_buckets(struct conf_changes *changes, const struct bucket *was, const st
 
 /* ---- HTTP ------------------------------------------------------------------------------- */
 
-static char *
-origins_text(const struct conf *conf)
+static void
+add_item(struct bytes *text, const char *item)
 {
-    char *text = memory_print("%s", "");
+    bytes_add_text(text, text->length > 0 ? ", " : "");
+    bytes_add_text(text, item);
+}
 
-    for (char **origin = conf->http.origins; origin && *origin; origin++) {
-        char *longer = memory_print("%s%s%s", text, *text ? ", " : "", *origin);
+static char *
+list_text(char *const *list)
+{
+    struct bytes text = { NULL, 0, 0 };
 
-        free(text);
-        text = longer;
-    }
-    return text;
+    for (; list && *list; list++)
+        add_item(&text, *list);
+    return bytes_text(&text);
 }
 
 static void
 compare_http(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
     note_secret(changes, "server.root_api_key", was->http.root_key, is->http.root_key, false);
-    note(changes, memory_print("server.cors_origins"), origins_text(was), origins_text(is), false);
+    note(changes, memory_print("server.cors_origins"), list_text(was->http.origins),
+        list_text(is->http.origins), false);
+}
+
+/* ---- the S3 API ------------------------------------------------------------------------- */
+
+static char *
+s3_keys_text(const struct conf_s3 *s3)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < s3->key_count; i++) {
+        const struct conf_s3_key *key = &s3->keys[i];
+        char *buckets = list_text(key->buckets);
+        char *item = memory_print("%s (%s %s of %s)", key->access_key,
+            key->is_read_only ? "reads" : "writes", buckets, key->account);
+
+        add_item(&text, item);
+        free(item);
+        free(buckets);
+    }
+    return bytes_text(&text);
+}
+
+static char *
+s3_buckets_text(const struct conf_s3 *s3)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < s3->bucket_count; i++) {
+        add_item(&text, s3->buckets[i].name);
+        bytes_add_text(&text, " = ");
+        bytes_add_text(&text, s3->buckets[i].uri);
+    }
+    return bytes_text(&text);
+}
+
+static void
+compare_s3_lists(struct conf_changes *changes, const struct conf_s3 *was, const struct conf_s3 *is)
+{
+    note(changes, memory_print("s3_api.domains"), list_text(was->domains), list_text(is->domains),
+        false);
+    note(changes, memory_print("s3_api.keys"), s3_keys_text(was), s3_keys_text(is), false);
+    note(changes, memory_print("s3_api.buckets"), s3_buckets_text(was), s3_buckets_text(is), false);
+    for (size_t i = 0; i < was->key_count && i < is->key_count; i++) {
+        char *path = memory_print("s3_api.keys[%zu].secret_key", i);
+
+        note_secret(changes, path, was->keys[i].secret_key, is->keys[i].secret_key, false);
+        free(path);
+    }
 }
 
 /* ---- policies ------------------------------------------------------------------------- */
@@ -270,6 +323,7 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     *changes = (struct conf_changes){ 0 };
     compare_top(changes, was, is);
     compare_http(changes, was, is);
+    compare_s3_lists(changes, &was->s3, &is->s3);
     note(changes, memory_print("storage.agfs.backend"), kind_text(&was->primary),
         kind_text(&is->primary), true);
     if (was->primary.bucket && is->primary.bucket)

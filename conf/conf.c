@@ -35,9 +35,7 @@ http_fini(struct conf_http *http)
 {
     free(http->host);
     free(http->public_url);
-    for (char **origin = http->origins; origin && *origin; origin++)
-        free(*origin);
-    free(http->origins);
+    text_list_free(http->origins);
     if (http->root_key)
         OPENSSL_cleanse(http->root_key, strlen(http->root_key));
     free(http->root_key);
@@ -83,6 +81,7 @@ conf_free(struct conf **self)
     free(conf->key_file);
     vault_fini(&conf->vault);
     http_fini(&conf->http);
+    conf_s3_fini(&conf->s3);
     keys_free(&conf->keys);
     free(conf);
     *self = NULL;

@@ -17,6 +17,7 @@
 #include "base/crypto/keys.h"
 #include "base/outcome.h"
 #include "conf/places.h"
+#include "conf/s3_api.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -115,6 +116,7 @@ struct conf {
     char *worker_endpoint, *worker_curve_dir; /* the same for workers */
     struct conf_worker worker;                /* only in the configuration of a worker */
     struct conf_http http;
+    struct conf_s3 s3;
 
     /* encrypt files on the primary, and on backups without an `encryption` setting */
     bool encrypts;

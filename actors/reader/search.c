@@ -2,6 +2,7 @@
 
 #include "actors/reader/reader.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -311,7 +312,9 @@ take_entry(struct search *self)
 
     if (self->kind == SEARCH_WALK)
         return add_place(self, self->walk.path, &self->walk.entry);
-    if (!path_to_uri(view_of(self->walk.path), uri)) {
+    if (!path_to_uri(view_of(self->walk.path), uri) ||
+        /* The buckets are not a part of viking://. */
+        path_is_in_buckets(view_of(self->walk.path)) != path_is_in_buckets(view_of(self->path))) {
         walk_prune(&self->walk);
         return true;
     }

@@ -6,7 +6,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "base/memory.h"
 
 #include <inttypes.h>

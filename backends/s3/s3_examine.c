@@ -1,8 +1,8 @@
 #include "backends/s3/s3.h"
 
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/request/xml.h"
 #include "backends/s3/s3_internal.h"
+#include "base/bucket/xml.h"
 #include "base/clock.h"
 
 #include <stdio.h>

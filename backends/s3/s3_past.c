@@ -1,6 +1,6 @@
 #include "backends/s3/s3_past.h"
 
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "base/clock.h"
 
 #include <inttypes.h>

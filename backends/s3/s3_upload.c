@@ -15,8 +15,8 @@
  */
 #include "backends/s3/s3_internal.h"
 
-#include "backends/s3/request/xml.h"
 #include "backends/s3/s3_stale.h"
+#include "base/bucket/xml.h"
 
 #include <inttypes.h>
 #include <stdio.h>

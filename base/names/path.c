@@ -97,7 +97,7 @@ static const struct {
     { ".DS_Store", false, AT_ROOT },
 };
 
-static bool
+bool
 name_is_internal(struct view name, bool is_at_root)
 {
     for (size_t i = 0; i < sizeof internal / sizeof *internal; i++) {

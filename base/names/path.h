@@ -33,5 +33,6 @@ bool path_overlaps(struct view a, struct view b);           /* equal, or one bel
 
 /* True if any part is an internal name. */
 bool path_is_internal(struct view path);
+bool name_is_internal(struct view name, bool is_at_root);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/calendar.h"
+#include "base/names/object.h"
 
 #include <ctype.h>
 #include <openssl/evp.h>
@@ -287,6 +288,91 @@ add_rest(struct building *self, struct view rest, struct view user, struct repor
     return outcome;
 }
 
+/* ---- buckets ---------------------------------------------------------------- */
+
+static enum outcome
+add_object_part(struct building *self, struct view part, struct report *report)
+{
+    struct bytes name = { NULL, 0, 0 };
+    enum outcome outcome;
+    char *plain;
+
+    if (part.length == 0 || view_is(part, ".") || view_is(part, "..") ||
+        memchr(part.at, '\0', part.length))
+        return check_part(self->uri, part, report);
+    plain = uri_unescape(part);
+    if (object_is_escaped(view_of(plain)))
+        bytes_add_text(&name, plain);
+    else
+        object_add_name(&name, view_of(plain));
+    outcome = name.length > NAME_BYTES_MAX
+        ? invalid(self->uri, "a part is longer than 255 bytes", report)
+        : add_name(self, bytes_view(&name), report);
+    bytes_free(&name);
+    free(plain);
+    return outcome;
+}
+
+/* `rest` begins with the slash before the bucket. */
+static enum outcome
+add_object(struct building *self, struct view rest, struct report *report)
+{
+    enum outcome outcome = add_name(self, view_of(BUCKETS_SCOPE), report);
+    struct view part;
+    char reason[120];
+
+    if (!path_next(&rest, &part))
+        return outcome;
+    if (bucket_name_flaw(part) && !view_is(part, UPLOADS_BUCKET)) {
+        snprintf(reason, sizeof reason, "the name of a bucket %s", bucket_name_flaw(part));
+        return invalid(self->uri, reason, report);
+    }
+    outcome = add_name(self, part, report);
+    while (outcome == DONE && path_next(&rest, &part))
+        outcome = add_object_part(self, part, report);
+    return outcome;
+}
+
+/* Show the part of the key, unless a URI would take the part for another name. */
+static void
+show_name(struct bytes *shown, struct view name)
+{
+    struct bytes part = { NULL, 0, 0 };
+    const bool is_plain = view_begins(name, "%%") && object_add_part(&part, name) &&
+        !view_is(bytes_view(&part), ".") && !view_is(bytes_view(&part), "..") &&
+        !object_is_escaped(bytes_view(&part));
+
+    bytes_add(shown, is_plain ? bytes_view(&part) : name);
+    bytes_free(&part);
+}
+
+/* `rest` is the path below the buckets. False: no URI leads to the path. */
+static bool
+object_to_uri(struct view rest, char uri[URI_BYTES_MAX + 1])
+{
+    struct bytes shown = { NULL, 0, 0 };
+    struct view name;
+    bool has_uri = true;
+    char *escaped;
+
+    if (path_next(&rest, &name)) {
+        has_uri = !bucket_name_flaw(name) || view_is(name, UPLOADS_BUCKET);
+        bytes_add(&shown, name);
+    }
+    while (path_next(&rest, &name)) {
+        has_uri = has_uri && (name.at[0] != '%' || object_is_escaped(name));
+        bytes_add_text(&shown, "/");
+        show_name(&shown, name);
+    }
+    escaped = uri_escape(bytes_view(&shown), ESCAPE_PERCENT);
+    has_uri = has_uri && strlen(URI_S3) + strlen(escaped) <= URI_BYTES_MAX;
+    if (has_uri)
+        strcpy(stpcpy(uri, URI_S3), escaped);
+    free(escaped);
+    bytes_free(&shown);
+    return has_uri;
+}
+
 /* ---- variables -------------------------------------------------------------- */
 
 /* The number of bytes before the first variable, or the whole length without variables. */
@@ -368,10 +454,14 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
     enum outcome outcome;
 
     path[0] = '\0';
+    if (view_begins(uri, URI_S3))
+        return add_account(&building, account, report) == DONE
+            ? add_object(&building, view_after(uri, strlen(URI_S3) - 1), report)
+            : REFUSED;
     if (before_variable(uri) < uri.length && expand(uri, &rest, expanded, report) != DONE)
         return REFUSED;
     if (!strip_scheme(&rest))
-        return invalid(uri, "must begin with " SCHEME, report);
+        return invalid(uri, "must begin with " SCHEME " or " URI_S3, report);
     outcome = add_account(&building, account, report);
     if (outcome == DONE)
         outcome = add_rest(&building, rest, user, report);
@@ -396,6 +486,8 @@ permits_name(enum uri_use use, struct view uri, struct report *report)
 {
     if (use == URI_REMOVAL || use == URI_DIRECTORY)
         return DONE;
+    if (view_begins(uri, URI_S3))
+        use = URI_PUT_BACK; /* a key may have any sign */
     if (use == URI_FILE && (memchr(uri.at, '?', uri.length) || memchr(uri.at, '#', uri.length)))
         return invalid(uri, "'?' and '#' cannot be written; use %3F and %23", report);
     if (use == URI_FILE && has_foreign_escape(uri))
@@ -436,11 +528,19 @@ uri_permits(enum uri_use use, struct view uri, struct view path, struct report *
         return depth > 2 ? DONE : denied(uri, "a scope is not removed", report);
     if (is_file && depth <= 2)
         return denied(uri, "a scope is a directory", report);
+    if (is_file && depth == 3 && view_is(scope, BUCKETS_SCOPE))
+        return denied(uri, "a bucket is a directory", report);
     if (is_file && depth == 3 && view_is(scope, "user"))
         return denied(uri, "directly below user are the users' directories", report);
     if (view_is(scope, "agent"))
         return permits_agent(uri, depth, third, is_file, report);
     return DONE;
+}
+
+static bool
+is_scope(struct view name)
+{
+    return is_one_of(name, scopes) || view_is(name, BUCKETS_SCOPE);
 }
 
 bool
@@ -449,13 +549,13 @@ path_is_scope(struct view path)
     struct view rest = path, part;
 
     return path_next(&rest, &part) &&
-        (!path_next(&rest, &part) || (is_one_of(part, scopes) && rest.length == 0));
+        (!path_next(&rest, &part) || (is_scope(part) && rest.length == 0));
 }
 
 bool
 name_shows_account(struct view name, bool is_directory)
 {
-    return is_directory && (is_one_of(name, scopes) || view_is(name, "_system"));
+    return is_directory && (is_scope(name) || view_is(name, "_system"));
 }
 
 bool
@@ -468,7 +568,7 @@ path_to_uri(struct view path, char uri[URI_BYTES_MAX + 1])
         return false;
     below = rest;
     if (path_next(&rest, &scope) && !is_one_of(scope, scopes))
-        return false;
+        return view_is(scope, BUCKETS_SCOPE) && object_to_uri(rest, uri);
     if (below.length > 0)
         below = (struct view){ below.at + 1, below.length - 1 };
     escaped = uri_escape(below, ESCAPE_TO_READ);

@@ -19,10 +19,16 @@
  *     %23 #     %3F ?     %5C \     %3A : in "C:"     %7B { in "{calendar:"     %25 %
  *
  * Every other percent sign is a part of the name, as in OpenViking: "a%20b" has five characters.
+ *
+ * s3://photos/2024/a.jpg is /default/buckets/photos/2024/a.jpg. Such a URI has the six escapes, but
+ * no variables, and no part is shortened. A part is either a part of a key or an escaped name of
+ * base/names/object.h: s3://photos/2024/% is the object "2024/".
  */
 
 #include "base/names/path.h"
 #include "base/outcome.h"
+
+#define URI_S3 "s3://"
 
 enum { URI_BYTES_MAX = PATH_BYTES_MAX + 8 };
 

@@ -23,21 +23,9 @@ read_root_key(struct reader *self, json_t *value, const struct spot *spot, void 
 static void
 read_origins(struct reader *self, json_t *value, const struct spot *spot, void *target)
 {
-    const size_t count = json_array_size(value);
     struct conf *conf = target;
 
-    if (!json_is_array(value)) {
-        complain(self, spot, "a list is needed: [...]");
-        return;
-    }
-    conf->http.origins = memory_new((count + 1) * sizeof *conf->http.origins);
-    for (size_t i = 0; i < count; i++) {
-        const char *origin = json_string_value(json_array_get(value, i));
-
-        if (!origin)
-            complain(self, &(struct spot){ spot, NULL, i }, "the value is not a text in quotes");
-        conf->http.origins[i] = memory_print("%s", origin ? origin : "");
-    }
+    conf->http.origins = read_text_list(self, value, spot);
 }
 
 static const char *const auth_words[] = { "dev", "api_key", "trusted", NULL };

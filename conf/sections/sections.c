@@ -176,6 +176,7 @@ static const struct key top_keys[] = {
     { ROW_SEEN("storage", KEY_OBJECT) },
     { ROW_SEEN("encryption", KEY_OBJECT) },
     { ROW_SEEN("server", KEY_OBJECT) },
+    { ROW_SEEN("s3_api", KEY_OBJECT) },
     /* Settings for other parts of OpenViking. */
     { ROW_SEEN("embedding", KEY_ANY) },
     { ROW_SEEN("vlm", KEY_ANY) },
@@ -211,6 +212,7 @@ compare_top(struct conf_changes *changes, const struct conf *was, const struct c
 {
     compare_object(changes, "", &top, was, is);
     compare_server(changes, was, is);
+    compare_s3_api(changes, was, is);
     compare_encryption(changes, was, is);
     compare_object(changes, "storage", &storage, was, is);
 }
@@ -243,6 +245,7 @@ read_top(struct reader *self, json_t *json)
     read_encryption(self, object_in(json, "encryption"));
     check_identity(self, "default_account", conf->default_account, "default");
     check_identity(self, "default_user", "default", conf->default_user);
+    read_s3_api(self, object_in(json, "s3_api"), &(struct spot){ NULL, "s3_api", 0 });
     if (storage_json)
         read_object(self, storage_json, &spot, &storage, conf);
     settle_workspace(self, &spot);

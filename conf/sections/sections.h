@@ -6,6 +6,7 @@
  *
  *     read_top ──▶ server
  *              ──▶ encryption
+ *              ──▶ s3_api
  *              ──▶ storage ──▶ agfs ──▶ backups ──▶ items ──▶ excludes
  *                                ├────▶ redirects
  *                                └────▶ knarr
@@ -27,11 +28,13 @@ void read_item(struct reader *, json_t *, const struct spot *, void *unused);
 void read_own_settings(struct reader *, json_t *, const struct spot *);
 
 void read_server(struct reader *, json_t *, const struct spot *);
+void read_s3_api(struct reader *, json_t *, const struct spot *);
 
 /* Add the differences between two configurations to conf_changes; see conf/changes.h. */
 void compare_top(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_encryption(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_server(struct conf_changes *, const struct conf *was, const struct conf *is);
+void compare_s3_api(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_backups(struct conf_changes *, const struct conf *was, const struct conf *is);
 void compare_own_settings(struct conf_changes *, const struct conf *was, const struct conf *is);
 /* `where` is the path of the object, "" for the file. `was` and `is` are the filled structs. */

@@ -240,3 +240,29 @@ read_list(struct reader *self, json_t *json, const struct spot *above,
         each(self, value, &spot, target);
     }
 }
+
+char **
+read_text_list(struct reader *self, json_t *json, const struct spot *spot)
+{
+    const size_t count = json_array_size(json);
+    char **list = memory_new((count + 1) * sizeof *list);
+
+    if (!json_is_array(json))
+        complain(self, spot, "a list is needed: [...]");
+    for (size_t i = 0; i < count; i++) {
+        const char *text = json_string_value(json_array_get(json, i));
+
+        if (!text)
+            complain(self, &(struct spot){ spot, NULL, i }, "the value is not a text in quotes");
+        list[i] = memory_print("%s", text ? text : "");
+    }
+    return list;
+}
+
+void
+text_list_free(char **list)
+{
+    for (char **at = list; at && *at; at++)
+        free(*at);
+    free(list);
+}

@@ -8,8 +8,8 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/request/xml.h"
 #include "backends/s3/s3_past.h"
+#include "base/bucket/xml.h"
 #include "base/clock.h"
 #include "base/names/past.h"
 

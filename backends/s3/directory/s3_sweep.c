@@ -4,7 +4,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "base/memory.h"
 
 #include <stdio.h>

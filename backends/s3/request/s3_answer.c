@@ -3,7 +3,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "base/clock.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tests/sim/bucket/service.h"
 
 #include "backends/s3/request/s3_sign.h"
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "tests/sim/checks/leak.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"

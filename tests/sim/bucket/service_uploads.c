@@ -4,7 +4,7 @@
  *     POST a?uploads ──▶ id    PUT a?partNumber=1&uploadId=id ...    POST a?uploadId=id ──▶ done
  */
 #include "backends/s3/request/s3_sign.h"
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "tests/sim/bucket/service.h"
 #include "tests/sim/checks/leak.h"
 #include "tests/sim/runtime/arena.h"

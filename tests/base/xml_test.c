@@ -1,7 +1,7 @@
 /*
  * Valid and invalid responses of a service.
  */
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 #include "base/bytes.h"
 #include "tests/check.h"
 

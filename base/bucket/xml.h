@@ -1,8 +1,8 @@
-#ifndef BACKENDS_S3_REQUEST_XML_H
-#define BACKENDS_S3_REQUEST_XML_H
+#ifndef BASE_BUCKET_XML_H
+#define BASE_BUCKET_XML_H
 
 /*
- * xml - parses the response of a service, element by element.
+ * xml - parses a request or a response of S3, element by element.
  *
  *     <List><Item><Key>a</Key></Item></List>
  *         ──▶ "List/Item/Key" "a"    "List/Item" ""    "List" ""

@@ -1,4 +1,4 @@
-#include "backends/s3/request/xml.h"
+#include "base/bucket/xml.h"
 
 #include "base/bytes.h"
 

@@ -1,0 +1,99 @@
+#include "base/bucket/sigv4.h"
+
+#include "base/hex.h"
+
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <time.h>
+
+void
+sigv4_time(uint64_t time_s, char text[SIGV4_TIME_BYTES])
+{
+    const time_t time = (time_t) time_s;
+    struct tm parts;
+
+    if (!gmtime_r(&time, &parts) || strftime(text, SIGV4_TIME_BYTES, "%Y%m%dT%H%M%SZ", &parts) == 0)
+        *text = '\0';
+}
+
+void
+sigv4_hash(struct view bytes, char hash[SIGV4_HEX_BYTES])
+{
+    uint8_t digest[SIGV4_KEY_BYTES];
+
+    if (EVP_Digest(bytes.at, bytes.length, digest, NULL, EVP_sha256(), NULL) != 1)
+        memory_exhausted();
+    hex_write(hash, digest, sizeof digest);
+}
+
+static void
+authenticate(const void *key, size_t length, struct view text, uint8_t mac[SIGV4_KEY_BYTES])
+{
+    if (!HMAC(EVP_sha256(), key, (int) length, (const uint8_t *) text.at, text.length, mac, NULL))
+        memory_exhausted();
+}
+
+void
+sigv4_key(const char *secret, const char *time, struct view region, uint8_t key[SIGV4_KEY_BYTES])
+{
+    char *first = memory_print("AWS4%s", secret);
+
+    authenticate(first, strlen(first), (struct view){ time, strnlen(time, SIGV4_DATE_BYTES) }, key);
+    authenticate(key, SIGV4_KEY_BYTES, region, key);
+    authenticate(key, SIGV4_KEY_BYTES, view_of("s3"), key);
+    authenticate(key, SIGV4_KEY_BYTES, view_of("aws4_request"), key);
+    OPENSSL_cleanse(first, strlen(first));
+    free(first);
+}
+
+void
+sigv4_sign(const uint8_t key[SIGV4_KEY_BYTES], struct view text, char signature[SIGV4_HEX_BYTES])
+{
+    uint8_t mac[SIGV4_KEY_BYTES];
+
+    authenticate(key, SIGV4_KEY_BYTES, text, mac);
+    hex_write(signature, mac, sizeof mac);
+}
+
+void
+sigv4_add_string(struct bytes *string, const char *time, struct view region, struct view canonical)
+{
+    char hash[SIGV4_HEX_BYTES];
+
+    sigv4_hash(canonical, hash);
+    bytes_add_text(string, SIGV4_ALGORITHM "\n");
+    bytes_add_text(string, time);
+    bytes_add_text(string, "\n");
+    bytes_add(string, (struct view){ time, strnlen(time, SIGV4_DATE_BYTES) });
+    bytes_add_text(string, "/");
+    bytes_add(string, region);
+    bytes_add_text(string, "/s3/aws4_request\n");
+    bytes_add_text(string, hash);
+}
+
+static bool
+is_unreserved(unsigned char c)
+{
+    return (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || c == '-' || c == '.' ||
+        c == '_' || c == '~';
+}
+
+void
+sigv4_add_encoded(struct bytes *into, struct view text, const char *kept)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *end = bytes_more(into, 3 * text.length + 1);
+
+    for (size_t i = 0; i < text.length; i++) {
+        const unsigned char c = (unsigned char) text.at[i];
+
+        if (is_unreserved(c) || (c && strchr(kept, c))) {
+            *end++ = (char) c;
+        } else {
+            *end++ = '%';
+            *end++ = digits[c >> 4];
+            *end++ = digits[c & 15];
+        }
+    }
+    into->length = (size_t) (end - into->at);
+}

@@ -1,0 +1,109 @@
+#include "base/names/object.h"
+
+#include "base/names/path.h"
+
+#include <stdio.h>
+
+enum { BUCKET_BYTES_MIN = 3, BUCKET_BYTES_MAX = 63, ESCAPE_BYTES = 4 };
+
+static bool
+is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static bool
+is_letter_or_digit(char c)
+{
+    return is_digit(c) || (c >= 'a' && c <= 'z');
+}
+
+const char *
+bucket_name_flaw(struct view name)
+{
+    size_t dots = 0, digits = 0;
+
+    if (name.length < BUCKET_BYTES_MIN || name.length > BUCKET_BYTES_MAX)
+        return "must have 3 to 63 characters";
+    for (size_t i = 0; i < name.length; i++) {
+        const char c = name.at[i];
+
+        if (!is_letter_or_digit(c) && c != '.' && c != '-')
+            return "may only have small letters, digits, '.' and '-'";
+        if (!is_letter_or_digit(c) && (i == 0 || i == name.length - 1))
+            return "must begin and end with a letter or a digit";
+        if (c == '.' && !(is_letter_or_digit(name.at[i - 1]) && is_letter_or_digit(name.at[i + 1])))
+            return "needs a letter or a digit on both sides of a '.'";
+        dots += c == '.';
+        digits += is_digit(c);
+    }
+    return dots == 3 && dots + digits == name.length ? "must not look like an IP address" : NULL;
+}
+
+static bool
+needs_escape(struct view part)
+{
+    return part.at[0] == '%' || view_is(part, ".") || view_is(part, "..") ||
+        name_is_internal(part, false);
+}
+
+void
+object_add_name(struct bytes *name, struct view part)
+{
+    char escape[ESCAPE_BYTES + 1];
+
+    if (part.length == 0) {
+        bytes_add(name, view_of("%"));
+    } else if (needs_escape(part)) {
+        snprintf(escape, sizeof escape, "%%%%%02X", (unsigned char) part.at[0]);
+        bytes_add(name, view_of(escape));
+        bytes_add(name, view_after(part, 1));
+    } else {
+        bytes_add(name, part);
+    }
+}
+
+/* Only parts that begin with '%' or '.' are escaped. */
+static bool
+add_escaped(struct bytes *part, struct view name)
+{
+    const char *first = view_begins(name, "%%25") ? "%" : view_begins(name, "%%2E") ? "." : NULL;
+    const size_t before = part->length;
+
+    if (!first)
+        return view_is(name, "%");
+    bytes_add(part, view_of(first));
+    bytes_add(part, view_after(name, ESCAPE_BYTES));
+    return needs_escape((struct view){ part->at + before, part->length - before });
+}
+
+bool
+object_add_part(struct bytes *part, struct view name)
+{
+    if (view_begins(name, OBJECT_ASIDE))
+        name = view_after(name, strlen(OBJECT_ASIDE));
+    if (name.length == 0)
+        return false;
+    if (name.at[0] == '%')
+        return add_escaped(part, name);
+    bytes_add(part, name);
+    return !needs_escape(name);
+}
+
+bool
+object_is_escaped(struct view name)
+{
+    struct bytes part = { NULL, 0, 0 };
+    const bool is_escaped = view_begins(name, "%") && object_add_part(&part, name);
+
+    bytes_free(&part);
+    return is_escaped;
+}
+
+bool
+path_is_in_buckets(struct view path)
+{
+    struct view rest = path, part;
+
+    return path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE);
+}

@@ -1,0 +1,41 @@
+#ifndef BASE_NAMES_OBJECT_H
+#define BASE_NAMES_OBJECT_H
+
+/*
+ * object - the names of S3 buckets and objects in the tree.
+ *
+ * A bucket is the directory /{account}/buckets/{bucket}. The parts of a key, between its slashes,
+ * are the names of directories and of the file. A part that cannot be a name is escaped:
+ *
+ *     part of a key                             name
+ *     ---------------------------------------   -----------------------------------------
+ *     empty, as in "dir/" and "a//b"            %
+ *     ".", "..", internal names, "%..."         %%HH for the first byte, then the rest
+ *     any other part                            the part itself
+ *     the last part of "a", if "a/b" exists     %= and then the name: the file is *aside*
+ */
+
+#include "base/bytes.h"
+
+#define BUCKETS_SCOPE "buckets"
+#define UPLOADS_BUCKET ".uploads" /* the parts of unfinished uploads; no bucket has this name */
+#define OBJECT_ASIDE "%="
+
+enum { OBJECT_KEY_BYTES_MAX = 1024 };
+
+/* The reason why S3 forbids the name ("has fewer than 3 characters"), or NULL. */
+const char *bucket_name_flaw(struct view name);
+
+/* Append the name for a part of a key. */
+void object_add_name(struct bytes *, struct view part);
+
+/* Append the part of a key for a name, also for a file aside. False: no key has this name. */
+bool object_add_part(struct bytes *, struct view name);
+
+/* True if the name begins with '%' and belongs to a key. */
+bool object_is_escaped(struct view name);
+
+/* True for the directory /{account}/buckets and for all paths below. */
+bool path_is_in_buckets(struct view path);
+
+#endif

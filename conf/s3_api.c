@@ -1,0 +1,100 @@
+#include "conf/s3_api.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "conf/text/schema.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/crypto.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SECRET_BYTES_MAX = 1024 };
+
+void
+conf_s3_fini(struct conf_s3 *self)
+{
+    for (struct conf_s3_key *key = self->keys; key && key < self->keys + self->key_count; key++) {
+        if (key->secret_key)
+            OPENSSL_cleanse(key->secret_key, strlen(key->secret_key));
+        free(key->access_key);
+        free(key->secret_key);
+        free(key->secret_file);
+        free(key->account);
+        text_list_free(key->buckets);
+    }
+    for (size_t i = 0; i < self->bucket_count; i++) {
+        free(self->buckets[i].name);
+        free(self->buckets[i].uri);
+    }
+    free(self->keys);
+    free(self->buckets);
+    text_list_free(self->domains);
+    free(self->listen);
+    free(self->host);
+    free(self->public_url);
+    free(self->tls_certificate_file);
+    free(self->tls_key_file);
+}
+
+bool
+conf_is_unset_variable(const char *secret)
+{
+    static const char signs[] = "{}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+
+    return secret && secret[0] == '$' && secret[1 + strspn(secret + 1, signs)] == '\0';
+}
+
+/* The first line of the file. */
+static char *
+read_secret(const struct conf_s3_key *key, struct report *report)
+{
+    const int fd = disk->openat(AT_FDCWD, key->secret_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0);
+    char *secret = memory_new(SECRET_BYTES_MAX + 1);
+    const ssize_t got = fd < 0 ? -1 : disk_read_all(fd, secret, SECRET_BYTES_MAX, 0);
+
+    if (got < 0)
+        report_errno_at(report, errno, key->secret_file, "cannot read %s, the secret of '%s'",
+            key->secret_file, key->access_key);
+    if (fd >= 0)
+        disk->close(fd);
+    secret[strcspn(secret, "\r\n")] = '\0';
+    if (got >= 0 && *secret)
+        return secret;
+    if (got >= 0)
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s, the secret of '%s', has an empty first line",
+            key->secret_file, key->access_key);
+    free(secret);
+    return NULL;
+}
+
+char *
+conf_s3_secret(const struct conf_s3_key *key, struct report *report)
+{
+    if (key->secret_file)
+        return read_secret(key, report);
+    if (!conf_is_unset_variable(key->secret_key))
+        return memory_print("%s", key->secret_key);
+    report_set(report, REFUSED, CAUSE_CONFIG, "the secret of '%s' names a variable that is not set",
+        key->access_key);
+    return NULL;
+}
+
+bool
+conf_s3_key_allows(const struct conf_s3_key *key, const char *bucket)
+{
+    for (char *const *at = key->buckets; *at; at++)
+        if (strcmp(*at, "*") == 0 || strcmp(*at, bucket) == 0)
+            return true;
+    return false;
+}
+
+const char *
+conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
+{
+    for (size_t i = 0; i < self->bucket_count; i++)
+        if (strcmp(self->buckets[i].name, bucket) == 0)
+            return self->buckets[i].uri;
+    return NULL;
+}

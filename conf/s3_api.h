@@ -1,0 +1,56 @@
+#ifndef CONF_S3_API_H
+#define CONF_S3_API_H
+
+/*
+ * s3_api - the settings of the S3 API that knarr-gateway serves.
+ */
+
+#include "base/outcome.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct conf_s3_key {
+    char *access_key;
+    char *secret_key, *secret_file; /* exactly one is set; see conf_s3_secret() */
+    char *account;
+    char **buckets; /* ends with NULL; "*": all buckets of the account */
+    bool is_read_only;
+};
+
+/* A bucket that stands for a directory of OpenViking. */
+struct conf_s3_bucket {
+    char *name;
+    char *uri; /* canonical: "viking://resources" */
+};
+
+struct conf_s3 {
+    bool is_on;
+    char *listen, *host; /* as written: "127.0.0.1:9000"; and the host without brackets */
+    uint64_t port;       /* 0: any free port */
+    char *public_url;    /* the address for links, or NULL */
+    char *tls_certificate_file, *tls_key_file; /* absolute; both or none */
+    char **domains;                            /* for BUCKET.DOMAIN; ends with NULL. Or NULL */
+    struct conf_s3_key *keys;
+    size_t key_count;
+    struct conf_s3_bucket *buckets;
+    size_t bucket_count;
+};
+
+void conf_s3_fini(struct conf_s3 *);
+
+/*
+ * The secret of a key, on the heap. NULL with a report: the file cannot be read, or the secret
+ * names a variable that is not set. Only programs that sign or verify need the secret.
+ */
+char *conf_s3_secret(const struct conf_s3_key *, struct report *);
+
+bool conf_s3_key_allows(const struct conf_s3_key *, const char *bucket);
+
+/* The directory for which a bucket stands, or NULL for an ordinary bucket. */
+const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
+
+/* A variable that is not set stays in the text as $NAME, and anybody can guess that secret. */
+bool conf_is_unset_variable(const char *secret);
+
+#endif

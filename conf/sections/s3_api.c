@@ -1,0 +1,233 @@
+/*
+ * s3_api: the address of the S3 API, its keys, and the buckets that stand for other directories.
+ */
+
+#include "base/memory.h"
+#include "base/names/object.h"
+#include "base/names/uri.h"
+#include "conf/sections/sections.h"
+
+#include <stdlib.h>
+
+enum { PORT_MAX = 65535, ACCESS_KEY_BYTES_MAX = 128 };
+
+static void
+check_bucket_name(struct reader *self, const char *name, const struct spot *spot)
+{
+    const char *flaw = bucket_name_flaw(view_of(name));
+    struct shown shown;
+
+    if (flaw)
+        complain(self, spot, "%s is not the name of a bucket: a name %s", show_text(name, &shown),
+            flaw);
+}
+
+static void
+settle_file(struct reader *self, char **file, const struct spot *spot)
+{
+    char *given = *file;
+    struct shown shown;
+
+    if (!given)
+        return;
+    *file = places_given(self->conf->file, given);
+    if (!*file)
+        complain(self, spot, "%s: nobody of that name has a home here", show_text(given, &shown));
+    free(given);
+}
+
+/* ---- keys ------------------------------------------------------------------------------- */
+
+/* The table would show the secret in messages. */
+static void
+read_secret(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_s3_key *key = target;
+
+    if (json_string_length(value) == 0)
+        complain(self, spot, "the secret is empty, or not a text in quotes");
+    key->secret_key = memory_print("%s", json_is_string(value) ? json_string_value(value) : "");
+}
+
+static void
+read_key_buckets(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_s3_key *key = target;
+
+    key->buckets = read_text_list(self, value, spot);
+    for (size_t i = 0; key->buckets[i]; i++)
+        if (strcmp(key->buckets[i], "*") != 0)
+            check_bucket_name(self, key->buckets[i], &(struct spot){ spot, NULL, i });
+}
+
+static const struct key key_keys[] = {
+    { ROW_TEXT("access_key", conf_s3_key, access_key, "") },
+    { ROW_READ("secret_key", read_secret) },
+    { ROW_TEXT("secret_key_file", conf_s3_key, secret_file, NULL) },
+    { ROW_TEXT("account", conf_s3_key, account, NULL) },
+    { ROW_READ("buckets", read_key_buckets) },
+    { ROW_FLAG("read_only", conf_s3_key, is_read_only, false) },
+};
+static const struct object key_object = OBJECT("a key of s3_api", key_keys);
+
+static void
+check_access_key(struct reader *self, const struct conf_s3_key *key, const struct spot *spot)
+{
+    const struct conf_s3 *s3 = &self->conf->s3;
+    const char *name = key->access_key;
+    struct shown shown;
+
+    if (!*name)
+        complain(self, spot, "missing; clients name the key with this text");
+    else if (strlen(name) > ACCESS_KEY_BYTES_MAX || strpbrk(name, " ,") || !is_printable(name))
+        complain(self, spot, "%s must have at most 128 characters, and no space or comma",
+            show_text(name, &shown));
+    for (const struct conf_s3_key *other = s3->keys; *name && other < key; other++)
+        if (strcmp(other->access_key, name) == 0)
+            complain(self, spot, "%s is the name of an earlier key, too", show_text(name, &shown));
+}
+
+static void
+read_s3_key(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_s3 *s3 = target;
+    struct conf_s3_key *key;
+    char path[PATH_BYTES_MAX + 1];
+    struct report report;
+
+    s3->keys = memory_resize(s3->keys, (s3->key_count + 1) * sizeof *s3->keys);
+    key = &s3->keys[s3->key_count++];
+    *key = (struct conf_s3_key){ NULL };
+    set_defaults(&key_object, key);
+    read_object(self, value, spot, &key_object, key);
+    if (!json_is_object(value))
+        return;
+    check_access_key(self, key, &(struct spot){ spot, "access_key", 0 });
+    if (!key->secret_key == !key->secret_file)
+        complain(self, spot, "a key needs either secret_key or secret_key_file");
+    settle_file(self, &key->secret_file, &(struct spot){ spot, "secret_key_file", 0 });
+    if (!key->buckets)
+        complain(self, &(struct spot){ spot, "buckets", 0 },
+            "missing; name the buckets of the key, or [\"*\"] for all");
+    if (!key->account)
+        key->account = memory_print("%s", self->conf->default_account);
+    else if (uri_to_path(view_of("s3://"), view_of(key->account), view_of(""), path, &report) !=
+        DONE)
+        complain(self, &(struct spot){ spot, "account", 0 }, "%s", report.text);
+}
+
+static void
+read_s3_keys(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    read_list(self, value, spot, read_s3_key, target);
+}
+
+/* ---- buckets ---------------------------------------------------------------------------- */
+
+static void
+read_mapping(struct reader *self, const char *name, const json_t *value, const struct spot *spot)
+{
+    const char *given = json_is_string(value) ? json_string_value(value) : "";
+    char path[PATH_BYTES_MAX + 1], uri[URI_BYTES_MAX + 1];
+    struct conf_s3 *s3 = &self->conf->s3;
+    struct report report;
+    struct shown shown;
+
+    check_bucket_name(self, name, spot);
+    if (uri_to_path(view_of(given), view_of("account"), view_of(self->conf->default_user), path,
+            &report) != DONE ||
+        path_is_in_buckets(view_of(path)) || !strchr(path + 1, '/') ||
+        !path_to_uri(view_of(path), uri)) {
+        complain(self, spot, "%s is not a directory such as 'viking://resources'",
+            show_value(value, &shown));
+        return;
+    }
+    s3->buckets = memory_resize(s3->buckets, (s3->bucket_count + 1) * sizeof *s3->buckets);
+    s3->buckets[s3->bucket_count++] =
+        (struct conf_s3_bucket){ memory_print("%s", name), memory_print("%s", uri) };
+}
+
+static void
+read_mappings(struct reader *self, json_t *json, const struct spot *spot, void *unused)
+{
+    const char *name;
+    json_t *value;
+
+    (void) unused;
+    if (!json_is_object(json))
+        complain(self, spot, "an object is needed: {\"docs\": \"viking://resources\"}");
+    json_object_foreach(json, name, value)
+    {
+        read_mapping(self, name, value, &(struct spot){ spot, name, 0 });
+    }
+}
+
+/* ---- s3_api ----------------------------------------------------------------------------- */
+
+static void
+read_domains(struct reader *self, json_t *value, const struct spot *spot, void *target)
+{
+    struct conf_s3 *s3 = target;
+
+    s3->domains = read_text_list(self, value, spot);
+}
+
+static const struct key s3_keys[] = {
+    { ROW_TEXT("listen", conf_s3, listen, "127.0.0.1:9000") },
+    { ROW_TEXT("public_url", conf_s3, public_url, NULL) },
+    { ROW_TEXT("tls_certificate_file", conf_s3, tls_certificate_file, NULL) },
+    { ROW_TEXT("tls_key_file", conf_s3, tls_key_file, NULL) },
+    { ROW_READ("domains", read_domains) },
+    { ROW_READ("keys", read_s3_keys) },
+    { ROW_READ("buckets", read_mappings) },
+};
+static const struct object s3_object = OBJECT("s3_api", s3_keys);
+
+static void
+settle_address(struct reader *self, struct conf_s3 *s3, const struct spot *spot)
+{
+    const char *colon = strrchr(s3->listen, ':');
+    struct view host = { s3->listen, colon ? (size_t) (colon - s3->listen) : 0 };
+    char *end = NULL;
+    struct shown shown;
+
+    if (colon && colon[1] >= '0' && colon[1] <= '9')
+        s3->port = strtoull(colon + 1, &end, 10);
+    if (host.length > 2 && host.at[0] == '[' && host.at[host.length - 1] == ']')
+        host = (struct view){ host.at + 1, host.length - 2 };
+    if (!end || *end || s3->port > PORT_MAX || host.length == 0 || strchr(s3->listen, '/'))
+        complain(self, spot, "%s is not an address such as '127.0.0.1:9000' or '0.0.0.0:9000'",
+            show_text(s3->listen, &shown));
+    s3->host = view_dup(host);
+}
+
+void
+read_s3_api(struct reader *self, json_t *json, const struct spot *spot)
+{
+    struct conf_s3 *s3 = &self->conf->s3;
+    struct shown shown;
+
+    s3->is_on = json;
+    if (!json)
+        return;
+    set_defaults(&s3_object, s3);
+    read_object(self, json, spot, &s3_object, s3);
+    settle_address(self, s3, &(struct spot){ spot, "listen", 0 });
+    if (s3->key_count == 0)
+        complain(self, &(struct spot){ spot, "keys", 0 },
+            "a key is needed: [{\"access_key\": ..., \"secret_key\": ..., \"buckets\": [\"*\"]}]");
+    if (s3->public_url && !view_begins(view_of(s3->public_url), "http://") &&
+        !view_begins(view_of(s3->public_url), "https://"))
+        complain(self, &(struct spot){ spot, "public_url", 0 },
+            "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
+    if (!s3->tls_certificate_file != !s3->tls_key_file)
+        complain(self, spot, "TLS needs both tls_certificate_file and tls_key_file");
+    settle_file(self, &s3->tls_certificate_file, &(struct spot){ spot, "tls_certificate_file", 0 });
+    settle_file(self, &s3->tls_key_file, &(struct spot){ spot, "tls_key_file", 0 });
+}
+
+void
+compare_s3_api(struct conf_changes *changes, const struct conf *was, const struct conf *is)
+{
+    compare_object(changes, "s3_api", &s3_object, &was->s3, &is->s3);
+}
