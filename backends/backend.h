@@ -40,6 +40,11 @@
  *            │                            after finish() if size is SIZE_UNKNOWN
  *            └────────▶ cancel            no file appears, ended is not called
  *
+ * The attributes of a file (base/attributes.h) appear with the content of a PUT, and stay through
+ * RENAME, LINK and CHMOD. A LINK with attributes publishes a stage: `to` gets these attributes, and
+ * the source may get them, too. A CHMOD of a file with `sets_attributes` also replaces the
+ * attributes and the time.
+ *
  * Paths are absolute within the place ("/default/resources/a.txt"). A path is a byte string of at
  * most PATH_BYTES_MAX bytes, and already normalised: no empty, "." or ".." part, no NUL, no part
  * longer than 255 bytes. A backend never follows a symbolic link out of the root.
@@ -48,6 +53,7 @@
  * skip only the temporary names (BACKEND_TEMPORARY).
  */
 
+#include "base/attributes.h"
 #include "base/bucket/bucket.h"
 #include "base/content_hash.h"
 #include "base/crypto/keys.h"
@@ -100,6 +106,9 @@ struct change {
     uint64_t as_of;      /* the file is at least as new as this change of the journal; or 0 */
     const uint8_t *hash; /* XXH3-128 of the content, CONTENT_HASH_BYTES long; or NULL */
 
+    struct view attributes; /* PUT, LINK, STUB, and CHMOD with `sets_attributes`; may be empty */
+    bool sets_attributes;
+
     void (*ended)(struct change *, enum outcome, const struct report *);
     /* PUT: the backend no longer needs the next `bytes` bytes given to write(). */
     void (*consumed)(struct change *, size_t bytes);
@@ -140,7 +149,8 @@ const char *entry_difference(const struct entry *, const struct entry *);
 
 struct lookup {
     const char *path;
-    bool wants_odd; /* determine entry.is_odd, even if expensive */
+    bool wants_odd;                /* determine entry.is_odd, even if expensive */
+    struct attributes *attributes; /* gets the attributes of a file; NULL: not wanted */
     struct entry entry;
     void (*ended)(struct lookup *, enum outcome, const struct report *);
 };
@@ -153,8 +163,9 @@ struct reading {
     uint64_t if_version; /* 0, or CONFLICT (RETRY) unless the file still has this version */
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
-    unsigned lender;     /* 1 + index of the backup that served the courier; else 0 */
-    bool shows_damage;   /* report a damaged file instead of asking the courier */
+    struct attributes *attributes; /* as in a lookup */
+    unsigned lender;               /* 1 + index of the backup that served the courier; else 0 */
+    bool shows_damage;             /* report a damaged file instead of asking the courier */
     /* With encryption: see backends/sealed/sealed.h. */
     const char *owner;    /* as in a PUT */
     bool takes_sealed;    /* the caller accepts the encrypted bytes as stored */
@@ -309,6 +320,10 @@ enum outcome backend_look(const struct backend_kind *, struct backend *, const c
 /* Like backend_look, and also determine entry.is_odd, even if expensive. */
 enum outcome backend_look_closely(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct report *);
+
+/* Like backend_look, and also read the attributes. */
+enum outcome backend_describe(const struct backend_kind *, struct backend *, const char *path,
+    struct entry *, struct attributes *, struct report *);
 
 /* Apply a change with the complete content, if any. The kind must end changes at once. */
 enum outcome backend_do(const struct backend_kind *, struct backend *, const struct change *,

@@ -65,14 +65,12 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
 }
 
 static enum outcome
-look(const struct backend_kind *kind, struct backend *backend, const char *path, bool wants_odd,
+look(const struct backend_kind *kind, struct backend *backend, struct lookup lookup,
     struct entry *entry, struct report *report)
 {
-    struct looking looking = {
-        .lookup = { .path = path, .wants_odd = wants_odd, .ended = on_looked },
-        .report = report,
-    };
+    struct looking looking = { .lookup = lookup, .report = report };
 
+    looking.lookup.ended = on_looked;
     kind->lookup(backend, &looking.lookup);
     assert(looking.has_ended);
     *entry = looking.lookup.entry;
@@ -83,14 +81,26 @@ enum outcome
 backend_look(const struct backend_kind *kind, struct backend *backend, const char *path,
     struct entry *entry, struct report *report)
 {
-    return look(kind, backend, path, false, entry, report);
+    return look(kind, backend, (struct lookup){ .path = path }, entry, report);
 }
 
 enum outcome
 backend_look_closely(const struct backend_kind *kind, struct backend *backend, const char *path,
     struct entry *entry, struct report *report)
 {
-    return look(kind, backend, path, true, entry, report);
+    return look(kind, backend, (struct lookup){ .path = path, .wants_odd = true }, entry, report);
+}
+
+enum outcome
+backend_describe(const struct backend_kind *kind, struct backend *backend, const char *path,
+    struct entry *entry, struct attributes *attributes, struct report *report)
+{
+    if (attributes) {
+        attributes->length = 0;
+        attributes->are_unsupported = false;
+    }
+    return look(kind, backend, (struct lookup){ .path = path, .attributes = attributes }, entry,
+        report);
 }
 
 struct doing {

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 enum {
@@ -118,6 +119,12 @@ real_chmod(int fd, mode_t mode)
 }
 
 static int
+real_setxattr(int fd, const char *name, const void *from, size_t bytes)
+{
+    return fsetxattr(fd, name, from, bytes, 0);
+}
+
+static int
 real_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
     return linkat(from_dir, from, to_dir, to, 0);
@@ -203,6 +210,8 @@ const struct disk disk_real = {
     .unlinkat = unlinkat,
     .chmod = real_chmod,
     .utimens = futimens,
+    .getxattr = fgetxattr,
+    .setxattr = real_setxattr,
     .space = fstatvfs,
     .lock = real_lock,
     .list = real_list,

@@ -45,6 +45,8 @@ struct disk {
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);
+    ssize_t (*getxattr)(int fd, const char *name, void *into, size_t room);
+    int (*setxattr)(int fd, const char *name, const void *from, size_t bytes);
     int (*space)(int fd, struct statvfs *);
     int (*lock)(int fd, int how); /* flock() without waiting: LOCK_EX, LOCK_SH, LOCK_UN */
     /*

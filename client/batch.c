@@ -38,6 +38,8 @@ send_request(struct batch *self, const struct knarr_file *file)
     }
     self->wish.mode = file->mode;
     self->wish.mtime_ns = file->mtime_ns;
+    self->wish.attributes = NULL;
+    self->wish.version = 0;
     message = write_message(self->span.last, file->uri, file->length, &self->wish);
     body_copy(&body, (struct view){ file->bytes, file->length });
     return session_say(self->session, &message, &body, &self->report);

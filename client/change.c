@@ -13,14 +13,18 @@ wish_of(const struct knarr_wish *wish)
     return wish ? *wish : nothing_special;
 }
 
-/* Older servers know PUT_BACK, but not PUT_DATED. */
+enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
+
+/* Use the oldest message that can express the wish, because the server may be older. */
 struct message
 write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_wish *wish)
 {
-    if (wish->mtime_ns == 0)
+    const struct view attributes = view_of(wish->attributes ? wish->attributes : "");
+
+    if (wish->mtime_ns == 0 || wish->version != 0 || attributes.length > 0)
         return (struct message){ .tag = WRITE,
             .write = { id, view_of(uri), wish->how, wish->offset, size, wish->mode, wish->acks,
-                wish->wait, wish->timeout_ms } };
+                wish->wait, wish->timeout_ms, wish->mtime_ns, wish->version, attributes } };
     if (wish->acks == KNARR_ACKS_CONFIGURED && !wish->wait && wish->timeout_ms == 0)
         return (struct message){ .tag = PUT_BACK,
             .put_back = { id, view_of(uri), wish->how, size, wish->mode, wish->mtime_ns } };
@@ -97,6 +101,7 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct k
         .delete = {
             .uri = view_of(uri),
             .recursive = recursive,
+.version = wish.version,
             .acks = wish.acks,
             .wait = wish.wait,
             .timeout_ms = wish.timeout_ms,
@@ -166,6 +171,20 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct kna
         .mode_dated = { 0, view_of(uri), mode, wish.mtime_ns, wish.acks, wish.wait,
             wish.timeout_ms } };
     return request(self, &message, &message.mode_dated.id, result);
+}
+
+enum knarr_outcome
+knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes,
+    const struct knarr_wish *wished, struct knarr_result *result)
+{
+    struct knarr_wish wish = wish_of(wished);
+    struct message message;
+
+    wish.attributes = attributes;
+    wish.mtime_ns = wish.mode = 0;
+    message = write_message(0, uri, 0, &wish);
+    message.write.how = HOW_ATTRIBUTES;
+    return request(self, &message, &message.write.id, result);
 }
 
 enum knarr_outcome

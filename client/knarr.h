@@ -45,6 +45,13 @@ enum knarr_consistency {
 #define KNARR_SIZE_UNKNOWN UINT64_MAX
 #define KNARR_STALE_UNKNOWN UINT64_MAX
 
+/*
+ * The attributes of a file are a text of lines "name: value\n", with names in lower case and
+ * without CR. They are set with the content, stay through knarr_move and knarr_chmod, and end with
+ * any other change of the content. Every backup gets them. "" or NULL: no attributes.
+ */
+enum { KNARR_ATTRIBUTES_BYTES = 3072 }; /* the longest text */
+
 struct knarr; /* a connection */
 
 struct knarr_identity { /* NULL, here or in a field: the default */
@@ -95,6 +102,17 @@ struct knarr_wish { /* options of a change; NULL: all defaults */
      * unchanged.
      */
     uint64_t mtime_ns;
+    /*
+     * For a write with KNARR_REPLACE, KNARR_CREATE or KNARR_REPAIR. knarr_put reads this field and
+     * the text only after the last call of `more`, so `more` may still set a hash of the content.
+     */
+    const char *attributes;
+    /*
+     * Not 0: knarr_write, knarr_put, knarr_remove and knarr_set_attributes succeed only if the file
+     * has this version at the moment of the change. Otherwise they end with KNARR_REFUSED and the
+     * cause "conflict", or "not_found" if there is no file.
+     */
+    uint64_t version;
 };
 
 struct knarr_need { /* options of a read; NULL: all defaults */
@@ -116,6 +134,14 @@ struct knarr_entry {
     uint32_t mode;
     uint64_t size;
     uint64_t mtime_ns;
+    /* Only from knarr_describe, knarr_list_names and knarr_describe_copy; else "", 0 and "". */
+    const char *name; /* the last part of the path, without escapes */
+    /*
+     * For knarr_need and knarr_wish. Every write gives a new version, unless the client sets the
+     * same size and mtime_ns again.
+     */
+    uint64_t version;
+    const char *attributes;
 };
 
 struct knarr *knarr_open(const char *endpoint, const struct knarr_identity *,
@@ -170,7 +196,7 @@ struct knarr_file { /* a small file in a batch */
  * connection or a stop of the server, files without an answer get KNARR_RETRY.
  *
  * A read gives the first `length` bytes; result.size is the size of the whole file. A batch ignores
- * `mode` and `mtime_ns` of the wish, and `backup` and `version` of the need.
+ * `mode`, `mtime_ns`, `attributes` and `version` of the wish, and `backup` and `version` of the need.
  */
 void knarr_write_batch(struct knarr *, struct knarr_file *, size_t count,
     const struct knarr_wish *);
@@ -188,6 +214,13 @@ enum knarr_outcome knarr_chmod(struct knarr *, const char *uri, uint32_t mode,
     const struct knarr_wish *, struct knarr_result *);
 
 /*
+ * Replace the attributes of a file, and set its time to the present. The content of a large file is
+ * not copied, unless the file is redirected, has hard links, or a backup is behind.
+ */
+enum knarr_outcome knarr_set_attributes(struct knarr *, const char *uri, const char *attributes,
+    const struct knarr_wish *, struct knarr_result *);
+
+/*
  * Call `found` for each entry. `found` returns false to stop, and may make other calls on the
  * connection. depth 1: only direct entries, like ls; 0: unlimited.
  */
@@ -195,6 +228,18 @@ typedef bool knarr_found(void *context, const struct knarr_entry *);
 enum knarr_outcome knarr_stat(struct knarr *, const char *uri, knarr_found *, void *context,
     struct knarr_result *);
 enum knarr_outcome knarr_list(struct knarr *, const char *uri, uint64_t depth, bool hidden,
+    knarr_found *, void *context, struct knarr_result *);
+/* Like knarr_stat, with name, version and attributes. */
+enum knarr_outcome knarr_describe(struct knarr *, const char *uri, knarr_found *, void *context,
+    struct knarr_result *);
+/*
+ * Describe the direct entries of a directory, also hidden ones, in byte order of the names. Begin
+ * after the name `after_name`, which need not exist; "": at the start. `limit` 0: all entries.
+ */
+enum knarr_outcome knarr_list_names(struct knarr *, const char *uri, const char *after_name,
+    uint64_t limit, knarr_found *, void *context, struct knarr_result *);
+/* Like knarr_describe, for the copy on a backup. `path` is as in knarr_list_copy. */
+enum knarr_outcome knarr_describe_copy(struct knarr *, const char *backup, const char *path,
     knarr_found *, void *context, struct knarr_result *);
 /*
  * List a directory on a backup; with `is_itself`, only the entry of the path. `path` and the `uri`

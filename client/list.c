@@ -7,12 +7,13 @@
 struct finder {
     knarr_found *found;
     void *context;
+    uint64_t limit, count; /* limit 0: all entries */
 };
 
 static enum reading
 on_entry(void *context, const struct message *message)
 {
-    const struct finder *finder = context;
+    struct finder *finder = context;
     struct knarr_entry entry;
     struct texts texts = { .count = 0 };
     bool is_wanted;
@@ -25,21 +26,82 @@ on_entry(void *context, const struct message *message)
         .mode = (uint32_t) message->entry.mode & 07777,
         .size = message->entry.size,
         .mtime_ns = message->entry.mtime_ns,
+        .name = texts_add(&texts, message->entry.name),
+        .version = message->entry.version,
+        .attributes = texts_add(&texts, message->entry.attributes),
     };
     is_wanted = finder->found(finder->context, &entry);
     texts_free(&texts);
-    return is_wanted ? READ_ON : READ_NO_MORE;
+    return is_wanted && ++finder->count != finder->limit ? READ_ON : READ_NO_MORE;
+}
+
+static enum knarr_outcome
+stat_entry(struct knarr *session, const char *uri, bool is_detailed, knarr_found *found,
+    void *context, struct knarr_result *result)
+{
+    struct finder finder = { .found = found, .context = context };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = STAT, .stat = { .uri = view_of(uri), .detailed = is_detailed } },
+        .id = &pages.request.stat.id,
+        .each = on_entry,
+        .context = &finder,
+    };
+
+    return pages_read(&pages, result);
 }
 
 enum knarr_outcome
 knarr_stat(struct knarr *session, const char *uri, knarr_found *found, void *context,
     struct knarr_result *result)
 {
-    struct finder finder = { found, context };
+    return stat_entry(session, uri, false, found, context, result);
+}
+
+enum knarr_outcome
+knarr_describe(struct knarr *session, const char *uri, knarr_found *found, void *context,
+    struct knarr_result *result)
+{
+    return stat_entry(session, uri, true, found, context, result);
+}
+
+enum knarr_outcome
+knarr_list_names(struct knarr *session, const char *uri, const char *after_name, uint64_t limit,
+    knarr_found *found, void *context, struct knarr_result *result)
+{
+    struct finder finder = { .found = found, .context = context, .limit = limit };
     struct pages pages = {
         .session = session,
-        .request = { .tag = STAT, .stat = { .uri = view_of(uri) } },
-        .id = &pages.request.stat.id,
+        .request = {
+            .tag = LIST,
+            .list = {
+                .uri = view_of(uri),
+                .after = view_of(after_name),
+                .limit = limit,
+                .detailed = true,
+            },
+        },
+        .id = &pages.request.list.id,
+        .after = &pages.request.list.after,
+        .each = on_entry,
+        .context = &finder,
+    };
+
+    return pages_read(&pages, result);
+}
+
+enum knarr_outcome
+knarr_describe_copy(struct knarr *session, const char *backup, const char *path, knarr_found *found,
+    void *context, struct knarr_result *result)
+{
+    struct finder finder = { .found = found, .context = context };
+    struct pages pages = {
+        .session = session,
+        .request = {
+            .tag = LIST_COPY,
+            .list_copy = { .path = view_of(path), .backup = view_of(backup), .detailed = true },
+        },
+        .id = &pages.request.list_copy.id,
         .each = on_entry,
         .context = &finder,
     };
@@ -51,7 +113,7 @@ enum knarr_outcome
 knarr_list(struct knarr *session, const char *uri, uint64_t depth, bool hidden, knarr_found *found,
     void *context, struct knarr_result *result)
 {
-    struct finder finder = { found, context };
+    struct finder finder = { .found = found, .context = context };
     struct pages pages = {
         .session = session,
         .request = {
@@ -76,7 +138,7 @@ enum knarr_outcome
 knarr_list_copy(struct knarr *session, const char *backup, const char *path, bool is_itself,
     knarr_found *found, void *context, struct knarr_result *result)
 {
-    struct finder finder = { found, context };
+    struct finder finder = { .found = found, .context = context };
     struct pages pages = {
         .session = session,
         .request = {
@@ -100,7 +162,7 @@ enum knarr_outcome
 knarr_glob(struct knarr *session, const char *uri, const char *pattern, knarr_found *found,
     void *context, struct knarr_result *result)
 {
-    struct finder finder = { found, context };
+    struct finder finder = { .found = found, .context = context };
     struct pages pages = {
         .session = session,
         .request = {

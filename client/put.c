@@ -31,6 +31,7 @@ struct put {
     struct source source;
     const char *uri;
     struct knarr_wish wish;
+    const struct knarr_wish *wished; /* the caller's, or NULL */
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
@@ -73,10 +74,21 @@ fill(struct source *source, struct body *chunk, size_t room, struct report *repo
     return DONE;
 }
 
+/* The attributes go with the last bytes. */
+static const char *
+attributes_of(const struct put *self)
+{
+    return self->is_complete && self->wished && self->wished->attributes ? self->wished->attributes
+                                                                         : "";
+}
+
 static struct message
 first_message(const struct put *self)
 {
-    return write_message(self->id, self->uri, self->size, &self->wish);
+    struct knarr_wish wish = self->wish;
+
+    wish.attributes = attributes_of(self);
+    return write_message(self->id, self->uri, self->size, &wish);
 }
 
 static struct message
@@ -84,7 +96,10 @@ next_message(const struct put *self)
 {
     return (struct message){
         .tag = DATA,
-        .data = { .id = self->id, .offset = self->sent, .last = self->is_complete },
+        .data = { .id = self->id,
+            .offset = self->sent,
+            .last = self->is_complete,
+            .attributes = view_of(attributes_of(self)) },
     };
 }
 
@@ -212,6 +227,7 @@ knarr_put(struct knarr *session, const char *uri, uint64_t size,
         .source = { .more = more, .context = context, .left = size },
         .uri = uri,
         .wish = wish_of(wished),
+        .wished = wished,
         .size = size,
     };
 
@@ -251,6 +267,7 @@ put_begin(struct knarr *session, const char *uri, struct view content,
         .session = session,
         .uri = uri,
         .wish = wish_of(wished),
+        .wished = wished,
         .id = session_id(session),
         .size = content.length,
         .is_complete = true,

@@ -19,7 +19,10 @@ struct put;
 
 enum put_state { PUT_SENT, PUT_ANSWERED, PUT_DISTURBED };
 
-/* Never waits.  NULL: nothing was sent; use knarr_write.  `uri` must be valid until put_end. */
+/*
+ * Never waits.  NULL: nothing was sent; use knarr_write.  `uri` and the
+ * attributes must be valid until put_end.
+ */
 struct put *put_begin(struct knarr *, const char *uri, struct view content,
     const struct knarr_wish *);
 

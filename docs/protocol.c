@@ -26,6 +26,7 @@ struct row {
 static const struct row rows[] = {
 #define MESSAGE(TAG, name, from, to, doc) { #TAG, #from, #to, doc, {
 #define FIELD(TYPE, name, doc)                { #TYPE, #name, doc },
+#define OPTIONAL(TYPE, name, doc)             { #TYPE, #name, "optional: " doc },
 #define END                                  { NULL, NULL, NULL } } },
 #include "transport/messages.def"
 };

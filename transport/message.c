@@ -20,6 +20,7 @@ const char not_greeted[] = "GREET must come first";
 struct walker {
     msgpack_packer *packer;     /* for packing, or NULL */
     const msgpack_object *next; /* for unpacking: the next element */
+    uint32_t left;              /* fields that remain on the wire */
 };
 
 static bool
@@ -96,12 +97,22 @@ walk_CAUSE(struct walker *w, field_CAUSE *cause)
     return strlen(text) == name.length && cause_find(text, cause);
 }
 
+/* False for an optional field that is left out. */
+static bool
+has_field(struct walker *w)
+{
+    if (w->left == 0)
+        return false;
+    w->left--;
+    return true;
+}
+
 /* clang-format off */
 #define MESSAGE(TAG, name, from, to, doc)                               \
     static bool walk_##name(struct walker *w, struct message_##name *m) \
     {                                                                   \
         return true
-#define FIELD(TYPE, name, doc) && walk_##TYPE(w, &m->name)
+#define FIELD(TYPE, name, doc) && (!has_field(w) || walk_##TYPE(w, &m->name))
 #define END ; }
 #include "transport/messages.def"
 
@@ -116,6 +127,21 @@ static const struct {
 #define END },
 #include "transport/messages.def"
 };
+
+#define IS_SET_U64(value) ((value) != 0)
+#define IS_SET_FLAG(value) (value)
+#define IS_SET_TEXT(value) ((value).length > 0)
+#define IS_SET_BYTES(value) ((value).length > 0)
+
+#define MESSAGE(TAG, name, from, to, doc)                        \
+    static uint32_t count_##name(const struct message_##name *m) \
+    {                                                            \
+        uint32_t fields = 0, needed = 0;                         \
+        (void) m;
+#define FIELD(TYPE, name, doc) needed = ++fields;
+#define OPTIONAL(TYPE, name, doc) fields++; needed = IS_SET_##TYPE(m->name) ? fields : needed;
+#define END return needed; }
+#include "transport/messages.def"
 
 /* clang-format on */
 
@@ -132,6 +158,22 @@ walk(struct walker *w, struct message *m)
     case MESSAGE_TAGS: break;
     }
     return false;
+}
+
+/* The number of fields on the wire: without the optional fields at the end that are not set. */
+static uint32_t
+count_fields(const struct message *m)
+{
+    switch (m->tag) {
+#define MESSAGE(TAG, name, from, to, doc) \
+    case TAG:                             \
+        return count_##name(&m->name);
+#define FIELD(TYPE, name, doc)
+#define END
+#include "transport/messages.def"
+    case MESSAGE_TAGS: break;
+    }
+    return 0;
 }
 
 const char *
@@ -175,14 +217,13 @@ message_pack(const struct message *message, void *into, size_t size)
 {
     struct room room = { into, 0, size };
     msgpack_packer packer = { &room, write_to_room };
-    struct walker w = { .packer = &packer };
+    struct walker w = { .packer = &packer, .left = count_fields(message) };
     struct message copy = *message; /* walkers take non-const fields */
     struct view tag;
 
     assert(message->tag < MESSAGE_TAGS);
     tag = view_of(table[message->tag].name);
-    if (msgpack_pack_array(&packer, 1 + table[message->tag].fields) != 0 || !walk_TEXT(&w, &tag) ||
-        !walk(&w, &copy))
+    if (msgpack_pack_array(&packer, 1 + w.left) != 0 || !walk_TEXT(&w, &tag) || !walk(&w, &copy))
         return 0;
     return room.used;
 }
@@ -203,9 +244,8 @@ find_tag(struct view name, uint32_t fields)
     for (tag = 0; tag < MESSAGE_TAGS; tag++)
         if (view_is(name, table[tag].name))
             break;
-    if (tag == MESSAGE_TAGS || table[tag].fields == fields)
-        return tag;
-    return may_have_more(tag) && fields > table[tag].fields ? tag : MESSAGE_TAGS;
+    return tag < MESSAGE_TAGS && (fields <= table[tag].fields || may_have_more(tag)) ? tag
+                                                                                     : MESSAGE_TAGS;
 }
 
 static bool
@@ -221,8 +261,10 @@ unpack(struct view header, msgpack_zone *zone, struct message *message)
     w.next = root.via.array.ptr;
     if (!walk_TEXT(&w, &name))
         return false;
-    message->tag = find_tag(name, root.via.array.size - 1);
-    return message->tag < MESSAGE_TAGS && walk(&w, message);
+    w.left = root.via.array.size - 1;
+    memset(message, 0, sizeof *message);
+    message->tag = find_tag(name, w.left);
+    return message->tag < MESSAGE_TAGS && w.left >= count_fields(message) && walk(&w, message);
 }
 
 bool

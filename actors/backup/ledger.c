@@ -191,6 +191,10 @@ ledger_unlist(struct backup *b, struct mark *mark)
 void
 ledger_drop_body(struct backup *b, struct mark *mark)
 {
+    b->body_bytes -= mark->attribute_bytes;
+    free(mark->attributes);
+    mark->attributes = NULL;
+    mark->attribute_bytes = mark->was_ns = 0;
     if (!mark->body)
         return;
     b->body_bytes -= body_holds(mark->body);
@@ -251,6 +255,18 @@ keep_body(struct ledger *ledger, struct backup *b, struct mark *mark, const stru
     b->body_bytes += body_holds(mark->body);
 }
 
+/* A fetch brings the attributes along. An empty file is never fetched. */
+static void
+keep_attributes(struct backup *b, struct mark *mark, const struct promise *p)
+{
+    mark->was_ns = p->was_ns;
+    if (p->attributes.length == 0 || (!mark->body && !p->was_ns && p->size > 0))
+        return;
+    mark->attributes = view_dup(p->attributes);
+    mark->attribute_bytes = p->attributes.length;
+    b->body_bytes += mark->attribute_bytes;
+}
+
 /* The kind of a mark that replaces an older, unsent mark and a newer change. */
 static unsigned
 combine(unsigned old, unsigned kind)
@@ -282,8 +298,10 @@ set_content(struct ledger *ledger, struct backup *b, struct mark *mark, const st
     b->bytes += mark->size;
     mark->mode = p->mode;
     mark->mtime_ns = p->mtime_ns;
-    if (mark->kind == PUT)
-        keep_body(ledger, b, mark, p->body);
+    if (mark->kind != PUT)
+        return;
+    keep_body(ledger, b, mark, p->body);
+    keep_attributes(b, mark, p);
 }
 
 bool

@@ -75,7 +75,9 @@ struct promise {
     uint32_t mode;
     uint64_t size, mtime_ns;
     const struct body *body; /* the whole file; NULL: fetch the content when sending */
-    bool is_excluded;        /* ledger_compare: a policy may exclude the new content */
+    struct view attributes;
+    uint64_t was_ns;  /* as in APPLY */
+    bool is_excluded; /* ledger_compare: a policy may exclude the new content */
 };
 
 /* A change to send. Valid until the next call. */
@@ -91,6 +93,8 @@ struct order {
     bool sets_aside;         /* see ledger_newer() */
     bool is_awaited;         /* a client still waits for this change */
     const struct body *body; /* of a PUT; NULL: the content is fetched, or empty */
+    struct view attributes;  /* of a PUT */
+    uint64_t was_ns;         /* as in APPLY */
 };
 
 struct ledger_state {

@@ -50,11 +50,14 @@ struct mark {
     uint64_t attempt;    /* SENT: the number of the attempt */
     uint64_t suspect_in; /* backup.successes + 1 at the time of the last failure */
     struct body *body;
-    char *to;       /* RENAME */
-    char *after;    /* LAG_TREE: where the comparison continues, or NULL */
-    char *reason;   /* of the last failure */
-    char *moved_to; /* the new name, which must arrive first; or NULL */
-    bool is_held;   /* RESTING: waits for moved_to */
+    char *attributes; /* PUT: kept and dropped with the body; or NULL */
+    size_t attribute_bytes;
+    uint64_t was_ns; /* PUT: as in APPLY */
+    char *to;        /* RENAME */
+    char *after;     /* LAG_TREE: where the comparison continues, or NULL */
+    char *reason;    /* of the last failure */
+    char *moved_to;  /* the new name, which must arrive first; or NULL */
+    bool is_held;    /* RESTING: waits for moved_to */
     struct wait_link *links;
     uint32_t detached_at; /* index of the first later rename in backup.renames */
     uint32_t mode;

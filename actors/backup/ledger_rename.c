@@ -83,6 +83,7 @@ rename_unsent(struct ledger *ledger, struct backup *b, struct mark *mark, const 
         .size = mark->size,
         .mtime_ns = mark->mtime_ns,
         .body = mark->body,
+        .attributes = { mark->attributes, mark->attribute_bytes },
     };
     const struct wait_link *stay = mark->kind == LAG_TREE ? mark->links : NULL;
     struct wait_link *held = NULL, **links;

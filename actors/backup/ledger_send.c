@@ -68,6 +68,8 @@ order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct or
         .sets_aside = mark->sets_aside,
         .is_awaited = mark->links != NULL,
         .body = mark->body,
+        .attributes = { mark->attributes, mark->attribute_bytes },
+        .was_ns = mark->was_ns,
     };
     mark->state = SENT;
     mark->attempt = order->attempt;

@@ -141,7 +141,8 @@ apply_promised(struct journal *self, const struct op *op)
         .size = body_view(&op->body).length,
         .is_sealed = op->is_sealed,
         .mode = op->mode,
-        .mtime_ns = op->mtime_ns };
+        .mtime_ns = op->mtime_ns,
+        .attributes = op_attributes(op) };
     struct message_applied m = { .attempt = op->seq };
     struct report report = { .cause = CAUSE_NONE };
     enum outcome outcome;

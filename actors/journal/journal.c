@@ -86,6 +86,8 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
             .mtime_ns = op->mtime_ns,
             .inlined = !publishes,
             .kept = op->kept,
+.attributes = op_attributes(op),
+.was_ns = op->was_ns,
         },
     };
     struct body body;
@@ -236,6 +238,8 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
             .removes = order->removes,
             .compares = order->compares,
             .sets_aside = order->sets_aside,
+.attributes = order->attributes,
+.was_ns = order->was_ns,
         },
     };
     struct body body;

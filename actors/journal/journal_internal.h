@@ -42,7 +42,7 @@
 
 enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_OWED = 4 };
 
-enum { RECORD_HEADER_ROOM = 16384 }; /* bytes of a packed PROMISE: three paths and a bit more */
+enum { RECORD_HEADER_ROOM = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
 
 enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
 
@@ -66,7 +66,10 @@ struct op {
     bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
     bool is_anew;             /* RECALL: the field `anew` */
     struct body body;         /* of a STUB: the keepers */
-    struct report report;     /* the reason for an abort */
+    char *attributes;         /* as in COMMIT; or NULL */
+    size_t attribute_bytes;
+    uint64_t was_ns;      /* as in COMMIT */
+    struct report report; /* the reason for an abort */
     enum outcome outcome;
 };
 
@@ -273,6 +276,8 @@ void journal_append_noted(struct journal *, unsigned backup, uint64_t seq);
 
 /* promises.c */
 void op_free(struct op **);
+void op_set_attributes(struct op *, struct view);
+struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
 void tell_refused(struct journal *, const struct op *, enum outcome, const struct report *);
 void primary_applied(struct journal *, const struct message_applied *);

@@ -28,6 +28,7 @@ op_free(struct op **op)
     free((*op)->path);
     free((*op)->to);
     free((*op)->stage);
+    free((*op)->attributes);
     body_clear(&(*op)->body);
     free(*op);
     *op = NULL;
@@ -37,6 +38,19 @@ static char *
 dup_or_null(struct view text)
 {
     return text.length > 0 ? view_dup(text) : NULL;
+}
+
+void
+op_set_attributes(struct op *op, struct view attributes)
+{
+    op->attributes = dup_or_null(attributes);
+    op->attribute_bytes = attributes.length;
+}
+
+struct view
+op_attributes(const struct op *op)
+{
+    return (struct view){ op->attributes, op->attribute_bytes };
 }
 
 static struct op *
@@ -59,6 +73,8 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->acks = m->acks;
     op->timeout_ms = m->timeout_ms;
     op->kept = m->kept;
+    op->was_ns = m->was_ns;
+    op_set_attributes(op, m->attributes);
     op->has_hash = m->hash.length == sizeof op->hash;
     if (op->has_hash)
         memcpy(op->hash, m->hash.at, sizeof op->hash);
@@ -139,6 +155,8 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .targets = { ids, journal_ids(self, op->targets, ids) },
             .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
             .kept = op->kept,
+.attributes = op_attributes(op),
+.was_ns = op->was_ns,
         },
     };
     size_t length = message_pack(&message, header, sizeof header);
@@ -336,13 +354,13 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
 
 /* ---- the primary's answers ------------------------------------------------------ */
 
-/* The op, as the ledger needs it. */
+/* The op, as the ledger needs it. For a backup, new attributes are a new version of the file. */
 static struct promise
 promise_of(const struct op *op)
 {
     return (struct promise){
         .seq = op->seq,
-        .kind = op->kind,
+        .kind = op->was_ns ? PUT : op->kind,
         .path = op->path,
         .to = op->to,
         .is_directory = renames_directory(op),
@@ -350,6 +368,7 @@ promise_of(const struct op *op)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .body = op->kind == PUT && !op->stage ? &op->body : NULL,
+        .attributes = op_attributes(op),
     };
 }
 
@@ -361,6 +380,10 @@ owe(struct journal *self, const struct op *op, struct wait *wait)
     p.is_excluded = true;
     for (unsigned b = 0; b < self->backup_count; b++) {
         bool gets_it = op->targets & (UINT64_C(1) << b);
+        struct lack lack;
+
+        /* With a pending change, size and time do not prove that the backup has the content. */
+        p.was_ns = op->was_ns && !ledger_lacks(self->ledger, b, op->path, &lack) ? op->was_ns : 0;
 
         if (op->compared & (UINT64_C(1) << b))
             ledger_compare(self->ledger, b, &p, gets_it ? wait : NULL);

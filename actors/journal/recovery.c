@@ -80,6 +80,8 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     op->mtime_ns = m->mtime_ns;
     op->inode = m->inode;
     op->kept = m->kept;
+    op->was_ns = m->was_ns;
+    op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
     return op;
 }
@@ -351,6 +353,8 @@ apply_again(struct journal *self, struct op *op)
     self->redo->left++;
     if (op->kind == CHMOD || op->kind == RENAME || (op->stage && self->redo->is_restored))
         attempt |= MAY_FIND_NOTHING;
+    if (self->redo->is_restored)
+        op->was_ns = 0; /* the restored file may have older content than the attributes describe */
     if (op->kind == REMOVE)
         op->kind = REMOVE_TREE; /* may be a directory now; later records restore its files */
     if (op->kind == RENAME && op->inode == 0) {

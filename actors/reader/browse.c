@@ -1,9 +1,11 @@
 #include "actors/reader/browse.h"
 
 #include "actors/place/place.h"
+#include "actors/reader/entry.h"
 #include "actors/reader/reader.h"
 #include "base/memory.h"
 #include "base/names/past.h"
+#include "base/names/uri.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -24,6 +26,7 @@ struct browse {
     const struct backend_kind *kind;
     struct backend *backend;
     uint64_t request;
+    bool is_detailed, is_primary;
     char *path, *after;
     char *last; /* the last listed name, or NULL */
     struct found *found;
@@ -36,8 +39,10 @@ static void
 browse_free(struct browse *self)
 {
     DL_DELETE(*self->all, self);
-    for (size_t i = 0; i < self->count; i++)
+    for (size_t i = 0; i < self->count; i++) {
         free(self->found[i].path);
+        free(self->found[i].lookup.attributes);
+    }
     free(self->found);
     free(self->path);
     free(self->after);
@@ -74,20 +79,16 @@ browses_end(struct browse **all, const struct report *why)
 
 /* False: the page is full. */
 static bool
-pack(const struct found *found, char *page, size_t *used)
+pack(const struct browse *self, const struct found *found, char *page, size_t *used)
 {
-    const struct entry *entry = &found->lookup.entry;
-    const size_t length = message_pack(
-        &(struct message){
-            .tag = ENTRY,
-            .entry = { .uri = view_of(found->path),
-                .is_directory = entry->is_directory,
-                .mode = entry->mode,
-                .size = entry->is_directory ? 0 : entry->size,
-                .mtime_ns = entry->mtime_ns },
-        },
-        page + *used, PAGE_BYTES_MAX - *used);
+    char uri[URI_BYTES_MAX + 1];
+    const bool has_uri = self->is_primary && path_to_uri(view_of(found->path), uri);
+    struct message message = entry_message(has_uri ? uri : found->path, &found->lookup.entry);
+    size_t length;
 
+    if (self->is_detailed)
+        entry_add_details(&message, found->path, &found->lookup.entry, found->lookup.attributes);
+    length = message_pack(&message, page + *used, PAGE_BYTES_MAX - *used);
     *used += length;
     return length > 0;
 }
@@ -102,7 +103,7 @@ tell_page(const struct browse *self)
     struct body body;
 
     for (; i < self->count; i++) {
-        if (self->found[i].is_there && !pack(&self->found[i], page, &used))
+        if (self->found[i].is_there && !pack(self, &self->found[i], page, &used))
             break;
         m->count += self->found[i].is_there;
     }
@@ -153,11 +154,14 @@ look_up_late(struct browse *self)
         struct found *found = &self->found[i];
 
         found->is_there = true;
-        if (!found->lookup.entry.is_dated_late || found->lookup.entry.is_directory)
+        if ((!found->lookup.entry.is_dated_late && !self->is_detailed) ||
+            found->lookup.entry.is_directory)
             continue;
         self->asked++;
         found->browse = self;
         found->lookup = (struct lookup){ .path = found->path, .ended = on_looked };
+        if (self->is_detailed)
+            found->lookup.attributes = memory_new(sizeof(struct attributes));
         self->kind->lookup(self->backend, &found->lookup);
     }
     if (--self->asked == 0)
@@ -179,10 +183,12 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
     const bool is_root = !self->path[1];
     char *path = memory_print("%s/%s", is_root ? "" : self->path, name);
     const struct view plain = past_plain(view_of(path));
+    char uri[URI_BYTES_MAX + 1];
 
     free(self->last);
     self->last = memory_copy(name, strlen(name));
-    if (path_flaw(plain) || path_is_internal(plain) || (is_root && place_is_own_name(name)))
+    if (path_flaw(plain) || path_is_internal(plain) || (is_root && place_is_own_name(name)) ||
+        (self->is_primary && !path_to_uri(plain, uri)))
         free(path);
     else
         add(self, path, entry);
@@ -193,6 +199,10 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
 {
     struct browse *self = (struct browse *) listing;
 
+    /* A scope without files is an empty directory for clients. */
+    if (outcome != DONE && self->is_primary && report->cause == CAUSE_NOT_FOUND &&
+        path_is_scope(view_of(self->path)))
+        outcome = DONE;
     self->outcome = outcome;
     if (outcome != DONE)
         self->report = *report;
@@ -201,7 +211,7 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
 
 void
 browse_begin(struct browse **all, struct host *host, const struct backend_kind *kind,
-    struct backend *backend, const struct message_browse *m)
+    struct backend *backend, const struct message_browse *m, bool is_primary)
 {
     struct browse *self = memory_new(sizeof *self);
 
@@ -210,6 +220,8 @@ browse_begin(struct browse **all, struct host *host, const struct backend_kind *
     self->kind = kind;
     self->backend = backend;
     self->request = m->request;
+    self->is_detailed = m->detailed;
+    self->is_primary = is_primary;
     self->path = view_dup(m->path);
     self->after = view_dup(m->after);
     self->listing = (struct listing){ .path = self->path,

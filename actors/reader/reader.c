@@ -9,6 +9,7 @@
 
 #include "actors/reader/reader.h"
 
+#include "actors/reader/browse.h"
 #include "actors/reader/courier.h"
 #include "actors/reader/search.h"
 #include "actors/reader/transfers.h"
@@ -44,6 +45,7 @@ struct reader {
     struct backend *backend;
     struct couriers *couriers;
     struct transfers *transfers;
+    struct browse *browses;
     struct errand *errands; /* all searches */
     struct errand *ready;   /* searches that can continue, the next one first */
     size_t count;
@@ -213,6 +215,23 @@ begin_search(struct reader *self, uint64_t number, const struct search_args *arg
     return DONE;
 }
 
+static enum outcome
+begin_browse(struct reader *self, const struct message_seek *seek, struct report *report)
+{
+    if (readable_path(seek->path, report) != DONE)
+        return REFUSED;
+    if (seek->after.length > NAME_BYTES_MAX)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "`after` is longer than a name");
+    browse_begin(&self->browses, self->host, self->kind, self->backend,
+        &(struct message_browse){ .request = seek->request,
+            .path = seek->path,
+            .after = seek->after,
+            .limit = seek->limit > 0 ? seek->limit : UINT64_MAX,
+            .detailed = true },
+        true);
+    return DONE;
+}
+
 static void
 on_seek(void *state, struct envelope *envelope)
 {
@@ -239,7 +258,8 @@ on_seek(void *state, struct envelope *envelope)
         transfers_seek(self->transfers, seek);
         return;
     }
-    outcome = begin_search(self, seek->request, &args, &report);
+    outcome = seek->kind == SEEK_DETAILED ? begin_browse(self, seek, &report)
+                                          : begin_search(self, seek->request, &args, &report);
     if (outcome != DONE)
         refuse_seek(self, seek->request, outcome, &report);
 }
@@ -294,6 +314,7 @@ reader_close(void *state)
     struct errand *errand, *next;
 
     self->kind->close(&self->backend);
+    browses_end(&self->browses, NULL);
     couriers_free(&self->couriers);
     transfers_free(&self->transfers);
     DL_FOREACH_SAFE(self->errands, errand, next)

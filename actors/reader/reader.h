@@ -18,7 +18,7 @@
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
 
-enum seek_kind { SEEK_READ, SEEK_LIST, SEEK_GLOB, SEEK_GREP, SEEK_KINDS };
+enum seek_kind { SEEK_READ, SEEK_LIST, SEEK_GLOB, SEEK_GREP, SEEK_DETAILED, SEEK_KINDS };
 
 enum { PAGE_BYTES_MAX = 256 << 10 }; /* the size limit of a page of entries or matches */
 

@@ -236,7 +236,7 @@ on_browse(void *arg, struct envelope *envelope)
     struct replica *self = arg;
 
     if (is_open(self))
-        browse_begin(&self->browses, self->host, self->kind, self->backend, m);
+        browse_begin(&self->browses, self->host, self->kind, self->backend, m, false);
     else
         browse_refuse(self->host, m->request, RETRY, &self->down);
 }

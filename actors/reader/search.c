@@ -1,5 +1,6 @@
 #include "actors/reader/search.h"
 
+#include "actors/reader/entry.h"
 #include "actors/reader/reader.h"
 #include "base/memory.h"
 #include "base/names/object.h"
@@ -100,13 +101,7 @@ page_add(struct search *self, const struct message *message)
 static bool
 add_entry(struct search *self, const char *uri)
 {
-    const struct entry *entry = &self->walk.entry;
-    const struct message message = { .tag = ENTRY,
-        .entry = { .uri = view_of(uri),
-            .is_directory = entry->is_directory,
-            .mode = entry->mode,
-            .size = entry->is_directory ? 0 : entry->size,
-            .mtime_ns = entry->mtime_ns } };
+    const struct message message = entry_message(uri, &self->walk.entry);
 
     return page_add(self, &message);
 }

@@ -42,6 +42,7 @@ transfer_free(struct transfer *transfer)
     free(transfer->mailbox);
     free(transfer->path);
     free(transfer->reading.into);
+    free(transfer->reading.attributes);
     free(transfer);
 }
 
@@ -89,6 +90,8 @@ tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
         chunk->mtime_ns = reading->entry.mtime_ns;
         chunk->kept = reading->entry.kept;
         chunk->sealed_size = reading->sealed_size;
+        if (reading->attributes)
+            chunk->attributes = attributes_view(reading->attributes);
     } else {
         chunk->cause = report->cause;
         chunk->reason = view_of(report->text);
@@ -210,6 +213,8 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
         .length = fetch->length,
         .if_version = fetch->version,
         .takes_sealed = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
+    if (fetch->offset == 0 && fetch->length > 0)
+        transfer->reading.attributes = memory_new(sizeof(struct attributes));
     ask(self, transfer, fetch->path);
 }
 

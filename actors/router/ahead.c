@@ -33,8 +33,9 @@ struct ahead {
     void (*then)(struct request *);
     struct seen seen[SEEN_MAX]; /* the last lookup may be in progress */
     size_t count;
-    struct reading reading; /* or this read is in progress */
-    struct seen content;    /* the result of the read */
+    struct reading reading;       /* or this read is in progress */
+    struct seen content;          /* the result of the read */
+    struct attributes attributes; /* of seen[0], if the request needs them */
 };
 
 static void
@@ -70,6 +71,12 @@ ahead_has(const struct router *self, const char *path, struct entry *entry, enum
     if (seen->outcome != DONE)
         *report = seen->report;
     return true;
+}
+
+void
+ahead_attributes(const struct router *self, struct attributes *into)
+{
+    attributes_fill(into, attributes_view(&self->at_hand->attributes));
 }
 
 bool
@@ -159,6 +166,12 @@ go_on(struct ahead *ahead)
 
 static void on_looked(struct lookup *, enum outcome, const struct report *);
 
+static bool
+needs_attributes(const struct request *r)
+{
+    return r->tag == MOVE || r->tag == OFFLOAD || r->is_detailed;
+}
+
 static void
 ask_next(struct ahead *ahead)
 {
@@ -173,6 +186,8 @@ ask_next(struct ahead *ahead)
     ahead->lookup = (struct lookup){ .path = ahead->seen[ahead->count++].path,
         .wants_odd = ahead->request->tag == OFFLOAD,
         .ended = on_looked };
+    if (ahead->count == 1 && needs_attributes(ahead->request))
+        ahead->lookup.attributes = &ahead->attributes;
     self->slow_kind->lookup(self->slow, &ahead->lookup);
 }
 

@@ -59,7 +59,9 @@ has_only_mode_bits(struct request *r, uint64_t mode)
 static bool
 write_makes_sense(struct request *r, const struct message_write *m, uint64_t length)
 {
-    const char *flaw = m->how >= HOWS                 ? "WRITE: how is 0, 1, 2 or 3"
+    const char *flaw = m->how > HOW_ATTRIBUTES || (m->how == HOW_REPAIR && m->mtime_ns == 0)
+        ? "WRITE: how is 0, 1, 2, 3 or 5, or 4 with mtime_ns"
+        : m->how == HOW_ATTRIBUTES && m->size != 0    ? "WRITE: how = 5 takes no content"
         : length > CHUNK_BYTES                        ? "WRITE: the body is longer than chunk_bytes"
         : m->size != SIZE_UNKNOWN && m->size < length ? "WRITE: the body is longer than size"
                                                       : NULL;
@@ -138,24 +140,26 @@ begin_patch(struct request *r)
 }
 
 static void
-begin_write(struct router *self, struct envelope *envelope, const struct message_write *m,
-    uint64_t mtime_ns, bool repairs)
+begin_write(struct router *self, struct envelope *envelope, const struct message_write *m)
 {
     struct request *r = request_new(self, envelope, m->id);
 
     if (!r || !write_makes_sense(r, m, body_view(envelope_body(envelope)).length) ||
         !request_paths(r, m->uri, view_of("")) ||
-        !is_permitted(r, mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
+        !is_permitted(r, m->mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->how = m->how;
+    r->how = m->how == HOW_REPAIR ? REPLACE : m->how;
     r->offset = m->offset;
     r->size = m->size;
     r->mode = (uint32_t) m->mode;
-    r->mtime_ns = mtime_ns;
-    r->repairs = repairs;
+    r->mtime_ns = m->mtime_ns;
+    r->repairs = m->how == HOW_REPAIR;
+    r->version = m->version;
     r->tag = WRITE;
+    if (!take_attributes(r, m->attributes))
+        return;
     body_move(&r->body, envelope_body(envelope));
     if (body_view(&r->body).length != r->size && !has_upload_to_spare(r))
         return;
@@ -170,7 +174,7 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
 void
 on_write(void *arg, struct envelope *envelope)
 {
-    begin_write(arg, envelope, &envelope_message(envelope)->write, 0, false);
+    begin_write(arg, envelope, &envelope_message(envelope)->write);
 }
 
 void
@@ -179,12 +183,13 @@ on_put_back(void *arg, struct envelope *envelope)
     const struct message_put_back *m = &envelope_message(envelope)->put_back;
     const struct message_write write = { .id = m->id,
         .uri = m->uri,
-        .how = m->how == HOW_REPAIR ? REPLACE : m->how,
+        .how = m->how,
         .size = m->size,
         .mode = m->mode,
-        .acks = UINT64_MAX };
+        .acks = UINT64_MAX,
+        .mtime_ns = m->mtime_ns };
 
-    begin_write(arg, envelope, &write, m->mtime_ns, m->how == HOW_REPAIR);
+    begin_write(arg, envelope, &write);
 }
 
 void
@@ -198,9 +203,10 @@ on_put_dated(void *arg, struct envelope *envelope)
         .mode = m->mode,
         .acks = m->acks,
         .wait = m->wait,
-        .timeout_ms = m->timeout_ms };
+        .timeout_ms = m->timeout_ms,
+        .mtime_ns = m->mtime_ns };
 
-    begin_write(arg, envelope, &write, m->mtime_ns, false);
+    begin_write(arg, envelope, &write);
 }
 
 void
@@ -229,6 +235,7 @@ on_delete(void *arg, struct envelope *envelope)
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->recursive = m->recursive;
+    r->version = m->version;
     change_claim(r);
 }
 

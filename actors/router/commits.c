@@ -6,6 +6,7 @@
 
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
+#include "backends/sealed/sealed.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
@@ -142,10 +143,15 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
             .hash = { (const char *) r->hash, r->has_hash && !keys_of(r) ? sizeof r->hash : 0 },
             .inode = inode,
             .kept = kind == STUB ? r->kept : kind == RENAME ? r->old.kept : 0,
+.was_ns = r->was_ns,
         },
     };
     struct body body;
 
+    if (r->attributes && keys_of(r))
+        attributes_seal(keys_of(r), r->path, r->attributes);
+    if (r->attributes)
+        message.commit.attributes = attributes_view(r->attributes);
     r->is_committed = true;
     change_plan(r, &message.commit);
     body_move(&body, &r->body);

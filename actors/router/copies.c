@@ -265,7 +265,8 @@ copies_list(struct request *r, const struct message_list_copy *m)
             .browse = { .request = r->number,
                 .path = view_of(r->path),
                 .after = m->after,
-                .limit = m->limit },
+                .limit = m->limit,
+                .detailed = m->detailed },
         });
 }
 

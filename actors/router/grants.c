@@ -9,6 +9,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "actors/policy/plan.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
@@ -106,10 +107,11 @@ write_fits(struct request *r, struct entry *old, struct report *report)
     if (outcome == DONE && r->repairs && copy_mtime_ns(old->mtime_ns) != r->mtime_ns)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "The file has changed: %.400s", r->uri);
     if (outcome == DONE)
-        return r->how == CREATE ? word_cause(report, CAUSE_ALREADY_EXISTS, r->uri) : DONE;
+        return r->how == CREATE ? word_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
+                                : conditions_hold(r, old, report);
     *old = (struct entry){ 0 };
     if (report->cause == CAUSE_NOT_FOUND)
-        return parents_fit(r, r->path, report);
+        return conditions_hold(r, NULL, report) == DONE ? parents_fit(r, r->path, report) : REFUSED;
     word_failure(r, report, false);
     return outcome;
 }
@@ -119,6 +121,28 @@ static bool
 has_lost_mode(const struct request *r, const struct entry *old)
 {
     return r->is_staged && r->keeps_mode && old->version && old->mode != r->mode;
+}
+
+/*
+ * A small file is simply written again. So is a redirected file: its backups name the content after
+ * the change that wrote the file.
+ */
+static void
+replace_attributes(struct request *r)
+{
+    const struct conf_targets *targets;
+
+    if (recall(r, &r->old))
+        return;
+    if (is_small(r, r->old.size)) {
+        patch_small(r, 0, r->old.size);
+    } else if (r->kept || plan_redirect(r->router->conf, r->path, r->old.size, &targets)) {
+        upload_begin(r, r->path, r->old.size, 0, false);
+    } else {
+        r->was_ns = copy_mtime_ns(r->old.mtime_ns);
+        r->result_size = r->old.size;
+        change_commit(r, CHMOD, 0);
+    }
 }
 
 static void
@@ -149,6 +173,8 @@ granted_write(struct request *r)
         change_commit(r, PUT, 0);
     else if (r->how == APPEND)
         patch(r, &old, old.size, false);
+    else if (r->how == HOW_ATTRIBUTES)
+        replace_attributes(r);
     else if (r->how == AT_OFFSET)
         patch(r, &old, r->offset, true);
     else
@@ -194,7 +220,11 @@ granted_delete(struct request *r)
     enum outcome outcome = look(r->router, r->path, &old, &report);
 
     if (outcome != DONE && report.cause == CAUSE_NOT_FOUND) {
-        request_answer(r, DONE, &report);
+        request_answer(r, conditions_hold(r, NULL, &report), &report);
+        return;
+    }
+    if (outcome == DONE && conditions_hold(r, &old, &report) != DONE) {
+        request_answer(r, REFUSED, &report);
         return;
     }
     if (outcome == DONE && old.is_directory && !r->recursive) {
@@ -298,7 +328,8 @@ granted_move(struct request *r)
 {
     struct report report;
     struct entry from;
-    enum outcome outcome = look(r->router, r->path, &from, &report);
+    struct attributes attributes;
+    enum outcome outcome = look_with_attributes(r, &from, &attributes, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
@@ -312,6 +343,8 @@ granted_move(struct request *r)
     if (outcome == DONE && !from.is_directory)
         outcome = target_takes_file(r, &report);
     r->old = from;
+    if (!from.is_directory) /* recovery writes the file again */
+        request_set_attributes(r, attributes_view(&attributes));
     if (from.is_directory)
         directories_forget(r->router);
     if (outcome != DONE)

@@ -40,9 +40,11 @@ seek(struct request *r, const struct message_seek *seek)
 
 /* Clients see a scope without files as a directory, as in a listing. */
 static enum outcome
-look_for_client(struct request *r, struct entry *entry, struct report *report)
+look_for_client(struct request *r, struct entry *entry, struct attributes *attributes,
+    struct report *report)
 {
-    const enum outcome outcome = look(r->router, r->path, entry, report);
+    const enum outcome outcome = r->is_detailed ? look_with_attributes(r, entry, attributes, report)
+                                                : look(r->router, r->path, entry, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -57,7 +59,9 @@ answer_stat(struct request *r)
     struct report report;
     struct entry entry;
     struct body body;
-    const enum outcome outcome = look_for_client(r, &entry, &report);
+    struct attributes attributes;
+    const enum outcome outcome = look_for_client(r, &entry, &attributes, &report);
+    struct message message;
     size_t length;
 
     if (outcome != DONE) {
@@ -65,18 +69,19 @@ answer_stat(struct request *r)
         return;
     }
     path_to_uri(view_of(r->path), uri);
-    length = message_pack(
-        &(struct message){
-            .tag = ENTRY,
-            .entry = { .uri = view_of(uri),
-                .is_directory = entry.is_directory,
-                .mode = entry.mode,
-                .size = entry.size,
-                .mtime_ns = entry.mtime_ns },
-        },
-        packed, sizeof packed);
+    message = entry_message(uri, &entry);
+    if (r->is_detailed)
+        entry_add_details(&message, r->path, &entry, &attributes);
+    length = message_pack(&message, packed, sizeof packed);
     body_copy(&body, (struct view){ packed, length });
     request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
+}
+
+static void
+begin_stat(struct request *r, const struct message_stat *m)
+{
+    r->is_detailed = m->detailed;
+    ahead_ask(r, answer_stat);
 }
 
 /* ---- lookups that other actors answer ------------------------------------------------- */
@@ -87,7 +92,7 @@ begin_list(struct request *r, const struct message *message)
     const struct message_list *m = &message->list;
 
     seek(r,
-        &(struct message_seek){ .kind = SEEK_LIST,
+        &(struct message_seek){ .kind = m->detailed ? SEEK_DETAILED : SEEK_LIST,
             .after = m->after,
             .limit = m->limit,
             .depth = m->depth,
@@ -161,7 +166,7 @@ begin(struct request *r, const struct message *message)
     case READ_PLACE: copies_read_place(r, &message->read_place); break;
     case LIST_RECORDS: begin_records(r, &message->list_records); break;
     case LIST_COPY: copies_list(r, &message->list_copy); break;
-    case STAT: ahead_ask(r, answer_stat); break;
+    case STAT: begin_stat(r, &message->stat); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
@@ -323,7 +328,7 @@ on_stat(void *arg, struct envelope *envelope)
     }
     r = request_new(arg, envelope, m->id);
     if (r && request_paths(r, m->uri, view_of("")))
-        answer_stat(r);
+        begin_stat(r, m);
 }
 
 void

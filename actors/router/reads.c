@@ -19,15 +19,6 @@
 
 #include <xxhash.h>
 
-uint64_t
-read_version(uint64_t size, uint64_t mtime_ns)
-{
-    const uint64_t both[] = { size, mtime_ns };
-    uint64_t version = XXH3_64bits(both, sizeof both);
-
-    return version ? version : 1;
-}
-
 void
 read_answer(struct request *r, const struct found *found, struct body *take_body)
 {

@@ -118,6 +118,7 @@ request_free(struct request *request)
     upload_fini(request);
     body_clear(&request->body);
     free(request->held);
+    free(request->attributes);
     free(request->uri);
     free(request->to_uri);
     free(request->path);

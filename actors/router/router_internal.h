@@ -13,6 +13,7 @@
  *     commits.c    sends a change to the journal, and answers the client
  *     uploads.c    bodies that arrive in many pieces
  *     validate.c   checks a change against the primary
+ *     conditions.c checks the attributes and the expected version of a change
  *     ahead.c      looks up paths in advance
  *     lookups.c    searches and queries of clients
  *     reads.c      the content of files, from the primary or from a backup
@@ -23,6 +24,7 @@
  *     pause.c      the replacement of the journal
  */
 
+#include "actors/reader/entry.h"
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
 #include "base/claims.h"
@@ -88,9 +90,11 @@ struct request {
     uint64_t mtime_ns; /* from the client; else 0 */
     uint32_t mode;
     bool waits, recursive;
-    bool repairs;     /* a PUT_BACK with HOW_REPAIR */
-    bool keeps_mode;  /* the client gave no mode: keep the mode of the existing file */
-    struct body body; /* a small file's bytes; READ: the LACKs of eligible backups */
+    bool repairs;                  /* a PUT_BACK with HOW_REPAIR */
+    bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
+    struct body body;              /* a small file's bytes; READ: the LACKs of eligible backups */
+    struct attributes *attributes; /* of the file after the change; or NULL */
+    uint64_t was_ns;               /* as in COMMIT */
 
     /* uploads.c */
     bool is_upload;    /* more pieces are expected */
@@ -106,14 +110,16 @@ struct request {
 
     /* lookups.c */
     bool is_waiting, is_working;
+    bool is_detailed;  /* of a STAT */
     bool is_cancelled; /* still working, but the answer is not wanted */
     char *held;        /* the message, while the request waits */
     size_t held_length;
     struct request *lookup_prev, *lookup_next;
 
     /* reads.c, copies.c */
-    uint64_t length, version; /* of a READ, as is offset */
-    uint64_t stale_ms;        /* as in ROUTE */
+    uint64_t length;   /* of a READ, as is offset */
+    uint64_t version;  /* expected by a READ or a change; or 0 */
+    uint64_t stale_ms; /* as in ROUTE */
     uint64_t min_seq;
     bool is_for_primary; /* no backup is asked */
     bool is_damaged;     /* as in OFFLOAD */
@@ -186,7 +192,8 @@ struct router {
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
     uint64_t check_ms;
-    struct kept *kept; /* messages to send to the journal after the pause */
+    struct kept *kept;     /* messages to send to the journal after the pause */
+    bool keeps_attributes; /* the primary is known to store attributes */
     bool is_paused;
     bool is_closing; /* no new work begins */
 };
@@ -263,8 +270,8 @@ void change_claim(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
-enum how { REPLACE, APPEND, CREATE, AT_OFFSET, HOWS };
-enum { HOW_REPAIR = 4 }; /* only in PUT_BACK */
+enum how { REPLACE, APPEND, CREATE, AT_OFFSET };
+enum { HOW_REPAIR = 4, HOW_ATTRIBUTES = 5 };
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
 void on_put_back(void *, struct envelope *);
@@ -285,6 +292,13 @@ bool moves_as_stub(const struct request *, const struct entry *from);
 void on_offload(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 
+/* conditions.c */
+/* Keep the client's attributes, unless empty. False: the request was refused and answered. */
+bool take_attributes(struct request *, struct view);
+void request_set_attributes(struct request *, struct view);
+/* Is the file as the request expects? `old` is NULL if there is no file. */
+enum outcome conditions_hold(struct request *, const struct entry *old, struct report *);
+
 /* uploads.c */
 /* base: the file whose bytes surround the new bytes, or NULL. head UINT64_MAX: link base. */
 void upload_begin(struct request *, const char *base, uint64_t head, uint64_t size,
@@ -304,6 +318,9 @@ void on_stage_room(void *, struct envelope *);
  */
 enum outcome look(struct router *, const char *path, struct entry *, struct report *);
 enum outcome look_closely(struct router *, const char *path, struct entry *, struct report *);
+/* Like look(), for the path of a MOVE, an OFFLOAD or a detailed STAT. */
+enum outcome look_with_attributes(struct request *, struct entry *, struct attributes *,
+    struct report *);
 /* Check that every parent of path is a directory or does not exist. */
 enum outcome parents_fit(struct request *, const char *path, struct report *);
 void directories_forget(struct router *); /* when a directory is removed or renamed */
@@ -320,6 +337,7 @@ enum outcome read_whole(struct router *, const char *path, uint64_t size, char *
 void ahead_ask(struct request *, void (*then)(struct request *));
 bool ahead_has(const struct router *, const char *path, struct entry *, enum outcome *,
     struct report *);
+void ahead_attributes(const struct router *, struct attributes *); /* of the request's path */
 /* Like ahead_ask, for read_whole() of the file at the request's path. */
 void ahead_read(struct request *, uint64_t size, void (*then)(struct request *));
 bool ahead_has_content(const struct router *, const char *path, uint64_t size, char *into,
@@ -343,8 +361,6 @@ void read_answer(struct request *, const struct found *, struct body *take_body)
 void read_primary(struct request *);
 void read_sought(struct request *, const struct message_sought *, struct body *);
 void read_failed(struct request *, enum outcome, const struct report *);
-/* The version that clients get if backups may answer, too. */
-uint64_t read_version(uint64_t size, uint64_t mtime_ns);
 
 /* copies.c */
 void copies_open(struct router *);

@@ -172,6 +172,8 @@ on_data(void *arg, struct envelope *envelope)
         request_answer(r, REFUSED, &report);
         return;
     }
+    if (!take_attributes(r, m->attributes))
+        return;
     if (body_view(body).length == 0 && !m->last)
         return;
     r->is_upload = !m->last && r->heard + body_view(body).length != r->size;

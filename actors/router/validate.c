@@ -33,6 +33,20 @@ look_closely(struct router *self, const char *path, struct entry *entry, struct 
     return backend_look_closely(self->primary_kind, self->primary, path, entry, report);
 }
 
+enum outcome
+look_with_attributes(struct request *r, struct entry *entry, struct attributes *attributes,
+    struct report *report)
+{
+    struct router *self = r->router;
+    enum outcome outcome;
+
+    if (!ahead_has(self, r->path, entry, &outcome, report))
+        return backend_describe(self->primary_kind, self->primary, r->path, entry, attributes,
+            report);
+    ahead_attributes(self, attributes);
+    return outcome;
+}
+
 /*
  * In an object store, the check for a directory takes three requests. Known directories are
  * therefore cached until a directory is removed or moved; only this server changes the primary.

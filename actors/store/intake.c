@@ -15,7 +15,7 @@
 enum {
     SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
     FIRST_EPOCH = 1,         /* a log is opened for writing only once */
-    HEADER_ROOM = 2 * PATH_BYTES_MAX,
+    HEADER_ROOM = 2 * PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES,
     IDLE_MS = 200,   /* flush after this time without a new record */
     LATE_MS = 5000,  /* flush at the latest after this time */
     AGAIN_MS = 60000 /* the log stays off this long after a failure */

@@ -142,6 +142,7 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
         .size = m->size,
         .mode = (uint32_t) m->mode,
         .mtime_ns = m->mtime_ns,
+        .attributes = m->attributes,
     };
     enum outcome outcome;
 

@@ -18,6 +18,8 @@ apply_free(struct apply *apply)
     absence_free(&apply->absence);
     aside_free(&apply->newer);
     body_clear(&apply->body);
+    free(apply->attributes);
+    free(apply->found);
     free(apply->path);
     free(apply->to);
     free(apply);
@@ -122,6 +124,14 @@ hash_of(const struct apply *apply)
     return is_of_bytes && hash.length == CONTENT_HASH_BYTES ? (const uint8_t *) hash.at : NULL;
 }
 
+void
+apply_set_attributes(struct apply *apply, struct view attributes)
+{
+    free(apply->attributes);
+    apply->attributes = attributes.length > 0 ? view_dup(attributes) : NULL;
+    apply->change.attributes = (struct view){ apply->attributes, attributes.length };
+}
+
 struct apply *
 apply_new(struct store *self, const struct message_apply *m, struct body *take)
 {
@@ -138,6 +148,7 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->removes = m->removes;
     apply->compares = m->compares;
     apply->sets_aside = m->sets_aside;
+    apply->was_ns = m->was_ns;
     apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){
@@ -152,9 +163,11 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
         .kept = m->kept,
         .as_of = m->seq,
         .hash = hash_of(apply),
+        .sets_attributes = m->kind == CHMOD && m->was_ns != 0,
         .ended = on_change_ended,
         .consumed = on_consumed,
     };
+    apply_set_attributes(apply, m->attributes);
     return apply;
 }
 

@@ -16,6 +16,7 @@
 #include "actors/store/store_internal.h"
 
 #include "backends/request.h"
+#include "base/memory.h"
 
 #include <string.h>
 
@@ -131,5 +132,32 @@ compare_heard(struct apply *apply, const struct message_chunk *m, const struct r
     apply->lookup = (struct lookup){ .path = apply->path,
         .wants_odd = apply->store->opened.sealed.keys != NULL,
         .ended = on_compared };
+    apply->store->kind->lookup(apply->store->backend, &apply->lookup);
+}
+
+/* The time must be exact: in a place with coarse times, an older version could pass. */
+static void
+on_found(struct lookup *lookup, enum outcome outcome, const struct report *report)
+{
+    struct apply *apply =
+        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
+    const struct entry *here = &lookup->entry;
+
+    (void) report;
+    if (outcome != DONE || here->is_directory || apply->found->are_unsupported ||
+        here->size != apply->change.size || here->mtime_ns != apply->was_ns) {
+        fetch_anew(apply);
+        return;
+    }
+    apply->change.sets_attributes = true;
+    set_mode(apply);
+}
+
+void
+compare_for_attributes(struct apply *apply)
+{
+    apply->found = memory_new(sizeof *apply->found);
+    apply->lookup =
+        (struct lookup){ .path = apply->path, .attributes = apply->found, .ended = on_found };
     apply->store->kind->lookup(apply->store->backend, &apply->lookup);
 }

@@ -8,7 +8,7 @@
  *                      no file, or a file that this backup excludes:
  *                                     see actors/store/absence.h
  *
- * For a path that a comparison found, the first FETCH asks only for attributes. An equal copy
+ * For a path that a comparison found, the first FETCH asks for no bytes. An equal copy
  * stays. A different copy is reported to the journal (CONFLICT).
  *
  * A change has at most one open FETCH, so every CHUNK for the change answers its last FETCH.
@@ -178,7 +178,9 @@ fetch_start(struct apply *apply)
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         begin_prune(apply);
     else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
-        tell_fetch(apply, apply->path, 0); /* only the attributes are needed */
+        tell_fetch(apply, apply->path, 0); /* only size, time and mode are needed */
+    else if (apply->was_ns)
+        compare_for_attributes(apply);
     else
         tell_fetch(apply, apply->path, UINT64_MAX);
 }
@@ -282,6 +284,7 @@ fetch_begins(struct apply *apply, const struct message_chunk *m)
     apply->change.is_sealed = m->sealed_size > 0;
     apply->change.mode = (uint32_t) m->mode;
     apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
+    apply_set_attributes(apply, m->attributes);
     return apply_begin(apply);
 }
 

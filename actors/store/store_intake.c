@@ -56,7 +56,8 @@ add(struct store *self, struct apply *apply, struct report *report)
             .size = change->kind == PUT ? change->size : 0,
             .mode = change->mode,
             .mtime_ns = change->mtime_ns,
-            .inlined = true },
+            .inlined = true,
+            .attributes = change->attributes },
         change->kind == PUT ? body_view(&apply->body) : view_of(""), report);
 }
 

@@ -39,19 +39,22 @@ struct apply {
     UT_hash_handle hh;         /* in `fetching`, by change.seq */
     char *path, *to;
     struct body body; /* inlined content */
+    char *attributes; /* owns the bytes of change.attributes; or NULL */
+    uint64_t was_ns;  /* as in APPLY */
     bool is_inlined, is_barrier, is_begun;
     bool is_sated;   /* fetch more only after the earlier bytes are consumed */
     bool is_delayed; /* the next FETCH waits for pace_work() */
     bool is_awaited, is_logged;
     bool removes, compares, sets_aside; /* as in APPLY */
-    bool is_recall;          /* a recall to the primary: not recorded, so no flush waits for it */
-    bool is_fetching;        /* waits for the reader; else, if not begun, for the backend */
-    bool *has_ended;         /* set if the change ends while begin() runs; else NULL */
-    struct prune *prune;     /* APPLY_PRUNE, else NULL */
-    struct absence *absence; /* the primary does not have the path */
-    struct newer *newer;     /* store_aside.c, else NULL */
-    struct lookup lookup;    /* APPLY_KEEP, APPLY_NOTE */
-    struct change link;      /* links content that is already kept here */
+    bool is_recall;           /* a recall to the primary: not recorded, so no flush waits for it */
+    bool is_fetching;         /* waits for the reader; else, if not begun, for the backend */
+    bool *has_ended;          /* set if the change ends while begin() runs; else NULL */
+    struct prune *prune;      /* APPLY_PRUNE, else NULL */
+    struct absence *absence;  /* the primary does not have the path */
+    struct newer *newer;      /* store_aside.c, else NULL */
+    struct lookup lookup;     /* APPLY_KEEP, APPLY_NOTE */
+    struct attributes *found; /* for the lookup; or NULL */
+    struct change link;       /* links content that is already kept here */
     char kept[KEPT_PATH_BYTES];
     bool has_none_kept;
     struct held *held;
@@ -146,6 +149,7 @@ void turns_close(struct store *); /* drops the changes that wait for a turn */
 /* store_apply.c */
 struct apply *apply_new(struct store *, const struct message_apply *, struct body *take);
 void apply_free(struct apply *);
+void apply_set_attributes(struct apply *, struct view); /* while the change is not begun */
 /* Begin the change in the backend. false: the change has ended and is freed. */
 bool apply_begin(struct apply *);
 void apply_cancel(struct apply *); /* cancel if begun; the change may begin again */
@@ -158,7 +162,7 @@ void applies_advance(struct store *);
 /* store_fetch.c */
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
-/* `length` 0 asks for attributes. UINT64_MAX asks for content of apply.path, and may be delayed. */
+/* `length` 0 asks for metadata. UINT64_MAX asks for content of apply.path, and may be delayed. */
 void tell_fetch(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
 void fetch_anew(struct apply *);                                    /* from the first byte */
@@ -179,6 +183,8 @@ void pace_work(struct store *);
 
 /* store_compare.c */
 void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
+/* Set only the attributes if the copy has the time `was_ns`. Otherwise fetch the file. */
+void compare_for_attributes(struct apply *);
 void compare_differs(struct apply *); /* end the comparison: the journal has the file copied */
 
 /* store_aside.c */

@@ -51,13 +51,30 @@ tell_absent(struct hub *self, struct mount *mount)
     tell_lost(self, mount, reason);
 }
 
+/* An older worker gets the content without the attributes. */
+static void
+drop_attributes(struct message *message)
+{
+    if (message->tag == FAR_CHANGE) {
+        message->far_change.attributes.length = 0;
+        message->far_change.sets_attributes = false;
+    } else if (message->tag == FAR_LOOKUP) {
+        message->far_lookup.attributes = false;
+    } else if (message->tag == FAR_READ) {
+        message->far_read.attributes = false;
+    }
+}
+
 static void
 forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
 {
     struct session *session = mount->session;
+    struct message message = *envelope_message(envelope);
 
-    link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
-        envelope_message(envelope), envelope_body(envelope));
+    if (!session->knows_attributes)
+        drop_attributes(&message);
+    link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel, &message,
+        envelope_body(envelope));
 }
 
 static struct mount *

@@ -109,7 +109,8 @@ remote_lookup(struct backend *self, struct lookup *lookup)
     remote_say(self,
         &(struct message){
             .tag = FAR_LOOKUP,
-            .far_lookup = { call_new(self, ASKS_LOOKUP, lookup)->ticket, view_of(lookup->path) },
+            .far_lookup = { call_new(self, ASKS_LOOKUP, lookup)->ticket, view_of(lookup->path),
+                lookup->attributes != NULL },
         },
         NULL);
 }
@@ -129,6 +130,7 @@ remote_read_on(struct backend *self, struct call *call)
                 .path = view_of(reading->path),
                 .offset = reading->offset + reading->got,
                 .length = piece,
+                .attributes = reading->attributes != NULL,
                 .if_version = reading->got > 0 ? reading->entry.version : reading->if_version },
         },
         NULL);

@@ -39,6 +39,8 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
                 .clear = change->clear,
                 .aside = change->is_aside,
                 .as_of = change->as_of,
+                .attributes = change->attributes,
+                .sets_attributes = change->sets_attributes,
                 .hash = { (const char *) change->hash, change->hash ? CONTENT_HASH_BYTES : 0 } },
         },
         take_body);

@@ -114,8 +114,11 @@ on_lost(struct backend *self, const struct message_lost *m)
 /* ---- receiving ------------------------------------------------------------------------------ */
 
 static void
-take_entry(struct entry *entry, const struct message_far_found *m)
+take_entry(struct entry *entry, struct attributes *attributes, const struct message_far_found *m)
 {
+    attributes_fill(attributes, m->attributes);
+    if (attributes)
+        attributes->are_unsupported = !m->has_attributes;
     *entry = (struct entry){ .is_directory = m->is_directory,
         .mode = (uint32_t) m->mode,
         .size = m->size,
@@ -131,11 +134,11 @@ on_found(struct backend *self, struct call *call, const struct message_far_found
     struct reading *reading = call->reading;
 
     if (call->kind == ASKS_LOOKUP) {
-        take_entry(&call->lookup->entry, m);
+        take_entry(&call->lookup->entry, call->lookup->attributes, m);
         call_end(self, call, m->outcome, &report);
         return;
     }
-    take_entry(&reading->entry, m);
+    take_entry(&reading->entry, reading->attributes, m);
     if (m->outcome != DONE || bytes.length > call->asked - reading->got) {
         reading->got = 0;
         call_end(self, call, m->outcome == DONE ? RETRY : m->outcome, &report);

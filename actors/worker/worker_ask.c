@@ -26,7 +26,9 @@ tell_found(struct job *job, const struct entry *entry, enum outcome outcome,
                 .size = entry->size,
                 .mtime_ns = entry->mtime_ns,
                 .version = entry->version,
-                .more = has_more },
+                .more = has_more,
+                .has_attributes = job->attributes && !job->attributes->are_unsupported,
+                .attributes = job->attributes ? attributes_view(job->attributes) : view_of("") },
         },
         take_body);
 }
@@ -121,7 +123,9 @@ on_lookup(struct mount *mount, const struct message_far_lookup *m)
 {
     struct job *job = job_new(mount, FAR_LOOKUP, m->ticket, m->path, view_of(""));
 
-    job->lookup = (struct lookup){ .path = job->path, .ended = on_looked };
+    job->attributes = m->attributes ? memory_new(sizeof *job->attributes) : NULL;
+    job->lookup =
+        (struct lookup){ .path = job->path, .attributes = job->attributes, .ended = on_looked };
     if (mount->is_up)
         kind_of(mount)->lookup(mount->backend, &job->lookup);
     else
@@ -135,7 +139,9 @@ on_reading(struct mount *mount, const struct message_far_read *m)
     struct job *job = job_new(mount, FAR_READ, m->ticket, m->path, view_of(""));
 
     job->into = memory_resize(NULL, length + 1);
+    job->attributes = m->attributes ? memory_new(sizeof *job->attributes) : NULL;
     job->reading = (struct reading){ .path = job->path,
+        .attributes = job->attributes,
         .offset = m->offset,
         .length = length,
         .into = job->into,

@@ -2,6 +2,7 @@
  * Executes the server's changes, and writes their content as the content arrives.
  */
 #include "actors/worker/worker_internal.h"
+#include "base/memory.h"
 
 #include <string.h>
 
@@ -32,6 +33,16 @@ give(struct job *job, struct body *take)
 }
 
 static void
+take_attributes(struct job *job, struct view text)
+{
+    if (!job->attributes && text.length > 0)
+        job->attributes = memory_new(sizeof *job->attributes);
+    attributes_fill(job->attributes, text);
+    if (job->attributes)
+        job->change.attributes = attributes_view(job->attributes);
+}
+
+static void
 begin_change(struct mount *mount, const struct message_far_change *m, struct body *body)
 {
     struct job *job = job_new(mount, FAR_CHANGE, m->ticket, m->path, m->to);
@@ -48,9 +59,11 @@ begin_change(struct mount *mount, const struct message_far_change *m, struct bod
         .clear = m->clear,
         .is_aside = m->aside,
         .as_of = m->as_of,
+        .sets_attributes = m->sets_attributes,
         .hash = m->hash.length == sizeof job->hash ? job->hash : NULL,
         .ended = on_changed,
         .consumed = on_consumed };
+    take_attributes(job, m->attributes);
     if (job->change.hash)
         memcpy(job->hash, m->hash.at, sizeof job->hash);
     if (!mount->is_up || m->kind >= STUB) {
@@ -73,10 +86,12 @@ on_change(struct mount *mount, const struct message_far_change *m, struct body *
     const bool may_resume = mount->is_up && m->kind == PUT && mount->left_ms > 0;
     struct job *job = may_resume ? put_resume(mount, m) : NULL;
 
-    if (job)
-        put_tell_has(job);
-    else
+    if (!job) {
         begin_change(mount, m, body);
+        return;
+    }
+    take_attributes(job, m->attributes);
+    put_tell_has(job);
 }
 
 /* NULL if the PUT has already failed: its bytes or its cancel may still arrive. */

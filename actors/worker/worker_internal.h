@@ -82,6 +82,7 @@ struct job {
     char *path, *to;                  /* `to` of a listing: start after this name */
     uint8_t hash[CONTENT_HASH_BYTES]; /* of a PUT */
     void *into;                       /* of a read */
+    struct attributes *attributes;    /* of the change, or for the answer; or NULL */
     struct held *held;                /* bytes not yet written */
     uint64_t came; /* bytes received of a large PUT; no came_hash: the PUT is small */
     struct XXH3_state_s *came_hash;

@@ -86,6 +86,7 @@ hail(struct line *self)
         &(struct message){
             .tag = HAIL,
             .hail = { .protocol = PROTOCOL,
+                .attributes = true,
                 .program = view_of("knarr-worker " KNARR_VERSION),
                 .backup = view_of(self->args->backup),
                 .instance = self->instance,

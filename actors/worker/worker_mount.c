@@ -32,6 +32,7 @@ job_free(struct job *job)
         *job->has_ended = true;
     XXH3_freeState(job->came_hash);
     free(job->into);
+    free(job->attributes);
     bytes_free(&job->names);
     free(job->path);
     free(job->to);

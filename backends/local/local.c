@@ -147,6 +147,7 @@ backend_new(const struct backend_args *args)
     self->name = memory_copy(args->name, strlen(args->name));
     self->place = memory_copy(args->place, strlen(args->place));
     self->is_careless = args->is_careless;
+    self->is_primary = args->is_primary;
     self->keeps_flushed = args->keeps_flushed && !args->is_careless;
     self->keep_days = args->keep_days;
     self->keeps_versions = args->keep_days > 0 && !args->is_reader && !args->is_trial;

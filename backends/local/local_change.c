@@ -149,6 +149,24 @@ date_directory(int dir, const struct change *change)
     disk->close(fd);
 }
 
+/* A file with a new time is a new version. Other names of the file keep the old version. */
+static enum outcome
+set_attributes(struct backend *self, int dir, int fd, const struct change *change,
+    struct report *report)
+{
+    const struct change put = { .kind = PUT, .path = change->path, .seq = change->seq };
+    enum outcome outcome = versions_keep(self, &put, true, report);
+    struct stat found;
+
+    if (outcome != DONE)
+        return outcome;
+    if (disk->stat(fd, &found) != 0)
+        return local_failed(self, errno, "look at", change->path, report);
+    outcome = found.st_nlink > 1 ? copy_with_mode(self, dir, change, report)
+                                 : change_mode_of(self, fd, &found, change, report);
+    return outcome == DONE ? attributes_replace(self, dir, change, report) : outcome;
+}
+
 static enum outcome
 set_mode(struct backend *self, int dir, int fd, const struct change *change, struct report *report)
 {
@@ -161,6 +179,8 @@ set_mode(struct backend *self, int dir, int fd, const struct change *change, str
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
             "%s: %s is neither a file nor a directory", self->name,
             path_excerpt(change->path).text);
+    if (S_ISREG(found.st_mode) && change->sets_attributes)
+        return set_attributes(self, dir, fd, change, report);
     if (S_ISDIR(found.st_mode) && change->mtime_ns > 0)
         date_directory(dir, change);
     if (mode_of(&found) == mode || self->keeps.has_no_modes)

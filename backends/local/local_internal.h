@@ -14,6 +14,7 @@
  *     local_aside.c      moves a tree aside in one step before deletion
  *     local_read.c       lookup, read
  *     local_list.c       list, from a snapshot of the names
+ *     local_attributes.c the attributes of files
  *     local_keeps.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
  *     local_rights.c     directories without write permission for the owner
@@ -76,7 +77,7 @@ struct backend {
     char *place;
     int root;
     dev_t device;
-    bool is_careless;
+    bool is_careless, is_primary;
     bool keeps_flushed;
     struct keeps keeps;
     struct names *names; /* or NULL */
@@ -159,7 +160,7 @@ enum outcome temporary_place(struct backend *, struct temporary *, const char *p
 void temporary_drop(struct temporary *);
 /* Remove a crash's leftover of this attempt, when no new temporary is needed. */
 void temporary_forget(int dir, uint64_t seq);
-/* Copy the content and the modification time of `from` to a file at `path`. */
+/* Copy the content, the attributes and the time of `from` to a file at `path`. */
 enum outcome temporary_copy(struct backend *, int from, const char *path, uint64_t seq,
     uint32_t mode, struct report *);
 
@@ -167,7 +168,8 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
  * Call before the file `fd` replaces `name`. An existing name must never refer to bytes that a
  * power cut can still destroy. Returns 0, or -1 with errno.
  */
-int temporary_settle(const struct backend *, int fd, int dir, const char *name);
+int temporary_settle(const struct backend *, int fd, int dir, const char *name,
+    bool has_attributes);
 
 /* A file or tree under a temporary name, waiting for deletion. `name` is "" while unused. */
 struct aside {
@@ -206,6 +208,12 @@ enum outcome local_patch(struct backend *, const char *path, uint64_t version, c
 void local_begin(struct backend *, struct change *);
 enum outcome local_rename(struct backend *, struct change *, struct report *);
 enum outcome local_link(struct backend *, struct change *, struct report *);
+
+/* Both return 0, or -1 with errno. `into` may be NULL. `mode` is the mode of the file. */
+int attributes_read(int fd, struct attributes *into);
+int attributes_write(const struct backend *, int fd, struct view, uint32_t mode);
+/* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
+enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
 
 struct entry entry_of(const struct backend *, const struct stat *);
 void local_lookup(struct backend *, struct lookup *);

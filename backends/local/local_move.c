@@ -85,7 +85,7 @@ settle(const struct backend *self, int from_dir, int to_dir, const struct change
         return 0;
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    result = fd < 0 ? -1 : temporary_settle(self, fd, to_dir, name_of(change->to));
+    result = fd < 0 ? -1 : temporary_settle(self, fd, to_dir, name_of(change->to), false);
     if (fd >= 0)
         disk->close(fd);
     return result;
@@ -187,7 +187,9 @@ local_link(struct backend *self, struct change *change, struct report *report)
         outcome = local_failed(self, EISDIR, "link", change->path, report);
     else if (!S_ISREG(source.st_mode))
         outcome = local_failed(self, ELOOP, "link", change->path, report);
-    else
+    else if (change->attributes.length > 0)
+        outcome = attributes_replace(self, from->fd, change, report);
+    if (outcome == DONE)
         outcome = link_to(self, from, &source, change, report);
     parent_release(&from);
     return outcome;

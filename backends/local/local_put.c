@@ -19,7 +19,7 @@
 enum {
     NS_PER_S = 1000000000,
     /*
-     * A file that is read in pieces needs a unique time. The kernel's clock for files is so coarse
+     * A stage, and a file that is read in pieces, need a unique time. The kernel's clock for files is so coarse
      * that two versions of equal size could get the same time and the same inode.
      */
     OWN_TIME_MIN = 64 << 10,
@@ -52,9 +52,11 @@ abandon(struct backend *self, struct change *change, enum outcome outcome,
 }
 
 static int
-set_time(const struct upload *upload, uint64_t mtime_ns)
+set_time(const struct upload *upload, const struct change *change)
 {
-    if (mtime_ns == 0 && upload->written < OWN_TIME_MIN)
+    uint64_t mtime_ns = change->mtime_ns;
+
+    if (mtime_ns == 0 && upload->written < OWN_TIME_MIN && change->size != SIZE_UNKNOWN)
         return 0;
     if (mtime_ns == 0)
         mtime_ns = clock_wall_ns();
@@ -67,15 +69,18 @@ complete(struct backend *self, struct change *change)
 {
     struct upload *upload = change->of_backend;
     struct report report = { .cause = CAUSE_NONE };
+    const bool has_attributes = change->attributes.length > 0;
     enum outcome outcome = names_allow(self, change->path, NULL, &report); /* check again */
 
     if (outcome != DONE) {
         abandon(self, change, outcome, &report);
         return;
     }
-    if (set_time(upload, change->mtime_ns) != 0 ||
+    if ((has_attributes &&
+            attributes_write(self, upload->temporary.fd, change->attributes, change->mode) != 0) ||
+        set_time(upload, change) != 0 ||
         temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
-            name_of(change->path)) != 0) {
+            name_of(change->path), has_attributes) != 0) {
         outcome = local_failed(self, errno, "finish", change->path, &report);
         abandon(self, change, outcome, &report);
         return;

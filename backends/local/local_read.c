@@ -12,7 +12,11 @@
 #include <fcntl.h>
 #include <xxhash.h>
 
-enum { NS_PER_S = 1000000000 };
+enum {
+    NS_PER_S = 1000000000,
+    TO_LOOK = O_PATH | O_NOFOLLOW | O_CLOEXEC,
+    TO_READ = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
+};
 
 static uint64_t
 nanoseconds(const struct timespec *time)
@@ -80,14 +84,19 @@ open_path(struct backend *self, const char *act, const char *path, int flags, in
 static enum outcome
 look_up(struct backend *self, struct lookup *lookup, struct report *report)
 {
+    struct attributes *attributes = lookup->attributes;
     struct stat found;
     int fd = -1, result;
-    const enum outcome outcome =
-        open_path(self, "look at", lookup->path, O_PATH | O_NOFOLLOW | O_CLOEXEC, &fd, report);
+    enum outcome outcome =
+        open_path(self, "look at", lookup->path, attributes ? TO_READ : TO_LOOK, &fd, report);
 
+    if (outcome != DONE && attributes && report->cause == CAUSE_PERMISSION_DENIED) {
+        attributes = NULL; /* only a readable file shows its attributes */
+        outcome = open_path(self, "look at", lookup->path, TO_LOOK, &fd, report);
+    }
     if (outcome != DONE)
         return outcome;
-    result = disk->stat(fd, &found);
+    result = disk->stat(fd, &found) == 0 ? attributes_read(fd, attributes) : -1;
     if (result != 0)
         local_failed(self, errno, "look at", lookup->path, report);
     disk->close(fd);
@@ -125,6 +134,8 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     if (reading->if_version && reading->if_version != reading->entry.version)
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
             self->name, path_excerpt(reading->path).text);
+    if (attributes_read(fd, reading->attributes) != 0)
+        return local_failed(self, errno, "read the attributes of", reading->path, report);
     if (reading->offset >= reading->entry.size)
         return DONE;
     if (length > reading->entry.size - reading->offset)
@@ -140,8 +151,7 @@ static enum outcome
 read_path(struct backend *self, struct reading *reading, struct report *report)
 {
     int fd = -1;
-    enum outcome outcome = open_path(self, "read", reading->path,
-        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, &fd, report);
+    enum outcome outcome = open_path(self, "read", reading->path, TO_READ, &fd, report);
 
     if (outcome != DONE)
         return outcome;

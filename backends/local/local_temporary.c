@@ -201,12 +201,14 @@ place(struct backend *self, struct temporary *temporary, const char *path, struc
 }
 
 int
-temporary_settle(const struct backend *self, int fd, int dir, const char *name)
+temporary_settle(const struct backend *self, int fd, int dir, const char *name, bool has_attributes)
 {
     struct stat old;
 
     if (!self->keeps_flushed || (disk->statat(dir, name, &old) != 0 && errno == ENOENT))
         return 0;
+    if (has_attributes)
+        return disk->sync(fd);
     return disk->datasync(fd);
 }
 
@@ -248,6 +250,19 @@ copy_all(int from, int to)
     }
 }
 
+static int
+copy_attributes(const struct backend *self, int from, int to, uint32_t mode)
+{
+    struct attributes attributes;
+
+    if (attributes_read(from, &attributes) != 0)
+        return -1;
+    if (attributes.length == 0)
+        return 0;
+    return attributes_write(self, to, attributes_view(&attributes), mode) == 0 ? disk->sync(to)
+                                                                               : -1;
+}
+
 enum outcome
 temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, uint32_t mode,
     struct report *report)
@@ -260,7 +275,9 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
         return outcome;
     if (disk->stat(from, &source) == 0 && copy_all(from, temporary.fd) == 0) {
         /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
-        if (local_set_time(temporary.fd, &source.st_mtim) == 0 && disk->datasync(temporary.fd) == 0)
+        if (local_set_time(temporary.fd, &source.st_mtim) == 0 &&
+            copy_attributes(self, from, temporary.fd, mode) == 0 &&
+            disk->datasync(temporary.fd) == 0)
             return temporary_place(self, &temporary, path, report);
     }
     outcome = local_failed(self, errno, "copy to", path, report);

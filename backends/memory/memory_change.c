@@ -81,6 +81,9 @@ link_path(struct backend *self, struct change *change, struct report *report)
     file = store_set_file(store, change->to, at->content);
     file->mode = at->mode;
     file->mtime_ns = at->mtime_ns;
+    node_set_attributes(file,
+        change->attributes.length > 0 ? change->attributes
+                                      : (struct view){ at->attributes, at->attribute_bytes });
     return DONE;
 }
 
@@ -92,6 +95,11 @@ change_mode(struct backend *self, struct change *change, struct report *report)
     if (!at)
         return memory_not_found(self, change->path, report);
     at->mode = change->mode & 0777;
+    if (change->sets_attributes && !at->is_directory) {
+        node_set_attributes(at, change->attributes);
+        at->mtime_ns = change->mtime_ns;
+        at->version = ++self->store->versions;
+    }
     return DONE;
 }
 

@@ -41,7 +41,9 @@ struct node {
     bool is_directory;
     uint32_t mode;
     uint64_t mtime_ns, version;
-    struct content *content;    /* of a file */
+    struct content *content; /* of a file */
+    char *attributes;        /* of a file; or NULL */
+    size_t attribute_bytes;
     struct node *newer, *older; /* files by last use */
     struct node **children;     /* of a directory: HEIGHT_MAX heads of the skip list */
     int height;
@@ -78,6 +80,7 @@ void node_insert(struct node *directory, struct node *);
 void node_detach(struct node *); /* remove the node from its parent */
 struct node *node_find(const struct node *directory, struct view name);
 struct node *node_after(const struct node *directory, const char *name);
+void node_set_attributes(struct node *file, struct view);
 void node_used(struct store *, struct node *file); /* mark as most recently used */
 
 /* The node at a path, or NULL. */

@@ -128,12 +128,21 @@ node_used(struct store *store, struct node *file)
         store->oldest = file;
 }
 
+void
+node_set_attributes(struct node *file, struct view attributes)
+{
+    free(file->attributes);
+    file->attributes = attributes.length > 0 ? view_dup(attributes) : NULL;
+    file->attribute_bytes = attributes.length;
+}
+
 static void
 node_free(struct store *store, struct node *node)
 {
     if (!node->is_directory)
         unlist(store, node);
     content_release(store, &node->content);
+    free(node->attributes);
     free(node->children);
     free(node->name);
     free(node);

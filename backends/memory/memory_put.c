@@ -27,6 +27,7 @@ complete(struct backend *self, struct change *change)
     pthread_mutex_lock(&self->store->lock);
     file = store_set_file(self->store, change->path, upload->content);
     file->mode = change->mode & 0777;
+    node_set_attributes(file, change->attributes);
     if (change->mtime_ns)
         file->mtime_ns = change->mtime_ns;
     pthread_mutex_unlock(&self->store->lock);

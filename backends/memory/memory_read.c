@@ -26,8 +26,11 @@ memory_lookup(struct backend *self, struct lookup *lookup)
 
         pthread_mutex_lock(&self->store->lock);
         at = store_find(self->store, lookup->path);
-        if (at)
+        if (at) {
             lookup->entry = entry_of(at);
+            attributes_fill(lookup->attributes,
+                (struct view){ at->attributes, at->attribute_bytes });
+        }
         pthread_mutex_unlock(&self->store->lock);
         if (!at)
             outcome = memory_not_found(self, lookup->path, &report);
@@ -44,6 +47,7 @@ read_file(struct backend *self, struct reading *reading, struct report *report)
     if (!at)
         return memory_not_found(self, reading->path, report);
     reading->entry = entry_of(at);
+    attributes_fill(reading->attributes, (struct view){ at->attributes, at->attribute_bytes });
     if (at->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
             self->name, path_excerpt(reading->path).text);

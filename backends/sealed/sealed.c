@@ -24,6 +24,18 @@ sealed_owner(const struct backend *self, const char *path, const char *owner)
     return past_time(view_of(path)) > 0 ? past_plain(view_of(path)).at : owner ? owner : path;
 }
 
+/* Without `allows_other`, plain attributes in an encrypted place may be forged. */
+void
+sealed_present(const struct backend *self, const char *owner, struct attributes *attributes)
+{
+    if (!attributes)
+        return;
+    if (attributes_are_sealed(attributes_view(attributes)))
+        attributes_open(self->how.keys, owner, attributes);
+    else if (!self->how.is_plain && !self->how.allows_other)
+        attributes->length = 0;
+}
+
 /* ---- sizes ---------------------------------------------------------------------------- */
 
 static bool
@@ -81,13 +93,13 @@ sealed_resize(struct backend *self, const char *path, bool wants_odd, struct ent
 /* The file may be replaced between the lookup and the read of its header. */
 static enum outcome
 look(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
-    struct report *report)
+    struct attributes *attributes, struct report *report)
 {
     enum outcome outcome;
     int tries = 0;
 
     do {
-        outcome = backend_look(self->reads_kind, self->reads, path, entry, report);
+        outcome = backend_describe(self->reads_kind, self->reads, path, entry, attributes, report);
         if (outcome == DONE)
             outcome = sealed_resize(self, path, wants_odd, entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < SEALED_TRIES);
@@ -99,8 +111,10 @@ sealed_lookup(struct backend *self, struct lookup *lookup)
 {
     struct report report = { .cause = CAUSE_NONE };
     const enum outcome outcome =
-        look(self, lookup->path, lookup->wants_odd, &lookup->entry, &report);
+        look(self, lookup->path, lookup->wants_odd, &lookup->entry, lookup->attributes, &report);
 
+    if (outcome == DONE)
+        sealed_present(self, sealed_owner(self, lookup->path, NULL), lookup->attributes);
     lookup->ended(lookup, outcome, &report);
 }
 
@@ -123,7 +137,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
 
     snprintf(below, sizeof below, "%s/%s", path[1] ? path : "", name);
     if (sealed_resize(inner->place, below, listing->wants_odd, &told, &report) == DONE ||
-        look(inner->place, below, listing->wants_odd, &told, &report) == DONE) {
+        look(inner->place, below, listing->wants_odd, &told, NULL, &report) == DONE) {
         inner->outer->found(inner->outer, name, &told);
     } else if (report.cause != CAUSE_NOT_FOUND && inner->outcome == DONE) {
         inner->outcome = RETRY;
@@ -245,16 +259,16 @@ sealed_directory(struct backend *self)
     return self->how.kind->directory(self->inner);
 }
 
-/* Only the wrapped key changes, in the header. */
+/* Only the wrapped key changes, in the header. Attributes have a key of their own. */
 static enum outcome
 rewrap(struct backend *self, const char *path, const char *owner, const char *header,
-    uint64_t version, struct report *report)
+    uint64_t version, bool has_attributes, struct report *report)
 {
     struct bytes renewed = { NULL, 0, 0 };
     struct seal_key key;
     enum outcome outcome = seal_open_key(self->how.keys, owner, header, &key, report);
 
-    if (outcome == DONE && key.root > 0 && !self->how.kind->patch) {
+    if (outcome == DONE && key.root > 0 && (!self->how.kind->patch || has_attributes)) {
         outcome = report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     } else if (outcome == DONE && key.root > 0) {
@@ -270,7 +284,8 @@ rewrap(struct backend *self, const char *path, const char *owner, const char *he
 static enum outcome
 sealed_renew(struct backend *self, const char *path, const char *owner, struct report *report)
 {
-    const struct reading reading = { .path = path };
+    struct attributes attributes = { .length = 0 };
+    const struct reading reading = { .path = path, .attributes = &attributes };
     char header[SEAL_HEADER];
     struct entry entry;
     size_t got;
@@ -284,9 +299,9 @@ sealed_renew(struct backend *self, const char *path, const char *owner, struct r
     if (is_sealed == self->how.is_plain)
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
-    return is_sealed
-        ? rewrap(self, path, sealed_owner(self, path, owner), header, entry.version, report)
-        : DONE;
+    return is_sealed ? rewrap(self, path, sealed_owner(self, path, owner), header, entry.version,
+                           attributes.length > 0, report)
+                     : DONE;
 }
 
 enum { KINDS_MAX = 8 };

@@ -16,6 +16,9 @@
  * With `allows_other`, a place may contain both encrypted and plain files. The file itself shows
  * its form, and `is_odd` is set if the file should have the other form.
  *
+ * The attributes of a file are encrypted like a small file, and are always presented as plain. A
+ * change may bring attributes in either form.
+ *
  * The markers of a place (actors/place/place.h) are never encrypted.
  */
 
@@ -28,5 +31,13 @@ enum { SEGMENTS_MIN = 1 << 20 };
 
 /* The wrapper for a kind, with the same name and traits. */
 const struct backend_kind *sealed_kind(const struct backend_kind *);
+
+/*
+ * Encrypt or decrypt attributes in place, unless they already have that form. `owner` is the path
+ * of the file. Attributes that cannot be decrypted become empty, with a warning in the log.
+ */
+void attributes_seal(struct keys *, const char *owner, struct attributes *);
+void attributes_open(struct keys *, const char *owner, struct attributes *);
+bool attributes_are_sealed(struct view);
 
 #endif

@@ -7,6 +7,7 @@
  *     sealed.c        the table; sizes
  *     sealed_put.c    PUT: encrypts or decrypts the arriving bytes
  *     sealed_read.c   read
+ *     sealed_attributes.c  encrypts and decrypts attributes
  */
 
 #include "backends/sealed/sealed.h"
@@ -38,6 +39,8 @@ struct backend {
 /* The path that determines a file's account. `owner` comes from the request, or is NULL. */
 const char *sealed_owner(const struct backend *, const char *path, const char *owner);
 
+/* Turn stored attributes into plain attributes. They may be NULL. */
+void sealed_present(const struct backend *, const char *owner, struct attributes *);
 /* Is the path a marker? No place encrypts markers. */
 bool sealed_is_mark(const char *path);
 

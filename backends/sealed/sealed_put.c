@@ -30,6 +30,8 @@ struct task {
     struct opening *opening;
     struct bytes early; /* plain bytes, buffered until the layout is clear */
     struct bytes out;
+    struct attributes *attributes; /* in the stored form; or NULL */
+    bool passes_bytes;             /* only the attributes need another form */
     struct sent *sent;
     bool *has_ended; /* set if the task ends during a call of the wrapped kind; else NULL */
 };
@@ -75,6 +77,7 @@ forget(struct task *task)
     opening_free(&task->opening);
     bytes_free(&task->early);
     bytes_free(&task->out);
+    free(task->attributes);
     free(task);
 }
 
@@ -214,24 +217,66 @@ inner_size(const struct backend *self, const struct change *change)
     return seal_size(layout_of(self, change->size), change->size);
 }
 
+static bool
+converts_attributes(const struct backend *self, const struct change *change)
+{
+    return change->attributes.length > 0 &&
+        attributes_are_sealed(change->attributes) == self->how.is_plain;
+}
+
+static struct task *
+task_new(struct backend *self, struct change *change)
+{
+    const char *owner = sealed_owner(self, change->to ? change->to : change->path, change->owner);
+    struct task *task = memory_new(sizeof *task);
+
+    task->inner = *change;
+    task->inner.ended = on_ended;
+    task->outer = change;
+    task->place = self;
+    DL_APPEND(self->tasks, task);
+    if (!converts_attributes(self, change))
+        return task;
+    task->attributes = memory_new(sizeof *task->attributes);
+    attributes_fill(task->attributes, change->attributes);
+    (self->how.is_plain ? attributes_open : attributes_seal)(self->how.keys, owner,
+        task->attributes);
+    task->inner.attributes = attributes_view(task->attributes);
+    return task;
+}
+
+static void
+on_passed(struct change *change, size_t bytes)
+{
+    struct task *task = (struct task *) change;
+
+    task->untold = bytes;
+    tell_consumed(task);
+}
+
+static void
+begin_passing(struct backend *self, struct change *change)
+{
+    struct task *task = task_new(self, change);
+
+    task->passes_bytes = true;
+    task->inner.consumed = on_passed;
+    self->how.kind->begin(self->inner, &task->inner);
+}
+
 static void
 begin_task(struct backend *self, struct change *change)
 {
     const uint64_t expected = change->size == SIZE_UNKNOWN ? change->expected : change->size;
     const bool is_clear =
         expected > 0 || change->size == 0 || self->how.segments_from == UINT64_MAX;
-    struct task *task = memory_new(sizeof *task);
+    struct task *task = task_new(self, change);
     bool has_ended = false;
 
-    task->inner = *change;
     task->inner.size = inner_size(self, change);
     task->inner.expected = expected; /* an estimate */
     task->inner.hash = NULL;         /* the hash is for the outer bytes */
-    task->inner.ended = on_ended;
     task->inner.consumed = on_consumed;
-    task->outer = change;
-    task->place = self;
-    DL_APPEND(self->tasks, task);
     task->has_ended = &has_ended;
     self->how.kind->begin(self->inner, &task->inner);
     if (has_ended)
@@ -254,6 +299,8 @@ sealed_begin(struct backend *self, struct change *change)
 
     if (change->kind == PUT && !is_as_stored)
         begin_task(self, change);
+    else if (converts_attributes(self, change))
+        begin_passing(self, change);
     else
         self->how.kind->begin(self->inner, change);
 }
@@ -267,8 +314,8 @@ sealed_write(struct backend *self, struct change *change, const void *bytes, siz
     enum outcome outcome = DONE;
     bool is_last;
 
-    if (!task) {
-        self->how.kind->write(self->inner, change, bytes, length);
+    if (!task || task->passes_bytes) {
+        self->how.kind->write(self->inner, task ? &task->inner : change, bytes, length);
         return;
     }
     if (length > change->size - task->came) {
@@ -310,10 +357,10 @@ sealed_finish(struct backend *self, struct change *change)
 {
     struct task *task = find(self, change);
 
-    if (task)
+    if (task && !task->passes_bytes)
         complete(task);
     else
-        self->how.kind->finish(self->inner, change);
+        self->how.kind->finish(self->inner, task ? &task->inner : change);
 }
 
 void

@@ -27,6 +27,7 @@ sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t of
         .into = into,
         .length = length,
         .if_version = reading->if_version,
+        .attributes = reading->attributes,
     };
     enum outcome outcome = backend_read(self->reads_kind, self->reads, &raw, report);
 
@@ -360,5 +361,6 @@ sealed_read(struct backend *self, struct reading *reading)
         reading->got = 0;
         reading->sealed_size = 0;
     }
+    sealed_present(self, sealed_owner(self, reading->path, reading->owner), reading->attributes);
     reading->ended(reading, outcome, &report);
 }

@@ -74,7 +74,10 @@ tiered_lookup(struct backend *self, struct lookup *lookup)
     }
     look = memory_new(sizeof *look);
     *look = (struct look){
-        .lookup = { .path = lookup->path, .wants_odd = lookup->wants_odd, .ended = on_looked },
+        .lookup = { .path = lookup->path,
+            .wants_odd = lookup->wants_odd,
+            .attributes = lookup->attributes,
+            .ended = on_looked },
         .place = self,
         .outer = lookup,
         .returns = returns,

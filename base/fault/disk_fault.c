@@ -235,6 +235,22 @@ fault_utimens(int fd, const struct timespec times[2])
     return is_stopped(&fault) ? -1 : ended(&fault, below->utimens(fd, times));
 }
 
+static ssize_t
+fault_getxattr(int fd, const char *name, void *into, size_t room)
+{
+    const struct fault fault = fault_meet(FAULT_GETXATTR, fd, NULL);
+
+    return is_stopped(&fault) ? -1 : ended_bytes(&fault, below->getxattr(fd, name, into, room));
+}
+
+static int
+fault_setxattr(int fd, const char *name, const void *from, size_t bytes)
+{
+    const struct fault fault = fault_meet(FAULT_SETXATTR, fd, NULL);
+
+    return is_stopped(&fault) ? -1 : ended(&fault, below->setxattr(fd, name, from, bytes));
+}
+
 static int
 fault_space(int fd, struct statvfs *found)
 {
@@ -286,6 +302,8 @@ static const struct disk disk_fault = {
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,
     .utimens = fault_utimens,
+    .getxattr = fault_getxattr,
+    .setxattr = fault_setxattr,
     .space = fault_space,
     .lock = fault_lock,
     .list = fault_list,

@@ -252,6 +252,8 @@ only_a_greeting_between_versions_may_have_fields_more(void)
 
         if (every_fields(tag) >= 14) /* the array header would need more than one byte */
             continue;
+        if ((size_t) (packed[0] & 0x0f) <= every_fields(tag)) /* an optional field is left out */
+            continue;
         packed[0]++;
         packed[length] = 1;
         check(is_message(packed, length + 1) == (tag == HAIL || tag == ADMIT));

@@ -378,6 +378,14 @@ sim_utimens(int fd, const struct timespec times[2])
     return 0;
 }
 
+static ssize_t
+sim_getxattr(int fd, const char *name, void *into, size_t room)
+{
+    (void) fd, (void) name, (void) into, (void) room;
+    errno = ENODATA;
+    return -1;
+}
+
 /* Names never change their slot, so a removal during a listing hides no other name. */
 static int
 sim_list(int dir, void **stream, const char **name, unsigned char *type)
@@ -421,6 +429,7 @@ const struct disk disk_sim = {
     .unlinkat = sim_unlinkat,
     .chmod = sim_chmod,
     .utimens = sim_utimens,
+    .getxattr = sim_getxattr,
     .list = sim_list,
     .list_end = sim_list_end,
 };

@@ -26,10 +26,12 @@ struct page {
     bool is_lost; /* dropped by a failed sync: no sync writes the page until the next write */
 };
 
-struct attributes {
+struct inode {
     uint64_t size;
     mode_t mode;
     struct timespec mtime, ctime;
+    const char *xattr; /* the only extended attribute, or NULL; never changed in place */
+    size_t xattr_bytes;
 };
 
 struct name {
@@ -41,7 +43,7 @@ struct name {
 struct node {
     unsigned number, device;
     unsigned links;
-    struct attributes seen, sure;
+    struct inode seen, sure;
     struct page *pages;
     size_t page_room;
     struct name *names, *sure_names; /* of a directory */
@@ -127,6 +129,8 @@ int sim_linkat(int from_fd, const char *from, int to_fd, const char *to);
 int sim_unlinkat(int fd, const char *path, int flags);
 int sim_chmod(int fd, mode_t mode);
 int sim_utimens(int fd, const struct timespec times[2]);
+ssize_t sim_getxattr(int fd, const char *name, void *into, size_t room);
+int sim_setxattr(int fd, const char *name, const void *from, size_t bytes);
 int sim_space(int fd, struct statvfs *found);
 void sim_list_end(void **stream);
 int sim_list(int fd, void **opened, const char **name, unsigned char *type);

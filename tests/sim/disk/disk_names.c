@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 /* ---- names -------------------------------------------------------------------------------- */
@@ -177,6 +178,30 @@ sim_utimens(int fd, const struct timespec times[2])
         return -1;
     if (times[1].tv_nsec != UTIME_OMIT)
         node->seen.mtime = times[1];
+    return 0;
+}
+
+ssize_t
+sim_getxattr(int fd, const char *name, void *into, size_t room)
+{
+    const struct inode *seen = &disk_node(fd)->seen;
+
+    (void) name;
+    if (!seen->xattr || seen->xattr_bytes > room)
+        return disk_fail(seen->xattr ? ERANGE : ENODATA);
+    memcpy(into, seen->xattr, seen->xattr_bytes);
+    return (ssize_t) seen->xattr_bytes;
+}
+
+int
+sim_setxattr(int fd, const char *name, const void *from, size_t bytes)
+{
+    struct node *node = disk_node(fd);
+
+    if (disk_refuses(node, "setxattr", name))
+        return -1;
+    node->seen.xattr = memcpy(arena_new(bytes + 1), from, bytes);
+    node->seen.xattr_bytes = bytes;
     return 0;
 }
 

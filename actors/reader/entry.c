@@ -1,0 +1,35 @@
+#include "actors/reader/entry.h"
+
+uint64_t
+read_version(uint64_t size, uint64_t mtime_ns)
+{
+    const uint64_t both[] = { size, mtime_ns };
+    uint64_t version = XXH3_64bits(both, sizeof both);
+
+    return version ? version : 1;
+}
+
+struct message
+entry_message(const char *uri, const struct entry *entry)
+{
+    return (struct message){ .tag = ENTRY,
+        .entry = { .uri = view_of(uri),
+            .is_directory = entry->is_directory,
+            .mode = entry->mode,
+            .size = entry->is_directory ? 0 : entry->size,
+            .mtime_ns = entry->mtime_ns } };
+}
+
+/* With coarse times, only the place's own version can tell two writes apart. */
+void
+entry_add_details(struct message *message, const char *path, const struct entry *entry,
+    const struct attributes *attributes)
+{
+    const bool is_coarse = entry->most_ns > entry->mtime_ns;
+
+    message->entry.name = path_name(view_of(path));
+    message->entry.version =
+        is_coarse ? entry->version : read_version(entry->size, entry->mtime_ns);
+    if (attributes && !entry->is_directory)
+        message->entry.attributes = attributes_if_valid(attributes);
+}

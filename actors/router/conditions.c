@@ -1,0 +1,79 @@
+/*
+ * conditions - the attributes of a change, and the version that the change expects.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "base/memory.h"
+
+#include <sys/stat.h>
+
+void
+request_set_attributes(struct request *r, struct view text)
+{
+    if (!r->attributes && text.length > 0)
+        r->attributes = memory_new(sizeof *r->attributes);
+    attributes_fill(r->attributes, text);
+}
+
+/* Ask before the change is in the journal: recovery must be able to repeat every record. */
+static enum outcome
+primary_keeps_attributes(struct router *self, struct report *report)
+{
+    struct attributes attributes;
+    struct entry root;
+
+    if (self->keeps_attributes ||
+        backend_describe(self->primary_kind, self->primary, "/", &root, &attributes, report) !=
+            DONE)
+        return DONE;
+    self->keeps_attributes = !attributes.are_unsupported;
+    if (self->keeps_attributes)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+        "The primary cannot store the attributes of a file, because its file system has no "
+        "extended attributes. Use ext4, XFS, btrfs or ZFS for the workspace.");
+}
+
+static enum outcome
+check_attributes(struct request *r, struct view text, struct report *report)
+{
+    if (r->how == APPEND || r->how == AT_OFFSET)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "only a write of the whole file can set attributes");
+    if (attributes_validate(text, report) != DONE)
+        return REFUSED;
+    return primary_keeps_attributes(r->router, report);
+}
+
+bool
+take_attributes(struct request *r, struct view text)
+{
+    struct report report;
+
+    if (text.length == 0 && r->how != HOW_ATTRIBUTES)
+        return true;
+    if (check_attributes(r, text, &report) != DONE) {
+        request_answer(r, REFUSED, &report);
+        return false;
+    }
+    request_set_attributes(r, text);
+    return true;
+}
+
+enum outcome
+conditions_hold(struct request *r, const struct entry *old, struct report *report)
+{
+    const uint32_t mode = r->mode ? r->mode : old ? old->mode : MODE_FILE;
+
+    if (!old && (r->version != 0 || r->how == HOW_ATTRIBUTES))
+        return word_cause(report, CAUSE_NOT_FOUND, r->uri);
+    if (r->version != 0 && r->version != old->version &&
+        r->version != read_version(old->size, old->mtime_ns))
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "The file no longer has the expected version: %.400s", r->uri);
+    if ((r->attributes || r->how == HOW_ATTRIBUTES) && !(mode & S_IRUSR))
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "A file with attributes needs read permission for its owner: %.400s", r->uri);
+    return DONE;
+}
