@@ -180,6 +180,7 @@ struct listing {
     const char *after; /* list the names after this name; "" for the start */
     size_t limit;      /* names at most; > 0 */
     bool wants_odd;    /* as in a lookup */
+    bool is_sample;    /* any names of the directory, in any order; the entries mean nothing */
     void (*found)(struct listing *, const char *name, const struct entry *);
     bool has_more;
     void (*ended)(struct listing *, enum outcome, const struct report *);

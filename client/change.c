@@ -112,6 +112,19 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct k
 }
 
 enum knarr_outcome
+knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_wish *wished,
+    struct knarr_result *result)
+{
+    struct knarr_wish wish = wish_of(wished);
+    struct message message = {
+        .tag = DELETE_EMPTY,
+        .delete_empty = { 0, view_of(uri), wish.acks, wish.wait, wish.timeout_ms },
+    };
+
+    return request(self, &message, &message.delete_empty.id, result);
+}
+
+enum knarr_outcome
 knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_wish *wished,
     struct knarr_result *result)
 {

@@ -206,6 +206,13 @@ enum knarr_outcome knarr_truncate(struct knarr *, const char *uri, uint64_t size
     const struct knarr_wish *, struct knarr_result *);
 enum knarr_outcome knarr_remove(struct knarr *, const char *uri, bool recursive,
     const struct knarr_wish *, struct knarr_result *);
+/*
+ * Remove a directory only if it is empty; the check and the removal are one step. KNARR_REFUSED
+ * with the cause "directory_not_empty" or "not_a_directory". A missing directory is no error. A
+ * backup that has files in the directory keeps these files.
+ */
+enum knarr_outcome knarr_remove_empty(struct knarr *, const char *uri, const struct knarr_wish *,
+    struct knarr_result *);
 enum knarr_outcome knarr_mkdir(struct knarr *, const char *uri, const struct knarr_wish *,
     struct knarr_result *);
 enum knarr_outcome knarr_move(struct knarr *, const char *uri, const char *to,

@@ -71,7 +71,7 @@ struct promise {
     enum change_kind kind;
     const char *path, *to;
     const char *left_for; /* the new name of the file that was at `path`; or NULL */
-    bool is_directory;    /* RENAME: of a directory */
+    bool is_directory;    /* RENAME: of a directory; REMOVE_TREE: of an empty directory */
     uint32_t mode;
     uint64_t size, mtime_ns;
     const struct body *body; /* the whole file; NULL: fetch the content when sending */

@@ -52,6 +52,9 @@ ledger_compare(struct ledger *ledger, unsigned backup, const struct promise *p, 
     const bool removes = (ledger_takes(p->kind) || p->is_excluded) && strcmp(p->path, "/") != 0;
     unsigned kind = (p->kind == REMOVE_TREE ? LAG_TREE : LAG_PATH) | (removes ? REMOVES : 0);
 
+    /* No client removed files with an empty directory. Files that the backup has there stay. */
+    if (p->kind == REMOVE_TREE && p->is_directory)
+        kind = LAG_PRUNE;
     if (p->kind == RENAME)
         ledger_rename_by_state(ledger, b, p, wait);
     else

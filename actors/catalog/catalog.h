@@ -138,7 +138,8 @@ void catalog_backups(struct catalog *, void (*each)(void *context, const struct 
     void *context);
 
 enum outcome catalog_version_put(struct catalog *, const struct catalog_version *, struct report *);
-void catalog_version_forget(struct catalog *, const char *path); /* with its subtree */
+bool catalog_version_forget_one(struct catalog *, const char *path); /* false: failed */
+void catalog_version_forget(struct catalog *, const char *path);     /* with its subtree */
 /* The change `seq` moves the rows below `path` to below `to`. The row of `path` stays. */
 void catalog_version_move(struct catalog *, const char *path, const char *to, uint64_t seq);
 bool catalog_version_get(struct catalog *, const char *path, struct catalog_version *);

@@ -36,14 +36,22 @@ catalog_version_put(struct catalog *self, const struct catalog_version *version,
     return catalog_run(self, statement, report);
 }
 
+bool
+catalog_version_forget_one(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, VERSION_FORGET);
+
+    catalog_bind_path(statement, 1, path);
+    return catalog_run_untold(self, statement);
+}
+
 void
 catalog_version_forget(struct catalog *self, const char *path)
 {
-    sqlite3_stmt *statement = catalog_begin(self, VERSION_FORGET);
     struct catalog_range range;
+    sqlite3_stmt *statement;
 
-    catalog_bind_path(statement, 1, path);
-    if (!catalog_run_untold(self, statement))
+    if (!catalog_version_forget_one(self, path))
         return;
     statement = catalog_begin(self, VERSION_FORGET_BELOW);
     catalog_bind_below(statement, 1, &range, path, "");

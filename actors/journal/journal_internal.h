@@ -374,6 +374,7 @@ void map_changes(struct journal *, const char *path); /* a stub was added or rem
 /* Like map_changes, but without a journal record: write the map only after the catalog commits. */
 void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
+bool map_is_frozen(const struct journal *, const char *directory);
 void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
 bool maps_are_frozen(const struct journal *);             /* at least one map */
 bool maps_write(

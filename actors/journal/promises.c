@@ -305,6 +305,9 @@ on_commit(void *arg, struct envelope *envelope)
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     else if (op->kind == STUB)
         outcome = away_check(self, op, &report);
+    else if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
+        outcome =
+            report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
     else if (m->repairs)
         outcome = records_check(self, op, m->lacks_base, &report);
     else if (m->lacks_base)
@@ -363,7 +366,7 @@ promise_of(const struct op *op)
         .kind = op->was_ns ? PUT : op->kind,
         .path = op->path,
         .to = op->to,
-        .is_directory = renames_directory(op),
+        .is_directory = op->inode != 0,
         .mode = op->mode,
         .size = op->size,
         .mtime_ns = op->mtime_ns,

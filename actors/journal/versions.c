@@ -79,7 +79,9 @@ version_note(struct journal *self, const struct op *op)
     find_hash(self, op, hash);
     if (op->kind == RENAME && op->inode != 0 && is_small_tree(self, op->path))
         catalog_version_move(self->catalog, op->path, op->to, op->seq);
-    if (op->kind == REMOVE || op->kind == REMOVE_TREE || op->kind == RENAME)
+    if (op->kind == REMOVE_TREE && op->inode != 0) /* rows below belong to missing files */
+        catalog_version_forget_one(self->catalog, op->path);
+    else if (op->kind == REMOVE || op->kind == REMOVE_TREE || op->kind == RENAME)
         catalog_version_forget(self->catalog, op->path);
     if (op->kind == RENAME)
         note(self, op->to, op, hash);

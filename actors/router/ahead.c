@@ -3,6 +3,7 @@
  *
  *     request ──▶ its paths, and parents of a new path ──▶ then() ──▶ look() uses the result
  *             ──▶ the content of its file ───────────────▶ then() ──▶ read_whole() uses it
+ *             ──▶ a few names of its directory ──────────▶ then() with the result
  *
  * An object store answers slowly. So the router looks up the paths of many requests in parallel,
  * and validation never waits. A synchronous primary needs no prefetch.
@@ -16,7 +17,7 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { SEEN_MAX = 8 };
+enum { SEEN_MAX = 8, PROBED_NAMES = 16 };
 
 struct seen {
     char *path;
@@ -36,6 +37,9 @@ struct ahead {
     struct reading reading;       /* or this read is in progress */
     struct seen content;          /* the result of the read */
     struct attributes attributes; /* of seen[0], if the request needs them */
+    struct listing listing; /* or this listing is in progress; content.path is the directory */
+    void (*probed)(struct request *, bool has_names);
+    bool has_names;
 };
 
 static void
@@ -261,6 +265,56 @@ ahead_read(struct request *r, uint64_t size, void (*then)(struct request *))
         .length = (size_t) size,
         .ended = on_content };
     self->slow_kind->read(self->slow, &ahead->reading);
+}
+
+static struct ahead *
+ahead_of(struct listing *listing)
+{
+    return (struct ahead *) ((char *) listing - offsetof(struct ahead, listing));
+}
+
+static void
+on_name(struct listing *listing, const char *name, const struct entry *entry)
+{
+    (void) entry;
+    ahead_of(listing)->has_names |= !name_is_internal(view_of(name), false);
+}
+
+static void
+on_probed(struct listing *listing, enum outcome outcome, const struct report *report)
+{
+    struct ahead *ahead = ahead_of(listing);
+    struct request *r = ahead->request;
+
+    if (r)
+        r->ahead = NULL;
+    if (r && outcome == DONE)
+        ahead->probed(r, ahead->has_names || listing->has_more);
+    else if (r && report->cause == CAUSE_NOT_FOUND)
+        request_answer(r, DONE, report);
+    else if (r)
+        request_failed(r, outcome, report);
+    ahead_free(ahead);
+}
+
+void
+ahead_probe(struct request *r, void (*then)(struct request *, bool has_names))
+{
+    struct router *self = r->router;
+    struct ahead *ahead = ahead_new(r, NULL);
+
+    ahead->probed = then;
+    ahead->content.path = memory_copy(r->path, strlen(r->path));
+    ahead->listing = (struct listing){ .path = ahead->content.path,
+        .after = "",
+        .limit = PROBED_NAMES,
+        .is_sample = true,
+        .found = on_name,
+        .ended = on_probed };
+    if (self->slow)
+        self->slow_kind->list(self->slow, &ahead->listing);
+    else
+        self->primary_kind->list(self->primary, &ahead->listing);
 }
 
 void

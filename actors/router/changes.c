@@ -239,6 +239,19 @@ on_delete(void *arg, struct envelope *envelope)
     change_claim(r);
 }
 
+/* Most directories are not empty. The first check needs no claim, and so delays no write. */
+void
+on_delete_empty(void *arg, struct envelope *envelope)
+{
+    const struct message_delete_empty *m = &envelope_message(envelope)->delete_empty;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_paths(r, m->uri, view_of("")) &&
+        is_permitted(r, URI_REMOVAL, m->uri, r->path) &&
+        set_wishes(r, m->acks, m->wait, m->timeout_ms))
+        ahead_probe(r, claim_if_empty);
+}
+
 void
 on_make(void *arg, struct envelope *envelope)
 {

@@ -65,6 +65,8 @@ plan_of(struct request *r, enum change_kind kind)
 
     if (kind == STUB)
         return (struct plan){ 0 }; /* the backups already have the content */
+    if (r->tag == DELETE_EMPTY)
+        return (struct plan){ r->router->targets, r->router->targets };
     return plan_change(r->router->conf, r->router->targets, &subject);
 }
 

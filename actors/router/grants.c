@@ -241,6 +241,37 @@ granted_delete(struct request *r)
 }
 
 static void
+answer_not_empty(struct request *r)
+{
+    struct report report;
+
+    report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "Directory is not empty: %.400s",
+        r->uri);
+    request_answer(r, REFUSED, &report);
+}
+
+void
+claim_if_empty(struct request *r, bool has_names)
+{
+    if (has_names)
+        answer_not_empty(r);
+    else
+        change_claim(r);
+}
+
+/* REMOVE_TREE, because the primary's directory may still have internal files. */
+static void
+commit_if_empty(struct request *r, bool has_names)
+{
+    if (has_names) {
+        answer_not_empty(r);
+        return;
+    }
+    directories_forget(r->router);
+    change_commit(r, REMOVE_TREE, 1);
+}
+
+static void
 granted_make(struct request *r)
 {
     struct report report;
@@ -387,7 +418,11 @@ decide(struct request *r)
 void
 change_granted(struct request *r)
 {
-    if (!r->router->is_closing)
+    if (r->router->is_closing)
+        return;
+    if (r->tag == DELETE_EMPTY)
+        ahead_probe(r, commit_if_empty);
+    else
         ahead_ask(r, decide);
 }
 

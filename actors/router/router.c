@@ -311,6 +311,7 @@ static const struct handler handlers[] = {
     { DATA, on_data },
     { TRUNCATE, on_truncate },
     { DELETE, on_delete },
+    { DELETE_EMPTY, on_delete_empty },
     { MAKE, on_make },
     { MOVE, on_move },
     { MODE, on_mode },

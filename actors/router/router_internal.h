@@ -267,6 +267,7 @@ bool is_small(const struct request *, uint64_t size);
 /* May a file be written at the path? `old` gets the existing entry, or zeros. */
 enum outcome write_fits(struct request *, struct entry *old, struct report *);
 void change_claim(struct request *);
+void claim_if_empty(struct request *, bool has_names);
 void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
@@ -278,6 +279,7 @@ void on_put_back(void *, struct envelope *);
 void on_put_dated(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
 void on_delete(void *, struct envelope *);
+void on_delete_empty(void *, struct envelope *);
 void on_make(void *, struct envelope *);
 void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
@@ -342,6 +344,11 @@ void ahead_attributes(const struct router *, struct attributes *); /* of the req
 void ahead_read(struct request *, uint64_t size, void (*then)(struct request *));
 bool ahead_has_content(const struct router *, const char *path, uint64_t size, char *into,
     enum outcome *, struct report *);
+/*
+ * Tell `then` whether the directory at the request's path has names other than internal names. If
+ * the directory is missing or cannot be listed, the request is answered instead.
+ */
+void ahead_probe(struct request *, void (*then)(struct request *, bool has_names));
 void ahead_forget(struct request *); /* when the request ends */
 void aheads_close(struct router *);
 

@@ -262,6 +262,24 @@ snapshot_ready(struct backend *self, int dir, const char *after)
     return self->snapshot ? 0 : -1;
 }
 
+/* The cost does not depend on the size of the directory. Returns 0, or -1 with errno. */
+static int
+list_sample(int dir, struct listing *listing)
+{
+    void *stream = NULL;
+    const char *name;
+    unsigned char type;
+    int more = disk->list(dir, &stream, &name, &type);
+
+    for (size_t told = 0; more > 0 && told < listing->limit; told++) {
+        listing->found(listing, name, &(struct entry){ .is_directory = true });
+        more = disk->list(dir, &stream, &name, &type);
+    }
+    disk->list_end(&stream);
+    listing->has_more = more > 0;
+    return more < 0 ? -1 : 0;
+}
+
 static int
 list_open(struct backend *self, int dir, struct listing *listing)
 {
@@ -296,7 +314,7 @@ list_path(struct backend *self, struct listing *listing, struct report *report)
     dir = disk->openat(self->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (dir < 0)
         return local_failed(self, errno, "list", listing->path, report);
-    if (list_open(self, dir, listing) != 0)
+    if ((listing->is_sample ? list_sample(dir, listing) : list_open(self, dir, listing)) != 0)
         outcome = local_failed(self, errno, "list", listing->path, report);
     disk->close(dir);
     return outcome;

@@ -14,6 +14,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "services"))
 
 import arrange_story as arrange
+import buckets_story as buckets
 import redirect_map_story as maps
 import redirect_story as redirect
 from import_story import attributes, make
@@ -264,6 +265,7 @@ if __name__ == "__main__":
           ("clients read while a backup is filled", beside_a_backlog),
           ("one server uses a primary, and another machine follows a dead server", one_server),
           ("a server that was replaced while it was frozen ends", frozen),
+          ("only an empty directory is removed", in_a_bucket(buckets.only_empty)),
           ("a forecast counts the files of a bucket", forecast),
           ("what is only in a bucket outlives the loss of all that was known of it", only_in_a_bucket)] +
          [(sentence, in_a_bucket(story)) for sentence, story in stories if story in HERE])

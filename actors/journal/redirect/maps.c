@@ -67,6 +67,15 @@ map_freeze(struct journal *self, const char *directory)
     map_of(self, view_of(directory))->is_frozen = true;
 }
 
+bool
+map_is_frozen(const struct journal *self, const char *directory)
+{
+    const struct map *map;
+
+    HASH_FIND_STR(self->moves.maps, directory, map);
+    return map && map->is_frozen;
+}
+
 /* ---- outdated maps ------------------------------------------------------------------------- */
 
 static uint64_t

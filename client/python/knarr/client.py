@@ -15,7 +15,7 @@ import zmq.auth
 from .connection import UNKNOWN, Connection, NotHeard, unpack
 from .files import READ_BYTES, READS_IN_FLIGHT, Reader, TextWriter, Writer, receipt_of
 
-SCHEME = "viking://"
+SCHEME, S3_SCHEME = "viking://", "s3://"
 HOW = {"w": 0, "a": 1, "x": 2}
 ATTEMPTS = 3
 PAGE_ENTRIES = 1000
@@ -27,9 +27,9 @@ Entry = collections.namedtuple("Entry", "uri is_directory mode size mtime_ns")
 def uri_of(name):
     name = os.fsdecode(name)
     if name.startswith("/"):
-        raise ValueError("%r: a name is relative, as in 'photos/a.jpg', or begins with viking://" % name)
+        raise ValueError("%r: a name is relative, as in 'photos/a.jpg', or begins with viking:// or s3://" % name)
     name = UNWRITABLE.sub(lambda sign: "%%%02X" % ord(sign[0]), name)
-    return name if name.startswith(SCHEME) else SCHEME + "resources" + ("/" + name if name else "")
+    return name if name.startswith((SCHEME, S3_SCHEME)) else SCHEME + "resources" + ("/" + name if name else "")
 
 
 def wish_of(wait=False, acks=None, timeout=None):
@@ -166,6 +166,10 @@ class Client:
         if not os.fsdecode(name):
             raise ValueError("the name is empty")
         return self._change("DELETE", uri_of(name), int(bool(recursive)), *wish_of(**wish))
+
+    def rmdir(self, name, **wish):
+        """Remove a directory only if it is empty.  A missing directory is no error."""
+        return self._change("DELETE_EMPTY", uri_of(name), *wish_of(**wish))
 
     def mkdir(self, name, **wish):
         """Also creates the parents.  A write needs no mkdir."""

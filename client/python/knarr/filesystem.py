@@ -1,15 +1,17 @@
-"""viking:// for fsspec, and so for pandas, dask and pyarrow.  A path is a URI without the scheme: "resources/a.csv"."""
+"""viking:// for fsspec, and so for pandas, dask and pyarrow.  A path is a URI without the scheme: "resources/a.csv".
+The path of an object keeps its scheme: "s3://photos/a.jpg"."""
 
 import datetime
 import os
 
 from fsspec import AbstractFileSystem
 
-from .client import SCHEME, Client
+from .client import S3_SCHEME, SCHEME, Client
 
 
 def info_of(entry):
-    return {"name": entry.uri[len(SCHEME):].rstrip("/"), "type": "directory" if entry.is_directory else "file",
+    name = entry.uri[len(SCHEME):] if entry.uri.startswith(SCHEME) else entry.uri
+    return {"name": name.rstrip("/"), "type": "directory" if entry.is_directory else "file",
             "size": entry.size, "mode": entry.mode, "mtime": entry.mtime_ns / 1e9}
 
 
@@ -25,7 +27,8 @@ class KnarrFileSystem(AbstractFileSystem):
         self.wish = {"wait": wait, "acks": acks}
 
     def _uri(self, path):
-        return SCHEME + self._strip_protocol(path).lstrip("/")
+        path = self._strip_protocol(path).lstrip("/")
+        return S3_SCHEME + path[len("s3:"):].lstrip("/") if path.startswith("s3:") else SCHEME + path
 
     def info(self, path, **_):
         return info_of(self.client.stat(self._uri(path)))
@@ -91,7 +94,7 @@ class KnarrFileSystem(AbstractFileSystem):
             self.client.rm(self._uri(name), recursive=recursive, **self.wish)
 
     def rmdir(self, path):
-        raise NotImplementedError("knarr removes a directory only with rm(path, recursive=True)")
+        self.client.rmdir(self._uri(path), **self.wish)
 
     def mv(self, path1, path2, **_):
         """A rename on the server; into `path2`, if that is a directory."""
