@@ -47,7 +47,7 @@ pack_upload(struct request *request)
     struct report report;
     char id[KEPT_ID];
 
-    if (multipart_find(upload, request_header(request, "Content-Type"), "file", &offset, &length,
+    if (form_find_part(upload, request_header(request, "Content-Type"), "file", &offset, &length,
             &report) != DONE ||
         upload_store(upload, gateway->uploads, &report) != DONE) {
         answer_error(request, report.cause, NULL, "%s", report.text);

@@ -64,7 +64,7 @@ is_named(const char *headers, const char *name)
 }
 
 enum outcome
-multipart_find(const struct upload *upload, const char *type, const char *name, uint64_t *offset,
+form_find_part(const struct upload *upload, const char *type, const char *name, uint64_t *offset,
     uint64_t *length, struct report *report)
 {
     char delimiter[BOUNDARY_MAX + 5], headers[HEADERS_MAX + 1];

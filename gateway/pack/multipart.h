@@ -10,7 +10,7 @@
 #include "gateway/upload.h"
 
 /* `type`: the header Content-Type, or NULL.  REFUSED: the part is missing. */
-enum outcome multipart_find(const struct upload *, const char *type, const char *name,
+enum outcome form_find_part(const struct upload *, const char *type, const char *name,
     uint64_t *offset, uint64_t *length, struct report *);
 
 #endif

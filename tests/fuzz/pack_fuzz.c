@@ -85,7 +85,7 @@ try_form(const struct upload *upload)
     uint64_t offset, length;
     struct report report;
 
-    if (multipart_find(upload, "multipart/form-data; boundary=x", "file", &offset, &length,
+    if (form_find_part(upload, "multipart/form-data; boundary=x", "file", &offset, &length,
             &report) == DONE)
         must(offset <= upload_size(upload) && length <= upload_size(upload) - offset);
 }

@@ -14,7 +14,7 @@ find(struct upload *upload, const char *type, const char *body, size_t length)
 
     upload_init(upload);
     bytes_add(&upload->buffer, (struct view){ body, length });
-    if (multipart_find(upload, type, "file", &offset, &found, &report) != DONE)
+    if (form_find_part(upload, type, "file", &offset, &found, &report) != DONE)
         return (struct view){ NULL, 0 };
     check(offset + found <= length);
     return (struct view){ upload->buffer.at + offset, (size_t) found };
@@ -86,7 +86,7 @@ a_long_part_is_found_whole(void)
         bytes_add(&upload.buffer, (struct view){ tail, 4 });
         check(upload_store(&upload, "/tmp", &report) == DONE);
         bytes_add(&upload.buffer, view_of(tail + 4));
-        check(multipart_find(&upload, TYPE, "file", &offset, &length, &report) == DONE);
+        check(form_find_part(&upload, TYPE, "file", &offset, &length, &report) == DONE);
         check(offset == strlen(head) && length == size);
         upload_fini(&upload);
     }
