@@ -34,6 +34,16 @@ view_is(struct view view, const char *text)
     return view_equal(view, view_of(text));
 }
 
+/* The order of the bytes, as in strcmp(). */
+static inline int
+view_compare(struct view a, struct view b)
+{
+    const size_t common = a.length < b.length ? a.length : b.length;
+    const int order = common > 0 ? memcmp(a.at, b.at, common) : 0;
+
+    return order != 0 ? order : (a.length > b.length) - (a.length < b.length);
+}
+
 static inline bool
 view_begins(struct view view, const char *prefix)
 {

@@ -134,6 +134,12 @@ answer_header(struct request *request, const char *name, const char *format, ...
     bytes_add(headers, (struct view){ value, strlen(value) + 1 });
 }
 
+void
+answer_headers(struct request *request, struct view headers)
+{
+    bytes_add(&request->exchange->answer.headers, headers);
+}
+
 /* RFC 6266 and 8187: escapes every byte that could end the header. */
 void
 answer_attachment(struct request *request, const char *name)
@@ -165,6 +171,19 @@ answer_failed(struct request *request, int status, const char *code, json_t *tak
     answer_json(request, status, envelope_of("error", json_null(), error));
 }
 
+static void
+answer_caused(struct request *request, enum cause cause, json_t *take_details, const char *message)
+{
+    const struct protocol *protocol = request->exchange->protocol;
+
+    if (!protocol->fail) {
+        answer_failed(request, cause_status(cause), cause_code(cause), take_details, message);
+        return;
+    }
+    json_decref(take_details);
+    protocol->fail(request, cause, message);
+}
+
 void
 answer_error(struct request *request, enum cause cause, json_t *take_details, const char *format,
     ...)
@@ -175,7 +194,7 @@ answer_error(struct request *request, enum cause cause, json_t *take_details, co
     va_start(args, format);
     vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    answer_failed(request, cause_status(cause), cause_code(cause), take_details, message);
+    answer_caused(request, cause, take_details, message);
 }
 
 void
@@ -191,9 +210,8 @@ answer_error_code(struct request *request, int status, const char *code, json_t 
     answer_failed(request, status, code, take_details, message);
 }
 
-/* The command line prints only the message, so the message includes the state of each backup. */
-static char *
-message_of(const struct knarr_result *result)
+char *
+answer_message(const struct knarr_result *result)
 {
     char *message = memory_print("%s", result->reason);
 
@@ -225,13 +243,13 @@ static void
 answer_cause(struct request *request, enum cause cause, struct knarr_result *result,
     const char *uri)
 {
-    char *message = message_of(result);
+    char *message = answer_message(result);
     json_t *details = json_pack("{s:o, s:s, s:o, s:o}", "resource", text_json(uri), "type", "file",
         "uri", text_json(uri), "reason", text_json(result->reason));
 
     if (result->copy_count > 0)
         json_object_set_new(details, "copies", copies_of(result));
-    answer_failed(request, cause_status(cause), cause_code(cause), details, message);
+    answer_caused(request, cause, details, message);
     free(message);
     knarr_result_clear(result);
 }

@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/outcome.h"
+#include "gateway/reader.h"
 #include "gateway/request.h"
 
 /* 200 and {"status":"ok","result":RESULT,"error":null,"telemetry":null,"profile":null} */
@@ -26,6 +27,9 @@ void answer_empty(struct request *, int status);
 /* Call before or after the answer.  An error answer drops all earlier headers. */
 void answer_header(struct request *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Several headers: "Name\0value\0...". */
+void answer_headers(struct request *, struct view headers);
 
 /* Removes the answer and its headers. */
 void answer_forget(struct request *);
@@ -44,6 +48,9 @@ void answer_error_code(struct request *, int status, const char *code, json_t *t
 /* Answers with the error of a call to libknarr about `uri`, and clears the result. */
 void answer_failure(struct request *, struct knarr_result *, const char *uri);
 
+/* The reason with the state of each backup, because clients print only the message.  free() it. */
+char *answer_message(const struct knarr_result *);
+
 /* 504: the backups still lack a change, which stays on the primary.  Clears the result. */
 void answer_late(struct request *, struct knarr_result *, const char *uri, uint64_t waited_ms);
 
@@ -57,6 +64,13 @@ void answer_late(struct request *, struct knarr_result *, const char *uri, uint6
 void answer_file(struct request *, const char *uri, const char *type);
 
 /*
+ * The bytes that `reader` names: from the open file `take_fd`, or from the server if that is -1.
+ * Without a session, there may be no answer, and a job must try again.
+ */
+void answer_content(struct request *, int status, const char *type, int take_fd,
+    const struct reader *);
+
+/*
  * Content that is created while it is sent.  `more` runs in a job thread, with a session in
  * request->knarr.  The function fills up to `room` bytes and returns their number, 0 at the end, or
  * -1 to abort the answer.  The next call comes when the client has taken most of the content.
@@ -67,6 +81,7 @@ struct stream {
     void (*end)(void *context);
     void *context;
     uint64_t size;
+    bool is_urgent; /* send the bytes of each call at once */
 };
 void answer_stream(struct request *, int status, const char *type, const struct stream *);
 

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "gateway/http/exchange.h"
 #include "gateway/http/range.h"
-#include "gateway/reader.h"
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
 
@@ -16,35 +15,72 @@
 enum { AT_ONCE_BYTES = 64 << 10 }; /* headers and content in one write */
 
 struct file {
-    char *uri;
+    const char *uri;
     uint64_t size, mtime_ns;
     uint64_t offset, length; /* the requested bytes */
-    int fd;                  /* -1: use `reader` */
-    struct reader reader;
+    int fd;                  /* -1: the server has the content */
 };
 
-static void
-file_free(void *context)
-{
-    struct file *file = context;
-
-    if (file->fd >= 0)
-        disk->close(file->fd);
-    free(file->uri);
-    free(file);
-}
+/* ---- content ----------------------------------------------------------------------------- */
 
 static ssize_t
 more(struct request *request, void *context, char *into, size_t room)
 {
-    struct file *file = context;
+    struct reader *reader = context;
     ssize_t got;
 
-    file->reader.knarr = request->knarr;
-    got = reader_more(&file->reader, into, room);
+    reader->knarr = request->knarr;
+    got = reader_more(reader, into, room);
     if (got < 0)
-        answer_failure(request, &file->reader.result, file->uri);
+        answer_failure(request, &reader->result, reader->uri);
     return got;
+}
+
+static void
+answer_from_server(struct request *request, int status, const char *type, const struct reader *part)
+{
+    struct reader *reader = memory_new(sizeof *reader + strlen(part->uri) + 1);
+
+    *reader = *part;
+    reader->uri = strcpy((char *) (reader + 1), part->uri);
+    answer_stream(request, status, type,
+        &(struct stream){ .more = more, .end = free, .context = reader, .size = part->length });
+}
+
+static void
+answer_small(struct request *request, int status, const char *type, int fd,
+    const struct reader *part)
+{
+    struct bytes bytes = { NULL, 0, 0 };
+    const ssize_t got = plain_read(request, fd, bytes_more(&bytes, (size_t) part->length + 1),
+        (size_t) part->length, part->offset);
+
+    bytes.length = got > 0 ? (size_t) got : 0;
+    if (got >= 0)
+        answer_bytes(request, status, type, &bytes);
+    else if (request->knarr)
+        answer_error(request, CAUSE_IO, NULL, "%s cannot be read", part->uri);
+    bytes_free(&bytes);
+}
+
+void
+answer_content(struct request *request, int status, const char *type, int take_fd,
+    const struct reader *part)
+{
+    struct answer *answer = &request->exchange->answer;
+
+    if (take_fd < 0) {
+        answer_from_server(request, status, type, part);
+    } else if (part->length <= AT_ONCE_BYTES) {
+        answer_small(request, status, type, take_fd, part);
+        disk->close(take_fd);
+    } else {
+        answer_empty(request, status);
+        answer->type = type;
+        answer->fd = take_fd;
+        answer->offset = part->offset;
+        answer->length = part->length;
+    }
 }
 
 /* ---- headers ----------------------------------------------------------------------------- */
@@ -131,60 +167,22 @@ find(struct request *request, struct file *file)
     return false;
 }
 
-/* Moves the descriptor, or the bytes of a small file, into the answer. */
-static void
-answer_plain(struct request *request, int status, const char *type, struct file *file)
-{
-    struct answer *answer = &request->exchange->answer;
-    struct bytes bytes = { NULL, 0, 0 };
-    ssize_t got;
-
-    if (file->length > AT_ONCE_BYTES) {
-        answer_empty(request, status);
-        answer->type = type;
-        answer->fd = file->fd;
-        answer->offset = file->offset;
-        answer->length = file->length;
-        file->fd = -1;
-        return;
-    }
-    got = plain_read(request, file->fd, bytes_more(&bytes, (size_t) file->length + 1),
-        (size_t) file->length, file->offset);
-    bytes.length = got > 0 ? (size_t) got : 0;
-    if (got >= 0)
-        answer_bytes(request, status, type, &bytes);
-    else if (request->knarr)
-        answer_error(request, CAUSE_IO, NULL, "%s cannot be read", file->uri);
-    bytes_free(&bytes);
-}
-
 void
 answer_file(struct request *request, const char *uri, const char *type)
 {
-    struct file *file = memory_new(sizeof *file);
+    struct file file = { .uri = uri };
     int status;
 
-    file->uri = view_dup(view_of(uri));
-    if (!find(request, file)) {
-        file_free(file);
+    if (!find(request, &file))
+        return;
+    status = status_of(request, &file);
+    add_dates(request, &file);
+    if (status != MHD_HTTP_NOT_MODIFIED && status != MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+        answer_content(request, status, type ? type : "application/octet-stream", file.fd,
+            &(struct reader){ .uri = uri, .offset = file.offset, .length = file.length });
         return;
     }
-    type = type ? type : "application/octet-stream";
-    status = status_of(request, file);
-    add_dates(request, file);
-    if (status == MHD_HTTP_NOT_MODIFIED || status == MHD_HTTP_RANGE_NOT_SATISFIABLE) {
-        answer_empty(request, status);
-    } else if (file->fd >= 0) {
-        answer_plain(request, status, type, file);
-    } else {
-        file->reader =
-            (struct reader){ .uri = file->uri, .offset = file->offset, .length = file->length };
-        answer_stream(request, status, type,
-            &(struct stream){ .more = more,
-                .end = file_free,
-                .context = file,
-                .size = file->length });
-        return;
-    }
-    file_free(file);
+    answer_empty(request, status);
+    if (file.fd >= 0)
+        disk->close(file.fd);
 }

@@ -4,7 +4,9 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "gateway/http/loop.h"
+#include "gateway/http/protocol.h"
 #include "gateway/pack/kept.h"
+#include "gateway/s3/service.h"
 #include "gateway/server/own_keys.h"
 #include "gateway/server/plain.h"
 #include "gateway/server/staging.h"
@@ -48,8 +50,19 @@ connections_max(void)
                                                   : (unsigned) limit.rlim_cur / 2;
 }
 
+static void
+api_start(struct gateway *self, const struct knarr_identity *identity)
+{
+    self->protocol = &api_protocol;
+    self->kept = kept_new();
+    self->watch = watch_start(self->conf, identity, self->jobs);
+    peer_start(self->conf, self->listener);
+    staging_recover(self);
+}
+
 enum outcome
-gateway_start(struct gateway *self, const struct conf *conf, int listener, struct report *report)
+gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int listener,
+    struct report *report)
 {
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
@@ -60,16 +73,20 @@ gateway_start(struct gateway *self, const struct conf *conf, int listener, struc
     self->jobs = jobs_new(JOB_THREADS);
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
-    self->kept = kept_new();
     self->root = plain_root(conf);
-    self->watch = watch_start(conf, &identity, self->jobs);
-    peer_start(conf, listener);
+    if (!is_s3)
+        api_start(self, &identity);
+    else if (s3_start(self, report) != DONE)
+        return REFUSED;
     for (size_t i = 0; i < HTTP_THREADS; i++) {
         self->loops[i] = loop_start(self, listener, connections_max() / HTTP_THREADS);
+        if (!self->loops[i] && self->tls_key)
+            return report_set(report, REFUSED, CAUSE_CONFIG,
+                "%s and %s are not a certificate and its key in PEM", conf->s3.tls_certificate_file,
+                conf->s3.tls_key_file);
         if (!self->loops[i])
             return report_errno(report, errno, "cannot serve HTTP at %s", self->url);
     }
-    staging_recover(self);
     return DONE;
 }
 

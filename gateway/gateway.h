@@ -2,7 +2,7 @@
 #define GATEWAY_GATEWAY_H
 
 /*
- * gateway - HTTP for knarr: OpenViking's API, in a process beside the server.
+ * gateway - HTTP for knarr: OpenViking's API or S3, each in a process beside the server.
  *
  *     client ◀──HTTP──▶ HTTP threads ──job──▶ job threads ◀──ZeroMQ──▶ knarrd
  *                       libmicrohttpd          handlers,
@@ -25,6 +25,9 @@ enum { HTTP_THREADS = 2 };
 
 struct gateway {
     const struct conf *conf;
+    const struct protocol *protocol; /* gateway/http/protocol.h */
+    struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
+    char *tls_certificate, *tls_key; /* in PEM; NULL: plain HTTP */
     struct jobs *jobs;
     struct sessions *sessions;
     char *uploads;       /* directory for bodies that are too large for memory */
@@ -46,7 +49,8 @@ struct gateway {
 size_t gateway_buffer_bytes(const struct gateway *);
 
 /* The gateway takes over `listener`. */
-enum outcome gateway_start(struct gateway *, const struct conf *, int listener, struct report *);
+enum outcome gateway_start(struct gateway *, const struct conf *, bool is_s3, int listener,
+    struct report *);
 /*
  * gateway_leave() accepts no more requests.  gateway_finish() waits for the requests under way;
  * false: `by_ms` came first.

@@ -1,7 +1,7 @@
 /*
  * knarr-gateway - HTTP for knarr, started by the server.  See knarr-gateway(1).
  *
- *     knarr-gateway [--config FILE]
+ *     knarr-gateway [--config FILE] [--s3]
  *     knarr-gateway [--config FILE] key USER [--account ACCOUNT] [--admin]
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
@@ -26,7 +26,7 @@ enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct options {
     char *config, *account;
-    int is_admin;
+    int is_admin, is_s3;
     int socket, server; /* given by the server; 0: started by a user */
 };
 
@@ -88,6 +88,17 @@ wait_for_end(struct gateway *gateway, const sigset_t *ends)
 }
 
 static int
+listen_as(const struct conf *conf, bool is_s3, struct report *report)
+{
+    if (!is_s3)
+        return listener_open(conf->http.host, (unsigned) conf->http.port, report);
+    if (conf->s3.is_on)
+        return listener_open(conf->s3.host, (unsigned) conf->s3.port, report);
+    report_set(report, REFUSED, CAUSE_CONFIG, "%s has no section s3_api", conf->file);
+    return -1;
+}
+
+static int
 serve(const struct conf *conf, const struct options *options)
 {
     int listener = options->socket;
@@ -102,15 +113,15 @@ serve(const struct conf *conf, const struct options *options)
         prctl(PR_SET_DUMPABLE, 0); /* the memory has file content */
     log_setup((enum log_level) conf->log_level, conf->log_json);
     if (!listener)
-        listener = listener_open(conf->http.host, (unsigned) conf->http.port, &report);
-    if (listener < 0 || gateway_start(&gateway, conf, listener, &report) != DONE) {
+        listener = listen_as(conf, options->is_s3, &report);
+    if (listener < 0 || gateway_start(&gateway, conf, options->is_s3, listener, &report) != DONE) {
         fprintf(stderr, "knarr-gateway: %s\n", report.text);
         return EXIT_FAILED;
     }
     printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);
     fflush(stdout);
     if (options->server)
-        LOG(INFO, "http_ready", "url=%s", gateway.url);
+        LOG(INFO, options->is_s3 ? "s3_ready" : "http_ready", "url=%s", gateway.url);
     wait_for_end(&gateway, &ends);
 }
 
@@ -146,7 +157,7 @@ run(const struct options *options, poptContext words)
     int status;
 
     if (command && (strcmp(command, "key") != 0 || !user || poptPeekArg(words))) {
-        fprintf(stderr, "usage: knarr-gateway [--config FILE] [key USER]\n");
+        fprintf(stderr, "usage: knarr-gateway [--config FILE] [--s3 | key USER]\n");
         return EXIT_USAGE;
     }
     conf = load(options->config);
@@ -168,6 +179,7 @@ main(int argc, char **argv)
         { "account", 0, POPT_ARG_STRING, &options.account, 0, "of the user (key)", "ACCOUNT" },
         { "admin", 0, POPT_ARG_NONE, &options.is_admin, 0, "who may see and retry backups (key)",
             NULL },
+        { "s3", 0, POPT_ARG_NONE, &options.is_s3, 0, "serve the S3 API", NULL },
         { "socket", 0, POPT_ARG_INT, &options.socket, 0, "serve on this open socket", "NUMBER" },
         { "server", 0, POPT_ARG_INT, &options.server, 0, "end with this parent process", "PID" },
         { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },

@@ -39,7 +39,9 @@ ssize_t
 reader_more(void *reader, void *into, size_t room)
 {
     struct reader *self = reader;
-    const struct knarr_need need = { .version = self->version };
+    const struct knarr_need need = { .consistency = self->consistency,
+        .min_seq = self->min_seq,
+        .version = self->version };
     struct part part = { .into = into, .room = room < self->length ? room : (size_t) self->length };
 
     if (part.room == 0)
@@ -48,6 +50,7 @@ reader_more(void *reader, void *into, size_t room)
             &self->result) != KNARR_DONE)
         return -1;
     self->version = self->result.version;
+    strcpy(self->source, self->result.source);
     if (self->length == UINT64_MAX)
         self->length = part.size > self->offset ? part.size - self->offset : 0;
     self->offset += part.length;

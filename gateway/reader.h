@@ -16,6 +16,9 @@ struct reader {
     uint64_t offset, length; /* the remaining part; UINT64_MAX: to the end of the file */
     uint64_t size;           /* expected size of the whole file; 0: any size */
     uint64_t version;        /* 0 before the first piece */
+    enum knarr_consistency consistency;
+    uint64_t min_seq;
+    char source[sizeof((struct knarr_result *) 0)->source]; /* of the last piece */
     struct knarr_result result;
 };
 

@@ -46,6 +46,7 @@ struct request {
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */
 
+    void *state;               /* of the protocol */
     struct exchange *exchange; /* private: gateway/http/exchange.h */
 };
 

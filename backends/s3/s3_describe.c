@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/names/type.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -19,38 +20,6 @@
 enum { FILE_MODE = 0644, MODE_BITS = 07777, RESTART_S = 600 };
 
 /* ---- writing metadata ----------------------------------------------------------------------- */
-
-static const char *
-type_of(const char *key)
-{
-    static const char *const types[][2] = {
-        { ".css", "text/css" },
-        { ".csv", "text/csv" },
-        { ".gif", "image/gif" },
-        { ".gz", "application/gzip" },
-        { ".html", "text/html" },
-        { ".jpeg", "image/jpeg" },
-        { ".jpg", "image/jpeg" },
-        { ".js", "text/javascript" },
-        { ".json", "application/json" },
-        { ".md", "text/markdown" },
-        { ".mp3", "audio/mpeg" },
-        { ".mp4", "video/mp4" },
-        { ".pdf", "application/pdf" },
-        { ".png", "image/png" },
-        { ".svg", "image/svg+xml" },
-        { ".txt", "text/plain" },
-        { ".webp", "image/webp" },
-        { ".xml", "application/xml" },
-        { ".zip", "application/zip" },
-    };
-    const char *dot = strrchr(key, '.');
-
-    for (size_t i = 0; dot && i < sizeof types / sizeof *types; i++)
-        if (strcasecmp(dot, types[i][0]) == 0)
-            return types[i][1];
-    return "application/octet-stream";
-}
 
 void
 object_hash(const struct change *change, char text[S3_HASH_TEXT_BYTES])
@@ -97,7 +66,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     }
     ask_header_own(task->place, ask);
     if (task->place->bucket->tells_type)
-        ask_header(ask, "content-type", "%s", type_of(task->key));
+        ask_header(ask, "content-type", "%s", name_type(task->key));
 }
 
 bool

@@ -4,11 +4,8 @@
 #include "base/memory.h"
 #include "gateway/metrics/traffic.h"
 #include "gateway/users/access.h"
-#include "gateway/users/guard.h"
 #include "gateway/users/identity.h"
 #include "gateway/weight.h"
-
-#include <inttypes.h>
 
 enum {
     JSON_BYTES_MAX = 32 << 20,
@@ -19,12 +16,14 @@ enum {
 /* ---- creation and end ---------------------------------------------------------------------- */
 
 void *
-exchange_begin(void *gateway, const char *target, struct MHD_Connection *connection)
+exchange_begin(void *context, const char *target, struct MHD_Connection *connection)
 {
     struct exchange *self = memory_new(sizeof *self);
-    const char *problem = target_parse(&self->target, target);
+    struct gateway *gateway = context;
+    const char *problem = gateway->protocol->parse(&self->target, target);
 
-    atomic_fetch_add(&((struct gateway *) gateway)->requests, 1);
+    atomic_fetch_add(&gateway->requests, 1);
+    self->protocol = gateway->protocol;
     self->connection = connection;
     self->loop = loop_own();
     self->users = 1;
@@ -46,7 +45,9 @@ exchange_drop(struct exchange *self)
     if (atomic_fetch_sub(&self->users, 1) > 1)
         return;
     answer_fini(&self->answer);
-    atomic_fetch_sub(&self->request.gateway->buffered, self->request.upload.buffer.length);
+    if (self->protocol->end)
+        self->protocol->end(&self->request);
+    atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     upload_fini(&self->request.upload);
     identity_fini(&self->request.identity);
     json_decref(self->request.json);
@@ -66,7 +67,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     if (!self)
         return;
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
-    if (self->has_begun)
+    if (self->has_begun && self->protocol == &api_protocol)
         traffic_end(self->route, self->status, clock_ns() - self->began_ns);
     exchange_drop(self);
     *exchange = NULL;
@@ -194,11 +195,11 @@ exchange_go_on(struct exchange *self)
 }
 
 static void
-run_identity(struct job *job)
+run_look(struct job *job)
 {
     struct exchange *self = EXCHANGE_OF(job);
 
-    identity_look(&self->request);
+    self->protocol->look(&self->request);
     loop_resume(self->loop, self->connection);
 }
 
@@ -209,61 +210,31 @@ run_store(struct job *job)
     struct upload *upload = &self->request.upload;
     struct report report;
 
-    atomic_fetch_sub(&self->request.gateway->buffered, upload->buffer.length);
-    if (upload_store(upload, self->request.gateway->uploads, &report) != DONE) {
+    atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
+    self->buffered = 0;
+    if (self->protocol->take)
+        self->protocol->take(&self->request);
+    if (self->answer.status == 0 &&
+        upload_store(upload, self->request.gateway->uploads, &report) != DONE)
         answer_error(&self->request, report.cause, NULL, "%s", report.text);
-        self->is_answered = true;
-    }
+    self->is_answered = self->answer.status != 0;
     loop_resume(self->loop, self->connection);
 }
 
-static bool
-is_request_id(const char *id)
-{
-    const size_t length =
-        strspn(id, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._:-");
-
-    return id[length] == '\0' && length <= 128;
-}
-
 /* ---- callbacks of the library ------------------------------------------------------------ */
-
-/* Headers of every answer: the request's id, which the client may choose, and the duration. */
-static void
-add_common(struct exchange *self)
-{
-    static atomic_uint_least64_t count;
-    const char *id = request_header(&self->request, "X-Request-ID");
-    const uint64_t took_us = (clock_ns() - self->began_ns) / 1000;
-
-    if (id && *id && is_request_id(id))
-        answer_header(&self->request, "X-Request-ID", "%s", id);
-    else
-        answer_header(&self->request, "X-Request-ID", "%" PRIx64 "-%" PRIx64, self->began_ns,
-            atomic_fetch_add(&count, 1));
-    answer_header(&self->request, "X-Process-Time", "%" PRIu64 ".%06" PRIu64, took_us / 1000000,
-        took_us % 1000000);
-}
 
 static enum MHD_Result
 respond(struct exchange *self)
 {
     const unsigned status = (unsigned) self->answer.status;
-    const char *origin = guard_origin(&self->request);
     struct MHD_Response *response;
     enum MHD_Result result;
 
-    add_common(self);
-    if (origin)
-        answer_header(&self->request, "Access-Control-Allow-Origin", "%s", origin);
+    self->protocol->finish(&self->request);
     if (framing_is_chunked(self->connection))
         answer_header(&self->request, "Connection", "close");
     response = answer_response(&self->answer);
     MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);
-    /* A foreign page must not load a file as a script or an image.  Such requests have no Origin. */
-    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-    if (!origin)
-        MHD_add_response_header(response, "Cross-Origin-Resource-Policy", "same-origin");
     result = MHD_queue_response(self->connection, status, response);
 
     self->status = (int) status;
@@ -271,50 +242,9 @@ respond(struct exchange *self)
     return result;
 }
 
-/* A browser asks for permission before a page from another server may send its request (CORS). */
-static bool
-answer_preflight(struct request *request)
-{
-    const char *headers = request_header(request, "Access-Control-Request-Headers");
-
-    if (strcmp(request->method, "OPTIONS") != 0 ||
-        !request_header(request, "Access-Control-Request-Method") || !guard_origin(request))
-        return false;
-    answer_empty(request, MHD_HTTP_NO_CONTENT);
-    answer_header(request, "Access-Control-Allow-Methods", "%s",
-        request_header(request, "Access-Control-Request-Method"));
-    answer_header(request, "Access-Control-Max-Age", "600");
-    if (headers)
-        answer_header(request, "Access-Control-Allow-Headers", "%s", headers);
-    return true;
-}
-
-static void
-find_route(struct exchange *self, const char *method)
-{
-    struct request *request = &self->request;
-    char methods[128];
-
-    if (answer_preflight(request))
-        return;
-    self->route = route_find(method, request->path, &self->rest, methods);
-    request->rest = self->rest ? self->rest : "";
-    if (self->route) {
-        request->text = self->route->text;
-        return;
-    }
-    if (!*methods) {
-        answer_error(request, CAUSE_NOT_FOUND, NULL, "Not Found: there is no %s", request->path);
-        return;
-    }
-    answer_error_code(request, MHD_HTTP_METHOD_NOT_ALLOWED, "UNKNOWN", NULL,
-        "Method Not Allowed: %s takes %s", request->path, methods);
-    answer_header(request, "Allow", "%s", methods);
-}
-
 /*
- * The headers have arrived.  If a body follows, a refusal is answered at once, and the connection
- * is closed.  Otherwise the answer waits for the end of the request, and the client can use the
+ * The headers have arrived.  If a body follows, a refusal is usually answered at once, and the
+ * connection is closed.  Otherwise the answer waits for the end of the request, and the client can use the
  * connection again.
  */
 static enum MHD_Result
@@ -325,17 +255,16 @@ begin(struct exchange *self, const char *method, const char *version)
     self->request.method = method;
     if (problem)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
-    if (self->answer.status == 0 && !self->route)
-        find_route(self, method);
-    if (self->answer.status == 0 && !identity_find(&self->request, self->route->least)) {
-        sleep_for(self, run_identity); /* then the library calls again */
+    if (self->answer.status == 0 && !self->protocol->admit(&self->request)) {
+        sleep_for(self, run_look); /* then the library calls again */
         return MHD_YES;
     }
     self->has_begun = true;
     self->request.upload.expected = framing_length(self->connection);
-    traffic_begin(self->route);
+    if (self->protocol == &api_protocol)
+        traffic_begin(self->route);
     self->is_answered = self->answer.status != 0;
-    if (problem || (self->is_answered && framing_has_body(self->connection)))
+    if (problem || (self->is_answered && !self->drains && framing_has_body(self->connection)))
         return respond(self);
     return MHD_YES;
 }
@@ -365,6 +294,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     }
     bytes_add(buffer, (struct view){ bytes, taken });
     atomic_fetch_add(&gateway->buffered, taken);
+    self->buffered += taken;
     *length -= taken;
     if (*length > 0)
         sleep_for(self, run_store);

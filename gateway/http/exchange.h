@@ -15,7 +15,7 @@
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/http/loop.h"
-#include "gateway/http/target.h"
+#include "gateway/http/protocol.h"
 #include "gateway/routes.h"
 
 #include <microhttpd.h>
@@ -39,12 +39,15 @@ struct exchange {
     struct request request;
     struct MHD_Connection *connection;
     struct loop *loop;
+    const struct protocol *protocol;
     struct target target;
     char *rest;
     const struct route *route;
     struct job job;
     struct quick *quick; /* a write under way, or NULL: loop.c */
     struct answer answer;
+    size_t buffered;  /* bytes that count in the gateway's sum */
+    bool drains;      /* after a refusal, read the body to its end before the answer */
     bool has_begun;   /* the headers are checked */
     bool is_answered; /* by the handler */
     int status;       /* the sent status, or 0 */

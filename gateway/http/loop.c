@@ -197,14 +197,19 @@ log_library(void *context, const char *format, va_list args)
 struct loop *
 loop_start(struct gateway *gateway, int listener, unsigned connections_max)
 {
+    struct MHD_OptionItem tls[] = {
+        { gateway->tls_key ? MHD_OPTION_HTTPS_MEM_KEY : MHD_OPTION_END, 0, gateway->tls_key },
+        { MHD_OPTION_HTTPS_MEM_CERT, 0, gateway->tls_certificate },
+        { MHD_OPTION_END, 0, NULL },
+    };
     struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME |
-            MHD_USE_ERROR_LOG,
+            MHD_USE_ERROR_LOG | (gateway->tls_key ? MHD_USE_TLS : 0),
         0, NULL, NULL, exchange_continue, gateway, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
         MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, gateway,
         MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION, peer_note,
         gateway, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_CONNECTION_LIMIT, connections_max,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t) HEADER_BYTES, MHD_OPTION_END);
+        (size_t) HEADER_BYTES, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
     const int bell = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     struct loop *self;
     pthread_t thread;

@@ -102,6 +102,8 @@ fill(void *context)
             self->state = got < 0 ? HAS_FAILED : HAS_ENDED;
         else
             next->length += (size_t) got;
+        if (self->stream.is_urgent)
+            break;
     }
 }
 

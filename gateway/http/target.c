@@ -21,7 +21,7 @@ digit_of(char c)
 
 /* Decodes in place.  False: a broken escape, or a NUL. */
 static bool
-decode(char *text, bool is_query)
+decode(char *text, bool plus_is_space)
 {
     const char *from = text;
 
@@ -34,7 +34,7 @@ decode(char *text, bool is_query)
             *text++ = (char) (high * 16 + low);
             from += 3;
         } else {
-            *text++ = is_query && *from == '+' ? ' ' : *from;
+            *text++ = plus_is_space && *from == '+' ? ' ' : *from;
             from++;
         }
     }
@@ -42,13 +42,17 @@ decode(char *text, bool is_query)
     return true;
 }
 
+bool
+target_decode(char *text)
+{
+    return decode(text, false);
+}
+
 static const char *
 path_problem(const char *path)
 {
     const char *part = path;
 
-    if (*path != '/')
-        return "the path does not begin with a slash";
     for (const char *at = path; *at; at++)
         if ((unsigned char) *at < 0x20 || *at == 0x7f)
             return "the path has a control character";
@@ -63,7 +67,7 @@ path_problem(const char *path)
 }
 
 static const char *
-parse_query(struct target *self, char *query)
+parse_query(struct target *self, char *query, bool plus_is_space)
 {
     char *rest = query, *part;
 
@@ -76,7 +80,7 @@ parse_query(struct target *self, char *query)
             return "the query has too many parameters";
         if (value)
             *value++ = '\0';
-        if (!decode(part, true) || (value && !decode(value, true)))
+        if (!decode(part, plus_is_space) || (value && !decode(value, plus_is_space)))
             return "the query has a broken escape";
         self->parameters[self->count++] = (struct parameter){ part, value ? value : "" };
     }
@@ -92,22 +96,41 @@ without_host(char *text)
     return host && strchr(host, '/') ? strchr(host, '/') : text;
 }
 
-const char *
-target_parse(struct target *self, const char *raw)
+/* The text has the target twice: decoded, and then as sent. */
+static const char *
+parse(struct target *self, const char *raw, bool is_literal)
 {
+    const size_t bytes = strlen(raw) + 1;
     char *path, *query;
 
-    *self = (struct target){ .text = memory_copy(raw, strlen(raw)), .path = "" };
+    *self = (struct target){ .text = memory_resize(NULL, 2 * bytes), .path = "" };
+    memcpy(self->text, raw, bytes);
+    memcpy(self->text + bytes, raw, bytes);
     path = without_host(self->text);
     query = strchr(path, '?');
     if (query)
         *query++ = '\0';
+    self->sent_path = (struct view){ path + bytes, strlen(path) };
     if (!decode(path, false))
         return "the path has a broken escape";
     self->path = path;
-    if (path_problem(path))
+    if (*path != '/')
+        return "the path does not begin with a slash";
+    if (!is_literal && path_problem(path))
         return path_problem(path);
-    return query ? parse_query(self, query) : NULL;
+    return query ? parse_query(self, query, !is_literal) : NULL;
+}
+
+const char *
+target_parse(struct target *self, const char *raw)
+{
+    return parse(self, raw, false);
+}
+
+const char *
+target_parse_literal(struct target *self, const char *raw)
+{
+    return parse(self, raw, true);
 }
 
 void

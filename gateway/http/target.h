@@ -12,7 +12,7 @@
  * is refused.
  */
 
-#include <stddef.h>
+#include "base/view.h"
 
 enum { PARAMETERS_MAX = 64 };
 
@@ -23,12 +23,17 @@ struct parameter {
 struct target {
     char *text; /* memory of the path and the parameters */
     const char *path;
+    struct view sent_path; /* not decoded */
     struct parameter parameters[PARAMETERS_MAX];
     size_t count;
 };
 
 /* The problem with the target, or NULL.  Call target_fini() in either case. */
 const char *target_parse(struct target *, const char *raw);
+/* The same for S3: the path may have any bytes except NUL, and `+` is always a plus. */
+const char *target_parse_literal(struct target *, const char *raw);
+/* Decodes %HH in place.  False: a broken escape, or a NUL. */
+bool target_decode(char *text);
 void target_fini(struct target *);
 
 #endif

@@ -217,7 +217,8 @@ static void
 answer_listing(struct request *request, struct upload *take_spool)
 {
     if (take_spool->stored > 0) {
-        const struct stream stream = { more, free_spool, take_spool, upload_size(take_spool) };
+        const struct stream stream = { more, free_spool, take_spool, upload_size(take_spool),
+            false };
 
         answer_stream(request, MULTISTATUS, XML_TYPE, &stream);
         return;

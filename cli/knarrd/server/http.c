@@ -23,16 +23,17 @@ enum {
 };
 
 void
-http_init(struct http *self)
+http_init(struct http all[GATEWAYS])
 {
-    *self = (struct http){ .listener = -1 };
+    all[HTTP_API] = (struct http){ .listener = -1 };
+    all[HTTP_S3] = (struct http){ .listener = -1, .is_s3 = true };
 }
 
 static void
 tell(struct http *self, const char *reason)
 {
     if (!self->is_told)
-        LOG(WARN, "http_off", "reason=%s", log_quote(reason));
+        LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
     self->is_told = true;
 }
 
@@ -50,20 +51,22 @@ close_listener(struct http *self)
 
 /* Listens at the configured address, unless the listener already does. */
 static bool
-listen_as(struct http *self, const struct conf_http *conf)
+listen_as(struct http *self, const struct conf *conf)
 {
+    const char *host = self->is_s3 ? conf->s3.host : conf->http.host;
+    const uint64_t port = self->is_s3 ? conf->s3.port : conf->http.port;
     struct report report;
 
-    if (self->listener >= 0 && self->port == conf->port && strcmp(self->host, conf->host) == 0)
+    if (self->listener >= 0 && self->port == port && strcmp(self->host, host) == 0)
         return true;
     close_listener(self);
-    self->listener = listener_open(conf->host, (unsigned) conf->port, &report);
+    self->listener = listener_open(host, (unsigned) port, &report);
     if (self->listener < 0) {
         tell(self, report.text);
         return false;
     }
-    self->host = memory_print("%s", conf->host);
-    self->port = conf->port;
+    self->host = memory_print("%s", host);
+    self->port = port;
     return true;
 }
 
@@ -98,7 +101,8 @@ start(struct http *self, const struct conf *conf)
     char *program = program_beside("knarr-gateway"),
          *socket = memory_print("--socket=%d", GATEWAY_SOCKET);
     char *server = memory_print("--server=%d", (int) getpid());
-    char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server, NULL };
+    char *const arguments[] = { "knarr-gateway", "--config", conf->file, socket, server,
+        self->is_s3 ? "--s3" : NULL, NULL };
     const int error = spawn(self, program, arguments);
 
     if (error != 0) {
@@ -113,25 +117,16 @@ start(struct http *self, const struct conf *conf)
     free(program);
 }
 
-/* Without the variable, the configuration keeps the text $NAME, and anybody can guess that key. */
-static bool
-is_unset_variable(const char *key)
-{
-    static const char signs[] = "{}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-
-    return key && key[0] == '$' && key[1 + strspn(key + 1, signs)] == '\0';
-}
-
-int
-http_keep(struct http *self, const struct conf *conf)
+static int
+keep(struct http *self, const struct conf *conf)
 {
     const uint64_t now_ms = clock_ms();
 
-    if (!conf->http.is_on) {
+    if (!(self->is_s3 ? conf->s3.is_on : conf->http.is_on)) {
         close_listener(self);
         return -1;
     }
-    if (is_unset_variable(conf->http.root_key)) {
+    if (!self->is_s3 && conf_is_unset_variable(conf->http.root_key)) {
         tell(self, "server.root_api_key names a variable that is not set for the server");
         close_listener(self);
         return -1;
@@ -141,7 +136,7 @@ http_keep(struct http *self, const struct conf *conf)
     if (now_ms < self->again_ms)
         return (int) (self->again_ms - now_ms);
     self->began_ms = now_ms;
-    if (listen_as(self, &conf->http))
+    if (listen_as(self, conf))
         start(self, conf);
     if (self->gateway > 0)
         return -1;
@@ -149,14 +144,24 @@ http_keep(struct http *self, const struct conf *conf)
     return DELAY_MOST_MS;
 }
 
-void
-http_replace(struct http *self)
+int
+http_keep(struct http all[GATEWAYS], const struct conf *conf)
 {
-    if (self->gateway > 0)
-        kill(self->gateway, SIGHUP);
-    self->gateway = 0;
-    self->again_ms = 0;
-    self->is_told = false;
+    const int api_ms = keep(&all[HTTP_API], conf), s3_ms = keep(&all[HTTP_S3], conf);
+
+    return api_ms < 0 || (s3_ms >= 0 && s3_ms < api_ms) ? s3_ms : api_ms;
+}
+
+void
+http_replace(struct http all[GATEWAYS])
+{
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        if (self->gateway > 0)
+            kill(self->gateway, SIGHUP);
+        self->gateway = 0;
+        self->again_ms = 0;
+        self->is_told = false;
+    }
 }
 
 /* ---- the end ------------------------------------------------------------------------------- */
@@ -179,34 +184,39 @@ note_end(struct http *self, int status)
     self->delay_ms = next_delay(self);
     self->again_ms = clock_ms() + self->delay_ms;
     if (self->delay_ms < DELAY_MOST_MS)
-        LOG(WARN, "http_ended", "%s=%d again_ms=%d", WIFSIGNALED(status) ? "signal" : "status",
+        LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d",
+            WIFSIGNALED(status) ? "signal" : "status",
             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), (int) self->delay_ms);
 }
 
 void
-http_reap(struct http *self, pid_t ended, int status)
+http_reap(struct http all[GATEWAYS], pid_t ended, int status)
 {
-    if (ended == self->gateway)
-        note_end(self, status);
+    for (struct http *self = all; self < all + GATEWAYS; self++)
+        if (ended == self->gateway)
+            note_end(self, status);
 }
 
 void
-http_leave(struct http *self)
+http_leave(struct http all[GATEWAYS])
 {
-    if (self->gateway > 0)
-        kill(self->gateway, SIGTERM);
+    for (struct http *self = all; self < all + GATEWAYS; self++)
+        if (self->gateway > 0)
+            kill(self->gateway, SIGTERM);
 }
 
 void
-http_stop(struct http *self, uint64_t by_ms)
+http_stop(struct http all[GATEWAYS], uint64_t by_ms)
 {
     const struct timespec pause = { 0, LOOK_MS * 1000000 };
 
-    while (self->gateway > 0 && waitpid(self->gateway, NULL, WNOHANG) == 0) {
-        if (clock_ms() >= by_ms)
-            kill(self->gateway, SIGKILL);
-        nanosleep(&pause, NULL);
+    for (struct http *self = all; self < all + GATEWAYS; self++) {
+        while (self->gateway > 0 && waitpid(self->gateway, NULL, WNOHANG) == 0) {
+            if (clock_ms() >= by_ms)
+                kill(self->gateway, SIGKILL);
+            nanosleep(&pause, NULL);
+        }
+        self->gateway = 0;
+        close_listener(self);
     }
-    self->gateway = 0;
-    close_listener(self);
 }

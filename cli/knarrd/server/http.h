@@ -2,7 +2,7 @@
 #define CLI_KNARRD_SERVER_HTTP_H
 
 /*
- * http - starts, watches and stops the gateway.
+ * http - starts, watches and stops a gateway: for OpenViking's API, or for S3.
  *
  *     listener ──inherited──▶ knarr-gateway ──ends──▶ the next gateway, within a second
  *
@@ -14,7 +14,10 @@
 
 #include <sys/types.h>
 
+enum { HTTP_API, HTTP_S3, GATEWAYS };
+
 struct http {
+    bool is_s3;
     int listener; /* or -1 */
     char *host;   /* address of the listener */
     uint64_t port;
@@ -25,25 +28,26 @@ struct http {
     bool is_told;      /* the log has the reason for missing HTTP */
 };
 
-void http_init(struct http *);
+/* Every function takes both gateways. */
+void http_init(struct http[GATEWAYS]);
 
 /*
- * Starts the gateway if necessary; for the supervisor's loop.  Returns the longest time until the
+ * Starts the gateways if necessary; for the supervisor's loop.  Returns the longest time until the
  * next call in ms; -1: no limit.
  */
-int http_keep(struct http *, const struct conf *);
+int http_keep(struct http[GATEWAYS], const struct conf *);
 
-/* After a reload: starts another gateway, while the old gateway finishes its requests. */
-void http_replace(struct http *);
+/* After a reload: starts new gateways, while the old gateways finish their requests. */
+void http_replace(struct http[GATEWAYS]);
 
 /* Call for each child process that has ended. */
-void http_reap(struct http *, pid_t ended, int status);
+void http_reap(struct http[GATEWAYS], pid_t ended, int status);
 
 /*
- * http_leave() asks the gateway to end.  http_stop() waits for the end, and kills the gateway after
+ * http_leave() asks the gateways to end.  http_stop() waits for the end, and kills the gateways after
  * `by_ms`.
  */
-void http_leave(struct http *);
-void http_stop(struct http *, uint64_t by_ms);
+void http_leave(struct http[GATEWAYS]);
+void http_stop(struct http[GATEWAYS], uint64_t by_ms);
 
 #endif

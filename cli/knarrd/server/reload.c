@@ -262,7 +262,7 @@ reload(struct server *s, uint64_t request, struct report *report)
     findings_fini(&findings);
     if (s->conf == next) {
         log_setup((enum log_level) next->log_level, next->log_json);
-        http_replace(&s->http);
+        http_replace(s->http);
     }
     if (next && !s->is_stopping) /* otherwise the router still uses the old configuration */
         free_unused(s, s->conf == next ? old : next);

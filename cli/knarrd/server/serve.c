@@ -160,7 +160,7 @@ reap(struct server *s)
     pid_t ended;
 
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
-        http_reap(&s->http, ended, status);
+        http_reap(s->http, ended, status);
         schedule_reap(&s->schedule, s->conf, ended, status);
     }
 }
@@ -214,7 +214,7 @@ run(struct server *s, struct report *report)
             outcome = reload(s, s->asked_count > 0 ? s->asked[--s->asked_count] : 0, report);
             continue;
         }
-        outcome = server_hear(s, schedule_keep(&s->schedule, s->conf, http_keep(&s->http, s->conf)),
+        outcome = server_hear(s, schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)),
             &envelope, report);
         if (envelope && envelope_message(envelope)->tag == CONFIGURE)
             outcome = reload(s, envelope_message(envelope)->configure.request, report);
@@ -336,8 +336,8 @@ stop(struct server *s)
     bool has_served = s->router != NULL;
 
     schedule_stop(&s->schedule);
-    http_leave(&s->http);
-    http_stop(&s->http, clock_ms() + REQUESTS_MS);
+    http_leave(s->http);
+    http_stop(s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
     actor_stop(&s->router);
     actor_stop(&s->encryption);
@@ -370,7 +370,7 @@ server_new(struct conf *conf, const char *named)
     keys_hold(s->primary.sealed.keys);
     s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
-    http_init(&s->http);
+    http_init(s->http);
     s->inbox = inbox_open("supervisor");
     pthread_mutex_init(&s->loan.mutex, NULL);
     return s;

@@ -32,7 +32,7 @@ struct server {
     struct bucket_lease *lease;  /* NULL: the primary is not in a bucket */
     struct actor *renewer;       /* renews the lease; or NULL */
 
-    struct http http; /* the gateway */
+    struct http http[GATEWAYS];
     struct schedule schedule;
 
     struct inbox *inbox;

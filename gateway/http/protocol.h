@@ -1,0 +1,36 @@
+#ifndef GATEWAY_HTTP_PROTOCOL_H
+#define GATEWAY_HTTP_PROTOCOL_H
+
+/*
+ * protocol - the steps of an exchange that differ between OpenViking's API and S3.
+ *
+ *     parse ─▶ admit ─▶ take* ─▶ the route's handler ─▶ finish ─▶ end
+ *               ▲ └─ look
+ *
+ * A gateway process speaks one protocol.  Only `look`, `take` and the handler run in jobs.
+ */
+
+#include "gateway/http/target.h"
+#include "gateway/request.h"
+
+struct protocol {
+    const char *(*parse)(struct target *, const char *raw); /* as target_parse() */
+    /*
+     * The headers have arrived.  Sets the route and the identity, or answers.  False: call `look`,
+     * which may block, and then call `admit` again.
+     */
+    bool (*admit)(struct request *);
+    void (*look)(struct request *);
+    /* Sees a full buffer of the body before the buffer goes to the file; may answer.  Or NULL. */
+    void (*take)(struct request *);
+    /* Answers with an error in the protocol's form.  NULL: OpenViking's JSON. */
+    void (*fail)(struct request *, enum cause, const char *message);
+    /* Adds the headers of every answer. */
+    void (*finish)(struct request *);
+    /* Frees request->state, after the last job.  Or NULL. */
+    void (*end)(struct request *);
+};
+
+extern const struct protocol api_protocol, s3_protocol;
+
+#endif

@@ -1,0 +1,245 @@
+/*
+ * The operations on buckets, and the features that have only one state: location, versioning, ACLs
+ * and tags.
+ */
+
+#include "base/names/object.h"
+#include "base/names/uri.h"
+#include "gateway/s3/uploads.h"
+
+enum { BUCKETS_MAX = 10000 }; /* on a page */
+
+/* ---- ListBuckets ------------------------------------------------------------------------------ */
+
+struct named {
+    char *name;
+    uint64_t time_ns;
+};
+
+struct all_named {
+    struct call *call;
+    struct named *at;
+    size_t count;
+};
+
+static void
+add_named(struct all_named *all, const char *name, uint64_t time_ns)
+{
+    const struct call *call = all->call;
+
+    if (!conf_s3_key_allows(call->access, name) ||
+        !view_begins(view_of(name), call_query(call, "prefix")) ||
+        strcmp(name, call_query(call, "continuation-token")) <= 0)
+        return;
+    all->at = memory_resize(all->at, (all->count + 1) * sizeof *all->at);
+    all->at[all->count++] = (struct named){ view_dup(view_of(name)), time_ns };
+}
+
+/* A directory has no time of its creation, so the time of its last change stands for it. */
+static bool
+on_bucket(void *context, const struct knarr_entry *entry)
+{
+    struct all_named *all = context;
+
+    if (entry->is_directory && !bucket_name_flaw(view_of(entry->name)) &&
+        !conf_s3_mapping(&all->call->service->gateway->conf->s3, entry->name))
+        add_named(all, entry->name, entry->mtime_ns);
+    return true;
+}
+
+static int
+by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct named *) a)->name, ((const struct named *) b)->name);
+}
+
+static void
+add_buckets(struct bytes *document, const struct all_named *all, uint64_t most)
+{
+    document_begin(document, "ListAllMyBucketsResult");
+    document_owner(document, "Owner", all->call->access->account);
+    document_open(document, "Buckets");
+    for (size_t i = 0; i < all->count && i < most; i++) {
+        document_open(document, "Bucket");
+        document_text(document, "Name", all->at[i].name);
+        document_time(document, "CreationDate", all->at[i].time_ns);
+        document_close(document, "Bucket");
+    }
+    document_close(document, "Buckets");
+    if (most > 0 && all->count > most)
+        document_text(document, "ContinuationToken", all->at[most - 1].name);
+    document_close(document, "ListAllMyBucketsResult");
+}
+
+bool
+list_buckets(struct call *call)
+{
+    const struct conf *conf = call->service->gateway->conf;
+    struct all_named all = { .call = call };
+    struct knarr_result result;
+    uint64_t most = BUCKETS_MAX;
+
+    if (!call_number(call, "max-buckets", BUCKETS_MAX, &most))
+        return false;
+    for (size_t i = 0; i < conf->s3.bucket_count; i++)
+        add_named(&all, conf->s3.buckets[i].name, conf->read_ns);
+    knarr_list_names(call->knarr, URI_S3, "", 0, on_bucket, &all, &result);
+    if (all.count > 1)
+        qsort(all.at, all.count, sizeof *all.at, by_name);
+    add_buckets(&call->reply.body, &all, most);
+    for (size_t i = 0; i < all.count; i++)
+        free(all.at[i].name);
+    free(all.at);
+    return call_succeeded(call, &result);
+}
+
+/* ---- a bucket --------------------------------------------------------------------------------- */
+
+/* The body may name a region, which has no effect.  rclone creates its bucket before every copy. */
+bool
+create_bucket(struct call *call)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    char *location = memory_print("/%s", call->bucket.name);
+
+    reply_header(call, "Location", view_of(location));
+    free(location);
+    if (!call->bucket.is_mapped)
+        knarr_mkdir(call->knarr, call->bucket.uri, &call->wish, &result);
+    if (result_is(&result, CAUSE_ALREADY_EXISTS))
+        result.outcome = KNARR_DONE;
+    return call_changed(call, &result);
+}
+
+bool
+head_bucket(struct call *call)
+{
+    reply_header(call, "x-amz-bucket-region", view_of("us-east-1"));
+    return root_exists(call, &call->bucket);
+}
+
+static bool remove_without_files(struct call *, const char *uri, const struct knarr_wish *);
+
+static bool
+on_left(void *context, const struct knarr_entry *entry)
+{
+    char *uri = entry->is_directory ? view_dup(view_of(entry->uri)) : NULL;
+    const bool is_gone =
+        uri && remove_without_files(context, uri, &(struct knarr_wish){ .acks = 0 });
+
+    free(uri);
+    return is_gone;
+}
+
+/* The server removes only empty directories, so an object that arrives meanwhile stays. */
+static bool
+remove_without_files(struct call *call, const char *uri, const struct knarr_wish *wish)
+{
+    struct knarr_result result;
+
+    knarr_list_names(call->knarr, uri, "", 0, on_left, call, &result);
+    knarr_result_clear(&result);
+    if (call->refusal.error)
+        return false;
+    knarr_remove_empty(call->knarr, uri, wish, &result);
+    if (!result_is(&result, CAUSE_DIRECTORY_NOT_EMPTY))
+        return call_changed(call, &result);
+    refuse(&call->refusal, S3_BUCKET_NOT_EMPTY, "The bucket is not empty. %s", result.reason);
+    knarr_result_clear(&result);
+    return false;
+}
+
+bool
+delete_bucket(struct call *call)
+{
+    call->reply.status = 204;
+    if (call->bucket.is_mapped)
+        return refuse(&call->refusal, S3_ACCESS_DENIED,
+            "The bucket stands for %s. Remove it from s3_api.buckets in ov.conf.",
+            call->bucket.uri);
+    if (!root_exists(call, &call->bucket) ||
+        !remove_without_files(call, call->bucket.uri, &call->wish))
+        return false;
+    uploads_remove_of_bucket(call->knarr, call->bucket.name);
+    return true;
+}
+
+/* ---- features with one state ------------------------------------------------------------------ */
+
+static bool
+subject_exists(struct call *call)
+{
+    struct object object = { .exists = false };
+    const bool exists = *call->key ? object_need(call, &call->bucket, call->key, &object)
+                                   : root_exists(call, &call->bucket);
+
+    object_fini(&object);
+    return exists;
+}
+
+static bool
+reply_constant(struct call *call, const char *root, const char *content)
+{
+    document_begin(&call->reply.body, root);
+    bytes_add_text(&call->reply.body, content);
+    document_close(&call->reply.body, root);
+    return subject_exists(call);
+}
+
+bool
+get_bucket_location(struct call *call)
+{
+    return reply_constant(call, "LocationConstraint", ""); /* means us-east-1 */
+}
+
+bool
+get_bucket_versioning(struct call *call)
+{
+    return reply_constant(call, "VersioningConfiguration", "");
+}
+
+bool
+get_object_tagging(struct call *call)
+{
+    return reply_constant(call, "Tagging", "<TagSet></TagSet>");
+}
+
+bool
+get_acl(struct call *call)
+{
+    struct bytes *document = &call->reply.body;
+
+    document_begin(document, "AccessControlPolicy");
+    document_owner(document, "Owner", call->access->account);
+    bytes_add_text(document,
+        "<AccessControlList><Grant><Grantee "
+        "xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" "
+        "xsi:type=\"CanonicalUser\">");
+    document_text(document, "ID", call->access->account);
+    document_text(document, "DisplayName", call->access->account);
+    bytes_add_text(document,
+        "</Grantee><Permission>FULL_CONTROL</Permission></Grant></AccessControlList>");
+    document_close(document, "AccessControlPolicy");
+    return subject_exists(call);
+}
+
+static void
+on_acl(void *context, const char *path, char *text)
+{
+    struct call *call = context;
+    const char *name = strstr(path, "/Grant/") ? strrchr(path, '/') + 1 : "";
+
+    if (strcmp(name, "URI") == 0 || strcmp(name, "EmailAddress") == 0 ||
+        (strcmp(name, "ID") == 0 && strcmp(text, call->access->account) != 0) ||
+        (strcmp(name, "Permission") == 0 && strcmp(text, "FULL_CONTROL") != 0))
+        refuse(&call->refusal, S3_ACL_NOT_SUPPORTED,
+            "The only ACL is 'private'. To give access, add a key to ov.conf, or use a link.");
+}
+
+/* protocol.c has checked the header x-amz-acl. */
+bool
+put_acl(struct call *call)
+{
+    return subject_exists(call) &&
+        (upload_size(call->body) == 0 || call_read_xml(call, on_acl, call)) && !call->refusal.error;
+}

@@ -1,0 +1,169 @@
+#include "gateway/s3/call.h"
+
+#include "base/bucket/xml.h"
+#include "base/disk.h"
+#include "base/names/object.h"
+#include "gateway/answer.h"
+#include "gateway/server/presence.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+const char *
+call_query(const struct call *self, const char *name)
+{
+    const char *value = head_query(&self->head, name);
+
+    return value ? value : "";
+}
+
+bool
+call_number(struct call *self, const char *name, uint64_t most, uint64_t *number)
+{
+    const char *text = head_query(&self->head, name);
+
+    if (text && !text_to_number(text, number))
+        return refuse(&self->refusal, S3_INVALID_ARGUMENT,
+            "%s must be a whole number, 0 or more, not '%.40s'.", name, text);
+    *number = *number < most ? *number : most;
+    return true;
+}
+
+bool
+call_read_xml(struct call *self, void (*element)(void *, const char *, char *), void *context)
+{
+    const size_t size = (size_t) upload_size(self->body); /* at most DOCUMENT_BYTES_MAX */
+    char *text = memory_resize(NULL, size + 1);
+    const bool is_right = upload_read(self->body, 0, text, size) == (ssize_t) size &&
+        xml_read((struct view){ text, size }, element, context);
+
+    free(text);
+    return is_right || refuse(&self->refusal, S3_MALFORMED_XML, "The body is not well-formed XML.");
+}
+
+/* ---- buckets -------------------------------------------------------------------------------- */
+
+bool
+root_init(struct call *self, struct root *root, struct view name)
+{
+    const char *flaw = bucket_name_flaw(name), *mapping;
+
+    *root = (struct root){ .name = view_dup(name) };
+    if (flaw)
+        return refuse(&self->refusal, S3_INVALID_BUCKET_NAME,
+            "'%.70s' is not the name of a bucket: a name %s.", root->name, flaw);
+    if (!conf_s3_key_allows(self->access, root->name))
+        return refuse(&self->refusal, S3_ACCESS_DENIED,
+            "The key '%s' may not use the bucket '%s'. See s3_api.keys in ov.conf.",
+            self->access->access_key, root->name);
+    mapping = conf_s3_mapping(&self->service->gateway->conf->s3, root->name);
+    root->is_mapped = mapping;
+    root->uri = mapping ? view_dup(view_of(mapping)) : memory_print(URI_S3 "%s", root->name);
+    return true;
+}
+
+void
+root_fini(struct root *root)
+{
+    free(root->name);
+    free(root->uri);
+}
+
+bool
+root_exists(struct call *self, const struct root *root)
+{
+    struct knarr_result result;
+
+    switch (root->is_mapped ? IS_DIRECTORY : presence_of(self->knarr, root->uri, &result)) {
+    case IS_DIRECTORY: return true;
+    case IS_UNKNOWN: return call_succeeded(self, &result);
+    default:
+        refuse(&self->refusal, S3_NO_SUCH_BUCKET, "The bucket '%s' does not exist.", root->name);
+        document_text(&self->refusal.details, "BucketName", root->name);
+        return false;
+    }
+}
+
+/* ---- the reply ------------------------------------------------------------------------------ */
+
+/* libmicrohttpd drops a header with an empty value or a tab.  Clients ignore a blank at the end. */
+void
+reply_header(struct call *self, const char *name, struct view value)
+{
+    struct bytes *headers = &self->reply.headers;
+    size_t from;
+
+    bytes_add(headers, (struct view){ name, strlen(name) + 1 });
+    from = headers->length;
+    bytes_add(headers, value.length > 0 ? value : view_of(" "));
+    for (char *at = headers->at + from; at < headers->at + headers->length; at++)
+        *at = (unsigned char) *at < ' ' ? ' ' : *at;
+    bytes_add(headers, (struct view){ "", 1 });
+}
+
+void
+reply_number(struct call *self, const char *name, uint64_t number)
+{
+    char text[24];
+
+    snprintf(text, sizeof text, "%" PRIu64, number);
+    reply_header(self, name, view_of(text));
+}
+
+void
+reply_etag(struct call *self, const char *etag)
+{
+    char quoted[CHECKSUM_TEXT_BYTES];
+
+    snprintf(quoted, sizeof quoted, "\"%s\"", etag);
+    reply_header(self, "ETag", view_of(quoted));
+}
+
+void
+reply_clear(struct reply *self)
+{
+    bytes_free(&self->headers);
+    bytes_free(&self->body);
+    bytes_free(&self->copies);
+    free(self->type);
+    free(self->uri);
+    if (self->fd >= 0)
+        disk->close(self->fd);
+    *self = (struct reply){ .status = 200, .fd = -1 };
+}
+
+bool
+call_succeeded(struct call *self, struct knarr_result *result)
+{
+    const bool is_done = result->outcome == KNARR_DONE;
+    enum cause cause = CAUSE_INTERNAL;
+
+    if (!is_done) {
+        char *message = answer_message(result);
+
+        cause_find(result->cause, &cause);
+        refuse(&self->refusal, s3_error_of(cause), "%s", message);
+        free(message);
+    }
+    knarr_result_clear(result);
+    return is_done;
+}
+
+bool
+call_changed(struct call *self, struct knarr_result *result)
+{
+    struct reply *reply = &self->reply;
+
+    if (result->seq > 0 && (reply->seq == 0 || result->acked <= reply->acked)) {
+        reply->acked = result->acked;
+        reply->copies.length = 0;
+        for (size_t i = 0; i < result->copy_count; i++) {
+            bytes_add_text(&reply->copies, i > 0 ? ", " : "");
+            bytes_add_text(&reply->copies, result->copies[i].backup);
+            bytes_add_text(&reply->copies, "=");
+            bytes_add_text(&reply->copies, result->copies[i].state);
+        }
+    }
+    reply->seq = result->seq > reply->seq ? result->seq : reply->seq;
+    return call_succeeded(self, result);
+}

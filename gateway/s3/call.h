@@ -1,0 +1,126 @@
+#ifndef GATEWAY_S3_CALL_H
+#define GATEWAY_S3_CALL_H
+
+/*
+ * call - one S3 request, as an operation sees it.
+ *
+ * An operation reads the call, uses the session `knarr`, and writes its reply or its refusal into
+ * the call.  The operation never touches the connection, so it may go on after the client has left.
+ */
+
+#include "gateway/reader.h"
+#include "gateway/s3/service.h"
+#include "gateway/s3/wire/payload.h"
+#include "gateway/upload.h"
+
+enum level { SERVICE, BUCKET, OBJECT };
+
+enum {               /* flags of an operation */
+    WRITES = 1,      /* not for read-only keys */
+    HAS_CONTENT = 2, /* the body is an object or a part, of any size */
+    COPIES = 4,      /* fits only with the header x-amz-copy-source */
+    JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
+    TAKES_LONG = 16, /* the client gets blanks until the document is ready */
+    READS_PLAIN = 32 /* the HTTP thread tries first, without a session */
+};
+
+/* A bucket and its directory. */
+struct root {
+    char *name, *uri;
+    bool is_mapped; /* the directory belongs to OpenViking, and names are not escaped */
+};
+
+struct reply {
+    int status;
+    struct bytes headers; /* "Name\0value\0..." */
+    struct bytes body;    /* XML, or content */
+    char *type;           /* of content; NULL: the body is XML */
+    char *uri;            /* not NULL: the content is in this file, not in `body` */
+    int fd;               /* the open file, or -1 */
+    struct reader part;   /* the bytes of the file */
+    /* The receipt of the change that the fewest backups have. */
+    uint64_t seq, acked;
+    struct bytes copies;
+};
+
+struct call {
+    struct request *request;
+    struct s3_service *service;
+    const struct operation *operation;
+    struct head head;
+    struct signature signature;
+    struct payload payload;
+    const struct conf_s3_key *access; /* the verified key */
+    struct root bucket;               /* .name is NULL at the level SERVICE */
+    const char *key;                  /* "" above the level OBJECT */
+    struct upload *body;
+    struct knarr_wish wish; /* the backups to wait for */
+    uint64_t began_ns;      /* since the epoch */
+    struct knarr *knarr;
+    struct reply reply;
+    struct refusal refusal;
+    bool is_checked, is_received;
+};
+
+struct operation {
+    const char *method;
+    enum level level;
+    const char *resource; /* the parameter that selects the operation, or NULL */
+    bool (*run)(struct call *);
+    int flags;
+};
+
+#define OPERATION(method, level, resource, function, flags) bool function(struct call *);
+#include "gateway/s3/operations.def"
+
+/* The checks of put_object() or upload_part() that need no body. */
+bool put_object_may_begin(struct call *);
+bool upload_part_may_begin(struct call *);
+
+/* ---- call.c: the request ------------------------------------------------------------------- */
+
+static inline const char *
+call_header(const struct call *call, const char *name)
+{
+    return head_header(&call->head, name);
+}
+
+/* "" without the parameter. */
+const char *call_query(const struct call *, const char *name);
+/* Keeps *number without the parameter, and lowers the value to `most`. */
+bool call_number(struct call *, const char *name, uint64_t most, uint64_t *number);
+/* Calls `element` as xml_read() does, for the body. */
+bool call_read_xml(struct call *, void (*element)(void *context, const char *path, char *text),
+    void *context);
+
+/* Checks the name and the right of the key, but not the existence.  Call root_fini() in any case. */
+bool root_init(struct call *, struct root *, struct view name);
+void root_fini(struct root *);
+bool root_exists(struct call *, const struct root *); /* false: a refusal */
+
+/* ---- call.c: the reply --------------------------------------------------------------------- */
+
+void reply_header(struct call *, const char *name, struct view value);
+void reply_number(struct call *, const char *name, uint64_t);
+void reply_etag(struct call *, const char *etag);
+void reply_clear(struct reply *); /* also removes the content and the receipt */
+
+static inline bool
+result_is(const struct knarr_result *result, enum cause cause)
+{
+    return strcmp(result->cause, cause_name(cause)) == 0;
+}
+
+/* True after KNARR_DONE, else a refusal.  Clears the result. */
+bool call_succeeded(struct call *, struct knarr_result *);
+/* The same for the change that the client asked for.  The reply gets the receipt. */
+bool call_changed(struct call *, struct knarr_result *);
+
+/* ---- reply.c ------------------------------------------------------------------------------- */
+
+/* Turns the reply or the refusal into the answer of the request. */
+void call_answer(struct call *);
+/* Runs an operation with TAKES_LONG in another job, and answers. */
+void call_run_long(struct call *);
+
+#endif

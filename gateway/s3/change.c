@@ -1,0 +1,131 @@
+/*
+ * PutObject, DeleteObject and DeleteObjects.
+ */
+
+#include "gateway/s3/metadata.h"
+#include "gateway/s3/objects.h"
+
+enum { REMOVALS_MAX = 1000 };
+
+bool
+put_object_may_begin(struct call *call)
+{
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1] = "";
+    struct object old = { .exists = false };
+    const bool may_begin = object_key_fits(call) && metadata_add_headers(call, attributes) &&
+        (call_header(call, "if-match") || call_header(call, "if-none-match")
+                ? object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)
+                : root_exists(call, &call->bucket));
+
+    object_fini(&old);
+    return may_begin;
+}
+
+bool
+put_object(struct call *call)
+{
+    struct source source;
+
+    source_of_body(&source, call);
+    if (!metadata_add_headers(call, source.attributes) || !object_store(call, &source))
+        return false;
+    source_reply(call, &source);
+    return true;
+}
+
+bool
+delete_object(struct call *call)
+{
+    call->reply.status = 204;
+    return object_remove(call,
+        &(struct removal){ call->key, call_header(call, "if-match"),
+            call_header(call, "x-amz-if-match-size"),
+            call_header(call, "x-amz-if-match-last-modified-time") });
+}
+
+/* ---- DeleteObjects ---------------------------------------------------------------------------- */
+
+enum { KEY, ETAG, SIZE, TIME, VERSION, MEMBERS };
+
+struct removals {
+    char *at[REMOVALS_MAX + 1][MEMBERS]; /* the last row takes the objects beyond the limit */
+    size_t count;
+    bool is_quiet, is_malformed;
+};
+
+static void
+on_element(void *context, const char *path, char *text)
+{
+    static const char *const paths[MEMBERS] = { "Delete/Object/Key", "Delete/Object/ETag",
+        "Delete/Object/Size", "Delete/Object/LastModifiedTime", "Delete/Object/VersionId" };
+    struct removals *self = context;
+    char **row = self->at[self->count];
+
+    for (size_t i = 0; i < MEMBERS; i++)
+        if (strcmp(path, paths[i]) == 0 && !row[i])
+            row[i] = view_dup(view_of(text));
+    if (strcmp(path, "Delete/Quiet") == 0)
+        self->is_quiet = strcmp(text, "true") == 0;
+    if (strcmp(path, "Delete/Object") != 0)
+        return;
+    if (self->count == REMOVALS_MAX || !row[KEY] || !*row[KEY])
+        self->is_malformed = true;
+    else
+        self->count++;
+}
+
+static void
+remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
+{
+    struct bytes *document = &call->reply.body;
+    const bool is_removed = row[VERSION] && *row[VERSION] && strcmp(row[VERSION], "null") != 0
+        ? refuse(&call->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.")
+        : object_remove(call, &(struct removal){ row[KEY], row[ETAG], row[SIZE], row[TIME] });
+    const char *element = is_removed ? "Deleted" : "Error";
+
+    if (is_removed && is_quiet)
+        return;
+    document_open(document, element);
+    document_text(document, "Key", row[KEY]);
+    if (!is_removed) {
+        document_text(document, "Code", s3_error_code(call->refusal.error));
+        document_text(document, "Message", call->refusal.message);
+    }
+    document_close(document, element);
+    call->refusal.error = S3_NO_ERROR;
+}
+
+static bool
+remove_all(struct call *call, const struct removals *removals)
+{
+    if (removals->is_malformed || removals->count == 0)
+        return refuse(&call->refusal, S3_MALFORMED_XML,
+            "Delete must have 1 to %d elements Object, each with a Key.", REMOVALS_MAX);
+    if (!root_exists(call, &call->bucket))
+        return false;
+    document_begin(&call->reply.body, "DeleteResult");
+    for (size_t i = 0; i < removals->count; i++)
+        remove_one(call, removals->at[i], removals->is_quiet);
+    document_close(&call->reply.body, "DeleteResult");
+    return true;
+}
+
+/* A damaged key would remove another object.  So the body needs a sum, or a signed hash. */
+bool
+delete_objects(struct call *call)
+{
+    const struct payload *payload = &call->payload;
+    struct removals *removals;
+    bool is_done;
+
+    if (!payload->has_md5 && !payload->has_sum && !payload->sha256.kind)
+        return refuse(&call->refusal, S3_INVALID_REQUEST,
+            "This request needs the header Content-MD5 or an x-amz-checksum- header.");
+    removals = memory_new(sizeof *removals);
+    is_done = call_read_xml(call, on_element, removals) && remove_all(call, removals);
+    for (size_t i = 0; i <= removals->count; i++)
+        for (size_t member = 0; member < MEMBERS; member++)
+            free(removals->at[i][member]);
+    free(removals);
+    return is_done;
+}

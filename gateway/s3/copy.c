@@ -1,0 +1,199 @@
+/*
+ * CopyObject and UploadPartCopy.  The content passes through the gateway, which computes the MD5.
+ */
+
+#include "base/attributes.h"
+#include "base/clock.h"
+#include "gateway/http/range.h"
+#include "gateway/s3/join.h"
+#include "gateway/s3/metadata.h"
+#include "gateway/s3/objects.h"
+#include "gateway/s3/uploads.h"
+
+#include <inttypes.h>
+
+struct original {
+    struct root bucket;
+    char *key;
+    struct object object;
+};
+
+static void
+original_fini(struct original *self)
+{
+    root_fini(&self->bucket);
+    free(self->key);
+    object_fini(&self->object);
+}
+
+/* "BUCKET/KEY" or "/BUCKET/KEY", perhaps with "?versionId=null".  OpenViking does not encode. */
+static bool
+parse_original(struct call *call, struct original *self)
+{
+    const char *header = call_header(call, "x-amz-copy-source");
+    const char *version = strstr(header, "?versionId=");
+    const char *name = header + (*header == '/');
+    char *text = memory_copy(name, version ? (size_t) (version - name) : strlen(name));
+    const char *slash = target_decode(text) ? strchr(text, '/') : NULL;
+    bool is_right = slash && slash[1] && (!version || strcmp(version, "?versionId=null") == 0);
+
+    if (is_right) {
+        self->key = view_dup(view_of(slash + 1));
+        is_right = root_init(call, &self->bucket, (struct view){ text, (size_t) (slash - text) });
+    } else {
+        refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "x-amz-copy-source must be BUCKET/KEY, percent-encoded, and without a version.");
+    }
+    free(text);
+    return is_right;
+}
+
+static bool
+find_original(struct call *call, struct original *self)
+{
+    if (!parse_original(call, self) || !object_need(call, &self->bucket, self->key, &self->object))
+        return false;
+    return object_judge(call, "x-amz-copy-source-if-", &self->object) == 200 ||
+        refuse(&call->refusal, S3_PRECONDITION_FAILED,
+            "A condition x-amz-copy-source-if- does not hold.");
+}
+
+static void
+reply_result(struct call *call, const char *element, const struct source *source)
+{
+    struct bytes *document = &call->reply.body;
+    char *etag = view_dup(attributes_get(source->attributes, "etag"));
+
+    document_begin(document, element);
+    document_time(document, "LastModified", clock_wall_ns());
+    document_etag(document, etag);
+    metadata_document_checksum(document, source->attributes, false);
+    document_close(document, element);
+    free(etag);
+}
+
+/* ---- objects ---------------------------------------------------------------------------------- */
+
+static bool
+add_headers(struct call *call, const struct original *original, char *attributes, bool *replaces)
+{
+    const char *directive = call_header(call, "x-amz-metadata-directive");
+
+    *replaces = directive && strcmp(directive, "REPLACE") == 0;
+    if (*replaces)
+        return metadata_add_headers(call, attributes);
+    metadata_copy_headers(attributes, original->object.attributes);
+    return !directive || strcmp(directive, "COPY") == 0 ||
+        refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "x-amz-metadata-directive must be COPY or REPLACE.");
+}
+
+/* rclone and s3fs set times in this way, so the content must stay where it is. */
+static bool
+copy_onto_itself(struct call *call, const struct object *object, char *attributes)
+{
+    struct knarr_wish wish = call->wish;
+    struct knarr_result result;
+
+    if (!object_may_change(call, object))
+        return false;
+    metadata_copy_sums(attributes, object->attributes);
+    if (!attributes_get(attributes, "etag").at)
+        metadata_add(attributes, "etag", view_of(object->etag));
+    if (object->is_directory)
+        return true;
+    wish.version = object->version;
+    knarr_set_attributes(call->knarr, object->uri, attributes, &wish, &result);
+    return call_changed(call, &result);
+}
+
+static bool
+copy_content(struct call *call, const struct original *original, struct source *source)
+{
+    const struct object *object = &original->object;
+    const char *algorithm = call_header(call, "x-amz-checksum-algorithm");
+    const struct piece whole = { object->uri, object->version, 0, object->size };
+    struct view sum;
+    struct join join = { .pieces = &whole,
+        .count = 1,
+        .sum_kind =
+            algorithm ? checksum_find(algorithm) : metadata_checksum(object->attributes, &sum),
+        .hashes = true,
+        .etag = strchr(object->etag, '-') ? NULL : object->etag };
+    const bool is_done = join_begin(&join, call, source) && object_store(call, source);
+
+    join_end(&join);
+    return is_done;
+}
+
+static bool
+copy_original(struct call *call, const struct original *original, struct source *source)
+{
+    bool replaces;
+
+    if (!add_headers(call, original, source->attributes, &replaces))
+        return false;
+    if (strcmp(original->bucket.name, call->bucket.name) != 0 ||
+        strcmp(original->key, call->key) != 0)
+        return copy_content(call, original, source);
+    if (!replaces)
+        return refuse(&call->refusal, S3_INVALID_REQUEST,
+            "A copy onto itself needs x-amz-metadata-directive: REPLACE.");
+    return copy_onto_itself(call, &original->object, source->attributes);
+}
+
+bool
+copy_object(struct call *call)
+{
+    struct original original = { .key = NULL };
+    struct source source = { .size = 0 };
+    const bool is_done = find_original(call, &original) && copy_original(call, &original, &source);
+
+    if (is_done)
+        reply_result(call, "CopyObjectResult", &source);
+    original_fini(&original);
+    return is_done;
+}
+
+/* ---- parts ------------------------------------------------------------------------------------ */
+
+/* Unlike Range, this header must name both ends, and both must be inside the object. */
+static bool
+choose_range(struct call *call, const struct object *object, struct piece *piece)
+{
+    const char *header = call_header(call, "x-amz-copy-source-range");
+    const char *dash = header ? strchr(header, '-') : NULL;
+
+    *piece = (struct piece){ object->uri, object->version, 0, object->size };
+    if (!header)
+        return true;
+    if (range_parse(header, UINT64_MAX, &piece->offset, &piece->length) != RANGE_PART ||
+        dash[-1] == '=' || !dash[1])
+        return refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "x-amz-copy-source-range must be bytes=FIRST-LAST.");
+    return piece->offset + piece->length <= object->size ||
+        refuse(&call->refusal, S3_INVALID_RANGE,
+            "The range is outside of the source, which has %" PRIu64 " bytes.", object->size);
+}
+
+bool
+copy_part(struct call *call)
+{
+    struct original original = { .key = NULL };
+    struct multipart upload = { .uri = NULL };
+    struct source source = { .size = 0 };
+    struct piece piece;
+    struct join join = { .pieces = &piece, .count = 1, .hashes = true };
+    bool is_done = multipart_find(call, &upload) && find_original(call, &original) &&
+        choose_range(call, &original.object, &piece);
+
+    join.sum_kind = upload.sum_kind;
+    part_note_start(call, &source);
+    is_done = is_done && join_begin(&join, call, &source) && part_store(call, &upload, &source);
+    if (is_done)
+        reply_result(call, "CopyPartResult", &source);
+    join_end(&join);
+    multipart_fini(&upload);
+    original_fini(&original);
+    return is_done;
+}

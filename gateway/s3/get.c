@@ -1,0 +1,216 @@
+/*
+ * GetObject and HeadObject.
+ *
+ * An open file of a local primary has its content and its attributes, whatever happens to its name.
+ * For other files, the server reads only the described version.
+ */
+
+#include "base/attributes.h"
+#include "base/disk.h"
+#include "gateway/http/range.h"
+#include "gateway/s3/metadata.h"
+#include "gateway/s3/objects.h"
+#include "gateway/s3/uploads.h"
+#include "gateway/server/plain.h"
+#include "gateway/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { AT_ONCE_BYTES = 256 << 10, ATTEMPTS = 16 };
+
+/* False: only the server can answer. */
+static bool
+open_plain(struct call *call, struct object *self)
+{
+    char attributes[ATTRIBUTES_BYTES + 1];
+    struct refusal impossible = { S3_NO_ERROR };
+    struct stat stat;
+    ssize_t got = -1;
+    int fd = -1;
+
+    *self =
+        (struct object){ .uri = object_uri(&call->bucket, view_of(call->key), false, &impossible) };
+    if (self->uri && self->uri[strlen(self->uri) - 1] != '/')
+        fd = plain_open(call->request, self->uri, &stat);
+    if (fd >= 0)
+        got = disk->getxattr(fd, ATTRIBUTES_XATTR, attributes, ATTRIBUTES_BYTES);
+    if (fd < 0 || (got < 0 && errno != ENODATA && errno != ENOTSUP)) {
+        if (fd >= 0)
+            disk->close(fd);
+        object_fini(self);
+        return false;
+    }
+    self->exists = true;
+    self->attributes = memory_copy(attributes, got < 0 ? 0 : (size_t) got);
+    object_from_entry(self,
+        &(struct knarr_entry){ .size = (uint64_t) stat.st_size,
+            .mtime_ns =
+                (uint64_t) stat.st_mtim.tv_sec * 1000000000 + (uint64_t) stat.st_mtim.tv_nsec,
+            .attributes = self->attributes });
+    call->reply.fd = fd;
+    return true;
+}
+
+static bool
+read_need(struct call *call, struct reader *part)
+{
+    const char *consistency = call_header(call, "x-knarr-consistency");
+    const char *min_seq = call_header(call, "x-knarr-min-seq");
+
+    if (min_seq && !text_to_number(min_seq, &part->min_seq))
+        return refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "x-knarr-min-seq must be the x-knarr-seq of a change.");
+    if (!consistency || strcmp(consistency, "fresh") == 0)
+        part->consistency = KNARR_FRESH;
+    else if (strcmp(consistency, "any") == 0)
+        part->consistency = KNARR_ANY;
+    else if (strcmp(consistency, "primary") == 0)
+        part->consistency = KNARR_PRIMARY;
+    else
+        return refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "x-knarr-consistency must be 'fresh', 'any' or 'primary'.");
+    return true;
+}
+
+static bool
+choose_part(struct call *call, const struct object *object, enum range *range)
+{
+    struct reader *part = &call->reply.part;
+    uint64_t number, count;
+
+    if (call_header(call, "range"))
+        return refuse(&call->refusal, S3_INVALID_REQUEST, "Use either Range or partNumber.");
+    if (!part_number(call, &number))
+        return false;
+    count = parts_find(object->attributes, number, &part->offset, &part->length);
+    if (number > (count ? count : 1))
+        return refuse(&call->refusal, S3_INVALID_PART, "The object has no part %" PRIu64 ".",
+            number);
+    if (count > 0)
+        reply_number(call, "x-amz-mp-parts-count", count);
+    *range = part->length > 0 ? RANGE_PART : RANGE_WHOLE;
+    return true;
+}
+
+static bool
+choose_range(struct call *call, const struct object *object)
+{
+    const char *whole_unless = call_header(call, "if-range"), *header = call_header(call, "range");
+    struct reader *part = &call->reply.part;
+    enum range range =
+        range_parse(whole_unless && !etag_matches(whole_unless, object->etag) ? NULL : header,
+            object->size, &part->offset, &part->length);
+    char text[80];
+
+    if (head_query(&call->head, "partNumber") && !choose_part(call, object, &range))
+        return false;
+    if (range == RANGE_WHOLE)
+        return true;
+    if (range == RANGE_OUTSIDE)
+        snprintf(text, sizeof text, "bytes */%" PRIu64, object->size);
+    else
+        snprintf(text, sizeof text, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, part->offset,
+            part->offset + part->length - 1, object->size);
+    reply_header(call, "Content-Range", view_of(text));
+    call->reply.status = 206;
+    return range == RANGE_PART ||
+        refuse(&call->refusal, S3_INVALID_RANGE,
+            "The range is outside of the object, which has %" PRIu64 " bytes.", object->size);
+}
+
+/* Sets the status and the headers. */
+static bool
+describe(struct call *call, const struct object *object)
+{
+    const char *mode = call_header(call, "x-amz-checksum-mode");
+    char date[TEXT_BYTES];
+
+    call->reply.status = object_judge(call, "if-", object);
+    if (call->reply.status == 412)
+        return refuse(&call->refusal, S3_PRECONDITION_FAILED,
+            "The condition If-Match or If-Unmodified-Since does not hold.");
+    if (call->reply.status == 200 && !choose_range(call, object))
+        return false;
+    text_date(date, object->mtime_ns);
+    reply_etag(call, object->etag);
+    reply_header(call, "Last-Modified", view_of(date));
+    if (call->reply.status == 304)
+        return true;
+    reply_header(call, "Accept-Ranges", view_of("bytes"));
+    metadata_reply(call, object->attributes);
+    if (call->reply.status == 200 && mode && strcmp(mode, "ENABLED") == 0)
+        metadata_reply_checksum(call, object->attributes);
+    return true;
+}
+
+/*
+ * Reads a small part completely.  Of a large part, only a byte is read, to learn the source.  False
+ * without a refusal: the object was replaced.
+ */
+static bool
+read_first(struct call *call, const struct object *object)
+{
+    struct reply *reply = &call->reply;
+    struct reader reader = reply->part;
+    const size_t length = reader.length <= AT_ONCE_BYTES ? (size_t) reader.length : 1;
+
+    reader.knarr = call->knarr;
+    reader.uri = object->uri;
+    if (reader_more(&reader, bytes_more(&reply->body, length), length) < 0) {
+        if (!result_is(&reader.result, CAUSE_CONFLICT) &&
+            !result_is(&reader.result, CAUSE_NOT_FOUND) &&
+            !result_is(&reader.result, CAUSE_IS_A_DIRECTORY))
+            return call_succeeded(call, &reader.result);
+        knarr_result_clear(&reader.result);
+        return false;
+    }
+    reply_header(call, "x-knarr-source", view_of(reader.source));
+    reply->body.length = length;
+    return true;
+}
+
+/* False without a refusal: try again. */
+static bool
+try_get(struct call *call, struct object *object)
+{
+    struct reply *reply = &call->reply;
+    const bool has_need =
+        call_header(call, "x-knarr-consistency") || call_header(call, "x-knarr-min-seq");
+
+    reply_clear(reply);
+    if (!read_need(call, &reply->part))
+        return false;
+    if ((has_need || !open_plain(call, object)) &&
+        (!call->knarr || !object_need(call, &call->bucket, call->key, object)))
+        return false;
+    if (!describe(call, object))
+        return false;
+    reply->part.version = object->version;
+    if (reply->status == 304 || reply->part.length == 0)
+        return true;
+    if (reply->fd >= 0)
+        reply_header(call, "x-knarr-source", view_of("primary"));
+    else if (strcmp(call->head.method, "GET") == 0 && !read_first(call, object))
+        return false;
+    if (reply->body.length < reply->part.length) {
+        reply->uri = object->uri;
+        object->uri = NULL;
+    }
+    return true;
+}
+
+bool
+get_object(struct call *call)
+{
+    for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+        struct object object = { .exists = false };
+        const bool is_done = try_get(call, &object);
+
+        object_fini(&object);
+        if (is_done || call->refusal.error || !call->knarr)
+            return is_done;
+    }
+    return refuse(&call->refusal, S3_SLOW_DOWN, "The object changes faster than it can be read.");
+}

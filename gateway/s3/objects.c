@@ -1,0 +1,498 @@
+#include "gateway/s3/objects.h"
+
+#include "base/attributes.h"
+#include "base/names/object.h"
+#include "base/names/uri.h"
+#include "base/names/utf8.h"
+#include "gateway/s3/metadata.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define EMPTY_ETAG "d41d8cd98f00b204e9800998ecf8427e"
+
+enum { ATTEMPTS = 16 }; /* of a change, while other writers change the same names */
+
+static const struct knarr_wish without_waiting = { .acks = 0 };
+
+/* ---- names ---------------------------------------------------------------------------------- */
+
+static bool
+is_key(struct view key, struct refusal *refusal)
+{
+    if (key.length > OBJECT_KEY_BYTES_MAX)
+        return refuse(refusal, S3_KEY_TOO_LONG, "A key may have at most %d bytes.",
+            OBJECT_KEY_BYTES_MAX);
+    for (size_t i = 0; i < key.length; i += utf8_length(key.at + i))
+        if (utf8_length(key.at + i) == 0)
+            return refuse(refusal, S3_INVALID_ARGUMENT, "A key must be UTF-8.");
+    return true;
+}
+
+static bool
+add_names(struct bytes *names, const struct root *root, struct view rest, bool is_aside,
+    struct refusal *refusal)
+{
+    for (bool is_last = false; !is_last;) {
+        const char *slash = memchr(rest.at, '/', rest.length);
+        const struct view part = { rest.at, slash ? (size_t) (slash - rest.at) : rest.length };
+        const size_t before = names->length + 1;
+
+        is_last = !slash;
+        bytes_add_text(names, is_last && is_aside ? "/" OBJECT_ASIDE : "/");
+        if (root->is_mapped)
+            bytes_add(names, part);
+        else
+            object_add_name(names, part);
+        if (names->length - before > NAME_BYTES_MAX)
+            return refuse(refusal, S3_KEY_TOO_LONG,
+                "knarr stores objects as files. So a part of a key, between two slashes, may have "
+                "at most %d bytes.",
+                NAME_BYTES_MAX);
+        rest = view_after(rest, part.length + !is_last);
+    }
+    return true;
+}
+
+static bool
+is_openviking_name(const char *uri, struct refusal *refusal)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct report report;
+
+    return uri_to_path(view_of(uri), view_of("account"), view_of("user"), path, &report) == DONE ||
+        refuse(refusal, S3_INVALID_ARGUMENT, "This bucket has the names of OpenViking. %s",
+            report.text);
+}
+
+char *
+object_uri(const struct root *root, struct view key, bool is_aside, struct refusal *refusal)
+{
+    struct bytes names = { NULL, 0, 0 }, uri = { NULL, 0, 0 };
+
+    if (is_key(key, refusal) && add_names(&names, root, key, is_aside, refusal)) {
+        char *escaped =
+            uri_escape(bytes_view(&names), root->is_mapped ? ESCAPE_TO_WRITE : ESCAPE_PERCENT);
+
+        bytes_add_text(&uri, root->uri);
+        bytes_add_text(&uri, escaped);
+        bytes_text(&uri);
+        free(escaped);
+    }
+    if (uri.at && root->is_mapped && !is_openviking_name(uri.at, refusal))
+        bytes_free(&uri);
+    bytes_free(&names);
+    return uri.at;
+}
+
+static bool
+names_directory(const struct root *root, const char *key)
+{
+    return root->is_mapped && key[strlen(key) - 1] == '/';
+}
+
+static void
+lock(struct call *call, struct key_lock *held, struct view key)
+{
+    key_lock(call->service, held,
+        memory_print("%s/%s/%.*s", call->access->account, call->bucket.name, VIEW(key)));
+}
+
+/* ---- finding ---------------------------------------------------------------------------------- */
+
+/* A file from another client has no MD5.  The "-" tells S3 clients that the ETag is opaque. */
+void
+object_from_entry(struct object *self, const struct knarr_entry *entry)
+{
+    const struct view etag = attributes_get(entry->attributes, "etag");
+
+    self->is_directory = entry->is_directory;
+    self->size = entry->is_directory ? 0 : entry->size;
+    self->mtime_ns = entry->mtime_ns;
+    self->version = entry->version;
+    if (etag.length > 0 && etag.length < sizeof self->etag)
+        *(char *) mempcpy(self->etag, etag.at, etag.length) = '\0';
+    else if (entry->is_directory)
+        strcpy(self->etag, EMPTY_ETAG);
+    else
+        snprintf(self->etag, sizeof self->etag, "%016" PRIx64 "%016" PRIx64 "-0", entry->mtime_ns,
+            entry->size);
+}
+
+void
+object_fini(struct object *self)
+{
+    free(self->uri);
+    free(self->attributes);
+    *self = (struct object){ .exists = false };
+}
+
+static bool
+on_entry(void *context, const struct knarr_entry *entry)
+{
+    struct object *self = context;
+
+    self->exists = true;
+    self->attributes = view_dup(view_of(entry->attributes));
+    object_from_entry(self, entry);
+    return true;
+}
+
+bool
+object_look(struct call *call, char *take_uri, struct object *self)
+{
+    struct knarr_result result;
+
+    *self = (struct object){ .uri = take_uri };
+    knarr_describe(call->knarr, self->uri, on_entry, self, &result);
+    if (result_is(&result, CAUSE_NOT_FOUND) || result_is(&result, CAUSE_NOT_A_DIRECTORY))
+        result.outcome = KNARR_DONE;
+    return call_succeeded(call, &result);
+}
+
+/* The first name has no file.  A new file goes aside only if a directory has the first name. */
+static bool
+look_aside(struct call *call, const struct root *root, const char *key, struct object *self)
+{
+    struct refusal too_long = { S3_NO_ERROR };
+    char *uri = object_uri(root, view_of(key), true, &too_long);
+    struct object aside = { .exists = false };
+    const bool has_looked = !uri || object_look(call, uri, &aside);
+
+    if (uri && (self->exists || aside.exists)) {
+        object_fini(self);
+        *self = aside;
+    } else {
+        object_fini(&aside);
+    }
+    self->exists = self->exists && !self->is_directory;
+    return has_looked;
+}
+
+bool
+object_find(struct call *call, const struct root *root, const char *key, struct object *self)
+{
+    struct refusal impossible = { S3_NO_ERROR };
+    char *uri = object_uri(root, view_of(key), false, &impossible);
+
+    *self = (struct object){ .exists = false };
+    if (uri && !object_look(call, uri, self))
+        return false;
+    if (root->is_mapped)
+        self->exists = self->exists && self->is_directory == names_directory(root, key);
+    else if (uri && (!self->exists || self->is_directory) && !look_aside(call, root, key, self))
+        return false;
+    return self->exists || root_exists(call, root);
+}
+
+static bool
+refuse_missing(struct call *call, const char *key)
+{
+    refuse(&call->refusal, S3_NO_SUCH_KEY, "The key does not exist.");
+    document_text(&call->refusal.details, "Key", key);
+    return false;
+}
+
+bool
+object_need(struct call *call, const struct root *root, const char *key, struct object *self)
+{
+    return object_find(call, root, key, self) && (self->exists || refuse_missing(call, key));
+}
+
+/* ---- conditions ------------------------------------------------------------------------------- */
+
+bool
+etag_matches(const char *list, const char *etag)
+{
+    static const char separators[] = "\", \t";
+
+    for (list += strspn(list, separators); *list; list += strspn(list, separators)) {
+        const struct view item = { list, strcspn(list, separators) };
+
+        if (view_is(item, "*") || view_is(item, etag))
+            return true;
+        list += item.length;
+    }
+    return false;
+}
+
+static bool
+refuse_condition(struct call *call, const char *name)
+{
+    refuse(&call->refusal, S3_PRECONDITION_FAILED, "The condition %s does not hold.", name);
+    document_text(&call->refusal.details, "Condition", name);
+    return false;
+}
+
+bool
+object_may_change(struct call *call, const struct object *self)
+{
+    const char *match = call_header(call, "if-match"), *none = call_header(call, "if-none-match");
+
+    if (match && !self->exists)
+        return refuse_missing(call, call->key);
+    if (match && !etag_matches(match, self->etag))
+        return refuse_condition(call, "If-Match");
+    if (none && self->exists && etag_matches(none, self->etag))
+        return refuse_condition(call, "If-None-Match");
+    return true;
+}
+
+int
+object_judge(const struct call *call, const char *prefix, const struct object *self)
+{
+    const char *match = NULL, *none = NULL, *modified = "", *unmodified = "";
+    const int64_t mtime_s = (int64_t) (self->mtime_ns / 1000000000);
+    struct parameter header = { NULL, NULL };
+    int64_t time_s;
+
+    while (head_next(&call->head, &header)) {
+        const char *name = header.name + strlen(prefix);
+
+        if (!view_begins(view_of(header.name), prefix))
+            continue;
+        match = strcmp(name, "match") == 0 ? header.value : match;
+        none = strcmp(name, "none-match") == 0 ? header.value : none;
+        modified = strcmp(name, "modified-since") == 0 ? header.value : modified;
+        unmodified = strcmp(name, "unmodified-since") == 0 ? header.value : unmodified;
+    }
+    if (match ? !etag_matches(match, self->etag)
+              : *unmodified && text_to_time(unmodified, &time_s) && mtime_s > time_s)
+        return 412;
+    if (none ? etag_matches(none, self->etag)
+             : *modified && text_to_time(modified, &time_s) && mtime_s <= time_s)
+        return 304;
+    return 200;
+}
+
+/* ---- storing ---------------------------------------------------------------------------------- */
+
+static void
+rewind_body(struct source *self)
+{
+    ((struct call *) self->context)->body->read = 0;
+}
+
+static ssize_t
+more_of_body(void *source, void *into, size_t room)
+{
+    struct call *call = ((struct source *) source)->context;
+    const ssize_t got = upload_more(call->body, into, room);
+
+    if (got < 0)
+        refuse(&call->refusal, S3_UNAVAILABLE, "The gateway cannot read its copy of the body.");
+    return got;
+}
+
+void
+source_of_body(struct source *self, struct call *call)
+{
+    *self = (struct source){ .size = upload_size(call->body),
+        .begin = rewind_body,
+        .more = more_of_body,
+        .context = call };
+    metadata_add_sums(self->attributes, &call->payload.md5, &call->payload.sum);
+}
+
+void
+source_reply(struct call *call, const struct source *self)
+{
+    char *etag = view_dup(attributes_get(self->attributes, "etag"));
+
+    reply_etag(call, etag);
+    metadata_reply_checksum(call, self->attributes);
+    free(etag);
+}
+
+void
+source_put(struct call *call, struct source *self, const char *uri, struct knarr_wish wish,
+    struct knarr_result *result)
+{
+    wish.attributes = self->attributes;
+    self->begin(self);
+    knarr_put(call->knarr, uri, self->size, self->more, self, &wish, result);
+}
+
+/* Renames the file of a shorter key, if that file has the name of a needed directory. */
+static bool
+step_aside(struct call *call, struct view key)
+{
+    char *aside = object_uri(&call->bucket, key, true, &call->refusal);
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    struct object found = { .exists = false };
+    struct key_lock held;
+    bool has_looked;
+
+    if (!aside)
+        return false;
+    lock(call, &held, key);
+    has_looked = object_look(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
+    if (found.exists && !found.is_directory)
+        knarr_move(call->knarr, found.uri, aside, &without_waiting, &result);
+    key_unlock(call->service, &held);
+    object_fini(&found);
+    free(aside);
+    return call_succeeded(call, &result) && has_looked;
+}
+
+static bool
+make_way(struct call *call)
+{
+    const char *key = call->key;
+
+    for (const char *slash = strchr(key, '/'); slash; slash = strchr(slash + 1, '/'))
+        if (!step_aside(call, (struct view){ key, (size_t) (slash - key) }))
+            return false;
+    return true;
+}
+
+static bool
+is_overtaken(const struct knarr_result *result)
+{
+    return result->seq == 0 &&
+        (result_is(result, CAUSE_CONFLICT) || result_is(result, CAUSE_NOT_FOUND) ||
+            result_is(result, CAUSE_ALREADY_EXISTS) || result_is(result, CAUSE_IS_A_DIRECTORY));
+}
+
+static void
+make_directory(struct call *call, const struct source *source, const struct object *old,
+    struct knarr_result *result)
+{
+    if (source->size > 0)
+        refuse(&call->refusal, S3_INVALID_ARGUMENT,
+            "In this bucket, a key that ends with '/' is a directory and has no content.");
+    else if (!old->exists)
+        knarr_mkdir(call->knarr, old->uri, &call->wish, result);
+}
+
+/* Leaves a refusal in the call, or the outcome in the result. */
+static void
+try_store(struct call *call, struct source *source, struct knarr_result *result)
+{
+    struct knarr_wish wish = call->wish;
+    struct object old;
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)) {
+        if (call_header(call, "if-match") || call_header(call, "if-none-match")) {
+            wish.how = old.exists ? KNARR_REPLACE : KNARR_CREATE;
+            wish.version = old.exists ? old.version : 0;
+        }
+        if (names_directory(&call->bucket, call->key))
+            make_directory(call, source, &old, result);
+        else
+            source_put(call, source, old.uri, wish, result);
+    }
+    object_fini(&old);
+}
+
+bool
+object_store(struct call *call, struct source *source)
+{
+    struct knarr_result result;
+    struct key_lock held;
+
+    if (!object_key_fits(call))
+        return false;
+    lock(call, &held, view_of(call->key));
+    for (int attempt = 1;; attempt++) {
+        try_store(call, source, &result);
+        if (call->refusal.error || attempt == ATTEMPTS)
+            break;
+        if (result_is(&result, CAUSE_NOT_A_DIRECTORY) && !call->bucket.is_mapped
+                ? !make_way(call)
+                : !is_overtaken(&result))
+            break;
+        knarr_result_clear(&result);
+    }
+    key_unlock(call->service, &held);
+    if (!call->refusal.error)
+        return call_changed(call, &result);
+    knarr_result_clear(&result);
+    return false;
+}
+
+bool
+object_key_fits(struct call *call)
+{
+    char *uri = object_uri(&call->bucket, view_of(call->key), false, &call->refusal);
+
+    free(uri);
+    return !call->refusal.error;
+}
+
+/* ---- removing --------------------------------------------------------------------------------- */
+
+/* A failure leaves an empty directory, and listings pass over such a directory. */
+static void
+remove_parents(struct call *call, char *uri)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    while (result.outcome == KNARR_DONE) {
+        *strrchr(uri, '/') = '\0';
+        if (strlen(uri) <= strlen(call->bucket.uri))
+            return;
+        knarr_remove_empty(call->knarr, uri, &without_waiting, &result);
+        knarr_result_clear(&result);
+    }
+}
+
+static bool
+meets(struct call *call, const struct object *old, const struct removal *removal)
+{
+    uint64_t size;
+    int64_t time_s;
+
+    if (removal->etag && !etag_matches(removal->etag, old->etag))
+        return refuse_condition(call, "If-Match");
+    if (removal->size && (!text_to_number(removal->size, &size) || size != old->size))
+        return refuse_condition(call, "x-amz-if-match-size");
+    if (removal->time &&
+        (!text_to_time(removal->time, &time_s) || time_s != (int64_t) (old->mtime_ns / 1000000000)))
+        return refuse_condition(call, "x-amz-if-match-last-modified-time");
+    return true;
+}
+
+/* Leaves a refusal in the call, or the outcome in the result. */
+static void
+try_remove(struct call *call, const struct removal *removal, struct knarr_result *result)
+{
+    struct knarr_wish wish = call->wish;
+    struct object old;
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (!object_find(call, &call->bucket, removal->key, &old) || !old.exists ||
+        !meets(call, &old, removal)) {
+        object_fini(&old);
+        return;
+    }
+    if (old.is_directory) {
+        knarr_remove_empty(call->knarr, old.uri, &wish, result);
+        if (result_is(result, CAUSE_DIRECTORY_NOT_EMPTY))
+            result->outcome = KNARR_DONE; /* the objects below stay, as in S3 */
+    } else {
+        wish.version = old.version;
+        knarr_remove(call->knarr, old.uri, false, &wish, result);
+    }
+    if (result->seq > 0 && !call->bucket.is_mapped)
+        remove_parents(call, old.uri);
+    object_fini(&old);
+}
+
+bool
+object_remove(struct call *call, const struct removal *removal)
+{
+    struct knarr_result result;
+    struct key_lock held;
+
+    lock(call, &held, view_of(removal->key));
+    for (int attempt = 1;; attempt++) {
+        try_remove(call, removal, &result);
+        if (attempt == ATTEMPTS || !is_overtaken(&result))
+            break;
+        knarr_result_clear(&result);
+    }
+    key_unlock(call->service, &held);
+    return call_changed(call, &result) && !call->refusal.error;
+}

@@ -1,0 +1,85 @@
+#ifndef GATEWAY_S3_OBJECTS_H
+#define GATEWAY_S3_OBJECTS_H
+
+/*
+ * objects - finds, stores and removes the file of a key.
+ *
+ * base/names/object.h has the names.  The objects "a" and "a/b" can both exist, but a file and a
+ * directory cannot share a name.  So the file steps aside to "%=a", and a search looks there second.
+ * In a bucket that stands for a directory of OpenViking, a key is a path, and "dir/" is a directory.
+ *
+ * The functions return false after a refusal.
+ */
+
+#include "gateway/s3/call.h"
+
+enum { ETAG_BYTES = 48 };
+
+struct object {
+    bool exists;
+    bool is_directory; /* only in a mapped bucket */
+    char *uri;         /* of the file, or for a new file; NULL: the key is impossible here */
+    uint64_t size, mtime_ns, version;
+    char *attributes;
+    char etag[ETAG_BYTES]; /* without quotes */
+};
+
+/* Fills the object from an entry, without the URI. */
+void object_from_entry(struct object *, const struct knarr_entry *);
+void object_fini(struct object *);
+
+/* The URI for a key, on the heap.  NULL with a refusal: the key is impossible in this bucket. */
+char *object_uri(const struct root *, struct view key, bool is_aside, struct refusal *);
+
+/* Checks only the key of the call. */
+bool object_key_fits(struct call *);
+
+/* Describes the file or the directory at a URI, if there is one.  Call object_fini() in any case. */
+bool object_look(struct call *, char *take_uri, struct object *);
+/* A missing object is no failure, but a missing bucket is.  Call object_fini() in any case. */
+bool object_find(struct call *, const struct root *, const char *key, struct object *);
+/* The same, but a missing object is refused. */
+bool object_need(struct call *, const struct root *, const char *key, struct object *);
+
+/* True if a list such as `"a", W/"b"` or `*` names the ETag. */
+bool etag_matches(const char *list, const char *etag);
+
+/* If-Match and If-None-Match of a change. */
+bool object_may_change(struct call *, const struct object *);
+
+/*
+ * The conditions of a read, in the headers that begin with `prefix`.  Returns 200, 304 or 412, and
+ * refuses nothing.
+ */
+int object_judge(const struct call *, const char *prefix, const struct object *);
+
+/* Content for a file.  `begin` comes before each attempt.  `more` may still add attributes. */
+struct source {
+    uint64_t size;
+    void (*begin)(struct source *);
+    ssize_t (*more)(void *source, void *into, size_t room); /* -1: the call has a refusal */
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
+    void *context;
+};
+
+/* The outcome is in the result, unless the source has failed with a refusal. */
+void source_put(struct call *, struct source *, const char *uri, struct knarr_wish,
+    struct knarr_result *);
+/* The body of the call, with its ETag and its checksum.  Add more attributes afterwards. */
+void source_of_body(struct source *, struct call *);
+
+/* The ETag and the checksum, as headers of the reply. */
+void source_reply(struct call *, const struct source *);
+
+/* Stores the key of the call, if the conditions of the call hold. */
+bool object_store(struct call *, struct source *);
+
+struct removal {
+    const char *key;
+    const char *etag, *size, *time; /* conditions as the client wrote them, or NULL */
+};
+
+/* A missing object is no failure. */
+bool object_remove(struct call *, const struct removal *);
+
+#endif

@@ -1,0 +1,357 @@
+/*
+ * The steps of an exchange for S3.  The order of the checks is: form, key, clock, signature,
+ * right, and only then bucket and object.  So a client without a key learns no names.
+ */
+
+#include "base/clock.h"
+#include "gateway/http/exchange.h"
+#include "gateway/s3/call.h"
+
+#include <inttypes.h>
+#include <strings.h>
+
+enum {
+    DRAINED_BYTES_MAX = 16 << 20,
+    WAIT_MS = 30000, /* for backups; less than the patience of clients */
+    WAIT_MS_MAX = 3600000,
+};
+
+static const struct operation operations[] = {
+#define OPERATION(method, level, resource, function, flags) \
+    { method, level, resource, function, flags },
+#include "gateway/s3/operations.def"
+};
+
+/* ---- the call ------------------------------------------------------------------------------ */
+
+static struct call *
+call_of(struct request *request)
+{
+    struct call *self = request->state;
+
+    if (self)
+        return self;
+    self = request->state = memory_new(sizeof *self);
+    self->request = request;
+    self->service = request->gateway->s3;
+    self->key = "";
+    self->body = &request->upload;
+    self->reply = (struct reply){ .status = 200, .fd = -1 };
+    return self;
+}
+
+static void
+end(struct request *request)
+{
+    struct call *self = request->state;
+
+    if (!self)
+        return;
+    head_fini(&self->head);
+    payload_fini(&self->payload);
+    root_fini(&self->bucket);
+    reply_clear(&self->reply);
+    bytes_free(&self->refusal.details);
+    free(self);
+}
+
+static enum MHD_Result
+add_header(void *head, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    (void) kind;
+    head_add(head, name, value ? value : "");
+    return MHD_YES;
+}
+
+/* ---- the address and the key ---------------------------------------------------------------- */
+
+/* BUCKET of "BUCKET.DOMAIN:PORT", with the longest domain; or an empty view. */
+static struct view
+bucket_in_host(const struct call *self)
+{
+    const char *host = call_header(self, "host");
+    const size_t length = host ? strcspn(host, ":") : 0;
+    size_t before = SIZE_MAX; /* bytes before the domain */
+
+    for (char *const *at = self->service->gateway->conf->s3.domains; host && at && *at; at++) {
+        const size_t domain = strlen(*at), from = length - domain;
+
+        if (domain <= length && from < before && (from == 0 || host[from - 1] == '.') &&
+            strncasecmp(host + from, *at, domain) == 0)
+            before = from;
+    }
+    return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
+}
+
+static bool
+authenticate(struct call *self)
+{
+    const struct conf *conf = self->service->gateway->conf;
+    size_t i = 0;
+
+    if (!signature_parse(&self->signature, &self->head, &self->refusal))
+        return false;
+    while (
+        i < conf->s3.key_count && !view_is(self->signature.access_key, conf->s3.keys[i].access_key))
+        i++;
+    if (!self->service->secrets[i])
+        return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
+            "The access key is not in s3_api.keys of ov.conf, or the server cannot read its "
+            "secret.");
+    if (!signature_verify(&self->signature, &self->head, self->service->secrets[i],
+            (int64_t) (self->began_ns / 1000000000), &self->refusal))
+        return false;
+    self->access = &conf->s3.keys[i];
+    /* The rights of a key are its buckets, so the limits of users do not apply. */
+    self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
+        view_dup(view_of(conf->default_user)), ROLE_ROOT };
+    return true;
+}
+
+static bool
+find_bucket(struct call *self)
+{
+    const char *path = self->request->path + 1;
+    const struct view name = { path, strcspn(path, "/") };
+
+    if (self->head.host_bucket.length > 0) {
+        self->key = path;
+        return root_init(self, &self->bucket, self->head.host_bucket);
+    }
+    self->key = path + name.length + (path[name.length] == '/');
+    return !*path || root_init(self, &self->bucket, name);
+}
+
+/* ---- the operation --------------------------------------------------------------------------- */
+
+/* The parameter that selects an operation of S3, or NULL. */
+static const char *
+resource_of(const struct target *target)
+{
+    static const char *const resources[] = { "abac", "accelerate", "acl", "analytics", "attributes",
+        "cors", "delete", "encryption", "intelligent-tiering", "inventory", "legal-hold",
+        "lifecycle", "location", "logging", "metadataConfiguration", "metadataTable", "metrics",
+        "notification", "object-lock", "ownershipControls", "policy", "policyStatus",
+        "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore",
+        "retention", "select", "session", "tagging", "torrent", "uploadId", "uploads", "versioning",
+        "versions", "website" };
+
+    for (size_t p = 0; p < target->count; p++)
+        for (size_t i = 0; i < sizeof resources / sizeof *resources; i++)
+            if (strcmp(target->parameters[p].name, resources[i]) == 0)
+                return resources[i];
+    return NULL;
+}
+
+static bool
+find_operation(struct call *self)
+{
+    static const char *const levels[] = { "the service", "a bucket", "an object" };
+    const enum level level = *self->key ? OBJECT : self->bucket.name ? BUCKET : SERVICE;
+    const char *resource = resource_of(self->head.target), *method = self->head.method;
+
+    for (size_t i = 0; !self->operation && i < sizeof operations / sizeof *operations; i++) {
+        const struct operation *row = &operations[i];
+
+        if (row->level == level && strcmp(row->method, method) == 0 &&
+            strcmp(row->resource ? row->resource : "", resource ? resource : "") == 0 &&
+            (!(row->flags & COPIES) || call_header(self, "x-amz-copy-source")))
+            self->operation = row;
+    }
+    if (!self->operation)
+        return refuse(&self->refusal,
+            resource || strcmp(method, "POST") == 0 ? S3_NOT_IMPLEMENTED : S3_METHOD_NOT_ALLOWED,
+            "knarr has no operation %s%s%s for %s.", method, resource ? " ?" : "",
+            resource ? resource : "", levels[level]);
+    if (self->operation->flags & WRITES && self->access->is_read_only)
+        return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
+            self->access->access_key);
+    if (*call_query(self, "versionId") && strcmp(call_query(self, "versionId"), "null") != 0)
+        return refuse(&self->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.");
+    return true;
+}
+
+/* Storing an object without a requested feature would be a lie. */
+static const struct {
+    const char *prefix;
+    const char *harmless[3]; /* values */
+    enum s3_error error;
+} features[] = {
+    { "x-amz-acl", { "private", "bucket-owner-full-control" }, S3_ACL_NOT_SUPPORTED },
+    { "x-amz-grant-", { NULL }, S3_ACL_NOT_SUPPORTED },
+    { "x-amz-storage-class", { "STANDARD", "REDUCED_REDUNDANCY" }, S3_INVALID_STORAGE_CLASS },
+    { "x-amz-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-copy-source-server-side-encryption", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-object-lock-", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-bucket-object-lock-enabled", { "false" }, S3_NOT_IMPLEMENTED },
+    { "x-amz-tagging", { "COPY", "REPLACE" /* of x-amz-tagging-directive */ }, S3_NOT_IMPLEMENTED },
+    { "x-amz-website-redirect-location", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-write-offset-bytes", { NULL }, S3_NOT_IMPLEMENTED },
+};
+
+static bool
+is_supported(struct call *self, const struct parameter *header)
+{
+    for (size_t i = 0; *header->value && i < sizeof features / sizeof *features; i++) {
+        const char *const *harmless = features[i].harmless;
+
+        if (!view_begins(view_of(header->name), features[i].prefix))
+            continue;
+        while (*harmless && strcasecmp(*harmless, header->value) != 0)
+            harmless++;
+        if (!*harmless)
+            return refuse(&self->refusal, features[i].error,
+                "knarr does not support this value of the header %.80s. Leave the header out.",
+                header->name);
+    }
+    return true;
+}
+
+static bool
+read_wish(struct call *self)
+{
+    const char *acks = call_header(self, "x-knarr-acks");
+    const char *timeout = call_header(self, "x-knarr-timeout-ms");
+    struct knarr_wish *wish = &self->wish;
+    struct parameter header = { NULL, NULL };
+
+    *wish = (struct knarr_wish){ .acks = KNARR_ACKS_CONFIGURED,
+        .wait = acks && strcmp(acks, "all") == 0,
+        .timeout_ms = self->service->gateway->conf->write_ack_timeout_ms ? 0 : WAIT_MS };
+    if (acks && !wish->wait && !text_to_number(acks, &wish->acks))
+        return refuse(&self->refusal, S3_INVALID_ARGUMENT,
+            "x-knarr-acks must be a number of backups, or 'all'.");
+    if (timeout &&
+        (!text_to_number(timeout, &wish->timeout_ms) || wish->timeout_ms == 0 ||
+            wish->timeout_ms > WAIT_MS_MAX))
+        return refuse(&self->refusal, S3_INVALID_ARGUMENT,
+            "x-knarr-timeout-ms must be between 1 and %d.", WAIT_MS_MAX);
+    while (head_next(&self->head, &header))
+        if (!is_supported(self, &header))
+            return false;
+    return true;
+}
+
+/* ---- the steps ------------------------------------------------------------------------------- */
+
+static void
+take(struct request *request)
+{
+    struct call *self = request->state;
+
+    if (!payload_take(&self->payload, &request->upload.buffer, &self->refusal))
+        call_answer(self);
+}
+
+/* With READS_PLAIN, the first call has no session and may give no answer. */
+static void
+handle(struct request *request)
+{
+    struct call *self = request->state;
+
+    if (!self->is_received &&
+        !(payload_take(&self->payload, &request->upload.buffer, &self->refusal) &&
+            payload_end(&self->payload, &self->refusal))) {
+        call_answer(self);
+        return;
+    }
+    self->is_received = true;
+    if (self->operation->flags & TAKES_LONG) {
+        call_run_long(self);
+        return;
+    }
+    reply_clear(&self->reply);
+    self->knarr = request->knarr;
+    if (self->operation->run(self) || self->refusal.error)
+        call_answer(self);
+}
+
+static bool
+understand(struct call *self)
+{
+    static const struct route with_session = { .handle = handle };
+    static const struct route quick = { .handle = handle, .flags = QUICK };
+    static const struct route own_session = { .handle = handle, .flags = NO_SESSION };
+    struct exchange *exchange = self->request->exchange;
+    int flags;
+
+    self->began_ns = clock_wall_ns();
+    head_init(&self->head, self->request->method, &exchange->target);
+    MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
+    self->head.host_bucket = bucket_in_host(self);
+    if (!authenticate(self) || !find_bucket(self) || !find_operation(self))
+        return false;
+    flags = self->operation->flags;
+    exchange->route = flags & READS_PLAIN ? &quick
+        : flags & TAKES_LONG              ? &own_session
+                                          : &with_session;
+    return (!(flags & WRITES) || read_wish(self)) &&
+        payload_init(&self->payload, &self->head, &self->signature,
+            flags & HAS_CONTENT ? FOR_OBJECT
+                : flags & JOINS ? FOR_PARTS
+                                : FOR_DOCUMENT,
+            &self->refusal);
+}
+
+/*
+ * A client that does not wait for "100 Continue" sends its body before it reads the answer.  An
+ * early end of the connection would hide a refusal from that client.
+ */
+static bool
+admit(struct request *request)
+{
+    struct call *self = call_of(request);
+    struct exchange *exchange = request->exchange;
+    bool sends_at_once;
+
+    if (self->is_checked)
+        return true;
+    if (!understand(self))
+        call_answer(self);
+    sends_at_once = !call_header(self, "expect") && !call_header(self, "transfer-encoding") &&
+        framing_length(exchange->connection) <= DRAINED_BYTES_MAX;
+    exchange->drains = sends_at_once;
+    self->is_checked = true;
+    return self->refusal.error || sends_at_once || !(self->operation->flags & HAS_CONTENT);
+}
+
+static void
+check_early(void *context)
+{
+    struct call *self = context;
+
+    self->knarr = self->request->knarr;
+    if (!(self->operation->resource ? upload_part_may_begin(self) : put_object_may_begin(self)))
+        call_answer(self);
+}
+
+static void
+look(struct request *request)
+{
+    exchange_act(request->exchange, check_early, request->state);
+}
+
+static void
+fail(struct request *request, enum cause cause, const char *message)
+{
+    struct call *self = call_of(request);
+
+    refuse(&self->refusal, s3_error_of(cause), "%s", message);
+    call_answer(self);
+}
+
+static void
+finish(struct request *request)
+{
+    answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
+}
+
+const struct protocol s3_protocol = {
+    .parse = target_parse_literal,
+    .admit = admit,
+    .look = look,
+    .take = take,
+    .fail = fail,
+    .finish = finish,
+    .end = end,
+};

@@ -1,0 +1,126 @@
+#include "gateway/s3/service.h"
+
+#include "base/disk.h"
+#include "base/log.h"
+#include "gateway/http/protocol.h"
+#include "gateway/s3/uploads.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+#include <utlist.h>
+
+enum { PEM_BYTES_MAX = 256 << 10, SWEEP_SECONDS = 3600 };
+
+static enum outcome
+read_pem(const char *path, char **text, struct report *report)
+{
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    enum outcome outcome = DONE;
+
+    *text = memory_new(PEM_BYTES_MAX + 1);
+    if (fd < 0 || disk_read_all(fd, *text, PEM_BYTES_MAX, 0) < 0)
+        outcome = report_errno_at(report, errno, path, "cannot read %s for TLS", path);
+    if (fd >= 0)
+        disk->close(fd);
+    return outcome;
+}
+
+static enum outcome
+use_tls(struct gateway *gateway, struct report *report)
+{
+    const struct conf_s3 *conf = &gateway->conf->s3;
+    char *address = gateway->url + strlen("http");
+
+    if (read_pem(conf->tls_certificate_file, &gateway->tls_certificate, report) != DONE ||
+        read_pem(conf->tls_key_file, &gateway->tls_key, report) != DONE)
+        return REFUSED;
+    memmove(address + 1, address, strlen(address) + 1);
+    *address = 's';
+    return DONE;
+}
+
+static void
+sweep_account(struct gateway *gateway, const char *account)
+{
+    const char *user = gateway->conf->default_user;
+    struct knarr_result result;
+    struct knarr *knarr = session_take(gateway->sessions, account, user, &result);
+
+    if (!knarr) {
+        knarr_result_clear(&result);
+        return;
+    }
+    uploads_remove_old(knarr);
+    session_return(gateway->sessions, &knarr, account, user);
+}
+
+/* Runs as long as the process. */
+static void
+sweep(struct job *job)
+{
+    struct s3_service *self =
+        (struct s3_service *) ((char *) job - offsetof(struct s3_service, sweeper));
+    const struct conf_s3 *conf = &self->gateway->conf->s3;
+
+    for (;; sleep(SWEEP_SECONDS))
+        for (size_t i = 0; i < conf->key_count; i++)
+            if (!conf->keys[i].is_read_only)
+                sweep_account(self->gateway, conf->keys[i].account);
+}
+
+enum outcome
+s3_start(struct gateway *gateway, struct report *report)
+{
+    const struct conf_s3 *conf = &gateway->conf->s3;
+    struct s3_service *self = memory_new(sizeof *self);
+
+    gateway->protocol = &s3_protocol;
+    gateway->s3 = self;
+    self->gateway = gateway;
+    if (conf->tls_key_file && use_tls(gateway, report) != DONE)
+        return REFUSED;
+    pthread_mutex_init(&self->mutex, NULL);
+    pthread_cond_init(&self->unlocked, NULL);
+    self->secrets = memory_new((conf->key_count + 1) * sizeof *self->secrets);
+    for (size_t i = 0; i < conf->key_count; i++) {
+        self->secrets[i] = conf_s3_secret(&conf->keys[i], report);
+        if (!self->secrets[i])
+            LOG(WARN, "s3_key_off", "reason=%s", log_quote(report->text));
+    }
+    self->sweeper.run = sweep;
+    jobs_add(gateway->jobs, &self->sweeper);
+    return DONE;
+}
+
+/* ---- locks of keys ------------------------------------------------------------------------ */
+
+static bool
+is_locked(const struct s3_service *self, const char *name)
+{
+    for (const struct key_lock *lock = self->locks; lock; lock = lock->next)
+        if (strcmp(lock->name, name) == 0)
+            return true;
+    return false;
+}
+
+void
+key_lock(struct s3_service *self, struct key_lock *lock, char *take_name)
+{
+    lock->name = take_name;
+    pthread_mutex_lock(&self->mutex);
+    while (is_locked(self, lock->name))
+        pthread_cond_wait(&self->unlocked, &self->mutex);
+    LL_PREPEND(self->locks, lock);
+    pthread_mutex_unlock(&self->mutex);
+}
+
+void
+key_unlock(struct s3_service *self, struct key_lock *lock)
+{
+    pthread_mutex_lock(&self->mutex);
+    LL_DELETE(self->locks, lock);
+    pthread_cond_broadcast(&self->unlocked);
+    pthread_mutex_unlock(&self->mutex);
+    free(lock->name);
+}

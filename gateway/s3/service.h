@@ -1,0 +1,43 @@
+#ifndef GATEWAY_S3_SERVICE_H
+#define GATEWAY_S3_SERVICE_H
+
+/*
+ * service - the S3 API: the state that its requests share.  docs/S3.md describes the behaviour.
+ *
+ *     protocol.c     address, signature, rights, the row of operations.def, the answer
+ *     wire/          signatures, bodies, checksums and XML; no server
+ *     objects.c      finds, stores and removes the file of a key
+ *     listing.c      walks directories in the order of keys
+ *     other files    the operations
+ */
+
+#include "gateway/gateway.h"
+
+#include <pthread.h>
+
+struct key_lock {
+    char *name;
+    struct key_lock *next;
+};
+
+struct s3_service {
+    struct gateway *gateway;
+    char **secrets; /* for each key of the configuration; NULL: the key is not usable */
+    struct job sweeper;
+    pthread_mutex_t mutex;
+    pthread_cond_t unlocked;
+    struct key_lock *locks;
+};
+
+/* Makes the gateway speak S3.  REFUSED: the files for TLS cannot be read. */
+enum outcome s3_start(struct gateway *, struct report *);
+
+/*
+ * One change of a key at a time, because the file of a key has two possible names.  The holder of a
+ * lock may only take the lock of a shorter key.  Conditions do not depend on these locks: the server
+ * compares versions.
+ */
+void key_lock(struct s3_service *, struct key_lock *, char *take_name);
+void key_unlock(struct s3_service *, struct key_lock *);
+
+#endif

@@ -1,0 +1,385 @@
+/*
+ * Walks the directories of a bucket in the order of the keys.
+ *
+ * The server lists names in the order of their bytes.  Keys have another order in two cases:
+ *
+ *     a directory         "a" comes before "a-b", but the key "a/x" comes after "a-b"
+ *     an escaped name     "%=b" comes before "a", but its key "b" comes after "a"
+ *
+ * So these entries are held back, sorted by their keys, until a name with a greater key arrives.
+ * The walk needs memory for the escaped names and for a page of each level, not for the bucket.
+ */
+
+#include "base/names/object.h"
+#include "base/names/path.h"
+#include "base/names/utf8.h"
+#include "gateway/s3/listing.h"
+
+/* The greatest short name in UTF-8 that comes before "%". */
+#define BEFORE_ESCAPES "$\xf4\x8f\xbf\xbf"
+
+enum { PAGE_MAX = 1000, PAGE_OF_PROBE = 4 };
+
+struct item {
+    char *key; /* the whole key; of a directory, with a slash at the end */
+    bool is_escaped;
+    bool comes_early;     /* the name comes before the end of the escaped names */
+    struct object object; /* without attributes; `uri` only for a directory */
+};
+
+struct items { /* at[first] to at[count - 1] are valid */
+    struct item *at;
+    size_t first, count, room;
+};
+
+struct directory {
+    struct listing *listing;
+    listing_found *found;
+    const char *uri, *key;
+    struct items page, held;
+    char after[NAME_BYTES_MAX + 1]; /* the last listed name */
+    uint64_t page_size, listed;     /* `listed`: names in the last page */
+    bool has_escapes;               /* all escaped names are in `held` */
+    bool is_empty, is_at_end;
+};
+
+static bool walk(struct listing *, listing_found *, const char *uri, const char *key);
+
+/* ---- items ------------------------------------------------------------------------------------ */
+
+static void
+item_fini(struct item *self)
+{
+    free(self->key);
+    object_fini(&self->object);
+}
+
+static void
+items_insert(struct items *self, size_t position, struct item item)
+{
+    if (self->count == self->room) {
+        self->room = 2 * self->room + 8;
+        self->at = memory_resize(self->at, self->room * sizeof *self->at);
+    }
+    memmove(self->at + position + 1, self->at + position, (self->count++ - position) * sizeof item);
+    self->at[position] = item;
+}
+
+static void
+items_fini(struct items *self)
+{
+    while (self->first < self->count)
+        item_fini(&self->at[self->first++]);
+    free(self->at);
+}
+
+static void
+hold(struct directory *self, struct item item)
+{
+    size_t low = self->held.first, high = self->held.count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (strcmp(self->held.at[middle].key, item.key) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    items_insert(&self->held, low, item);
+}
+
+static bool
+is_utf8(const char *text)
+{
+    while (*text && utf8_length(text) > 0)
+        text += utf8_length(text);
+    return !*text;
+}
+
+/* False: no key leads to the entry. */
+static bool
+item_init(struct item *item, const struct directory *self, const struct knarr_entry *entry)
+{
+    const bool is_mapped = self->listing->call->bucket.is_mapped;
+    const struct view name = view_of(entry->name);
+    struct bytes key = { NULL, 0, 0 };
+    bool has_key = true;
+
+    bytes_add_text(&key, self->key);
+    if (is_mapped)
+        bytes_add(&key, name);
+    else
+        has_key = object_add_part(&key, name) &&
+            !(entry->is_directory && view_begins(name, OBJECT_ASIDE));
+    bytes_add_text(&key, entry->is_directory ? "/" : "");
+    if (!has_key || key.length > OBJECT_KEY_BYTES_MAX || !is_utf8(bytes_text(&key))) {
+        bytes_free(&key);
+        return false;
+    }
+    *item = (struct item){ .key = key.at,
+        .comes_early = !is_mapped && (unsigned char) *name.at <= '%',
+        .is_escaped = !is_mapped && *name.at == '%' };
+    object_from_entry(&item->object, entry);
+    item->object.uri = entry->is_directory ? view_dup(view_of(entry->uri)) : NULL;
+    return true;
+}
+
+/* ---- names from the server -------------------------------------------------------------------- */
+
+static bool
+on_name(void *context, const struct knarr_entry *entry)
+{
+    struct directory *self = context;
+    struct item item;
+
+    self->listed++;
+    self->is_empty = false;
+    strcpy(self->after, entry->name);
+    if (item_init(&item, self, entry))
+        items_insert(&self->page, self->page.count, item);
+    return true;
+}
+
+/* A directory that has just gone is empty. */
+static bool
+is_answered(struct directory *self, struct knarr_result *result)
+{
+    if (result_is(result, CAUSE_NOT_FOUND) || result_is(result, CAUSE_NOT_A_DIRECTORY))
+        result->outcome = KNARR_DONE;
+    return call_succeeded(self->listing->call, result);
+}
+
+static void
+begin_names(struct directory *self, struct view after, uint64_t page_size)
+{
+    items_fini(&self->page);
+    self->page = (struct items){ .at = NULL };
+    *(char *) mempcpy(self->after, after.at, after.length) = '\0';
+    self->page_size = page_size;
+    self->is_at_end = false;
+}
+
+/* False at the end, and after a refusal. */
+static bool
+next_name(struct directory *self, struct item *item)
+{
+    while (self->page.first == self->page.count && !self->is_at_end) {
+        char *after = view_dup(view_of(self->after));
+        struct knarr_result result;
+
+        self->page.first = self->page.count = self->listed = 0;
+        knarr_list_names(self->listing->call->knarr, self->uri, after, self->page_size, on_name,
+            self, &result);
+        free(after);
+        if (!is_answered(self, &result))
+            return false;
+        self->is_at_end = self->listed < self->page_size;
+        self->page_size = 4 * self->page_size < PAGE_MAX ? 4 * self->page_size : PAGE_MAX;
+    }
+    if (self->page.first == self->page.count)
+        return false;
+    *item = self->page.at[self->page.first++];
+    return true;
+}
+
+/* ---- a start in the middle of a directory ----------------------------------------------------- */
+
+static void
+hold_escapes(struct directory *self)
+{
+    struct item item;
+
+    begin_names(self, view_of(BEFORE_ESCAPES), PAGE_OF_PROBE);
+    for (bool goes_on = true; goes_on && next_name(self, &item);) {
+        goes_on = item.comes_early;
+        if (item.is_escaped)
+            hold(self, item);
+        else
+            item_fini(&item);
+    }
+    self->has_escapes = true;
+}
+
+static bool
+on_described(void *context, const struct knarr_entry *entry)
+{
+    struct item item;
+
+    if (item_init(&item, context, entry)) {
+        if (item.is_escaped)
+            item_fini(&item);
+        else
+            hold(context, item);
+    }
+    return true;
+}
+
+/*
+ * The listing will begin after the name `first`.  That name counts, too, and so does a directory
+ * whose key is greater: "a/" for the name "a-b".
+ */
+static void
+hold_earlier(struct directory *self, struct view first)
+{
+    struct call *call = self->listing->call;
+
+    for (size_t length = 1; length <= first.length && !call->refusal.error; length++) {
+        struct refusal impossible = { S3_NO_ERROR };
+        struct knarr_result result;
+        char *key, *uri;
+
+        if (length < first.length && (unsigned char) first.at[length] > '/')
+            continue;
+        key = memory_print("%s%.*s", self->key, (int) length, first.at);
+        uri = object_uri(&call->bucket, view_of(key), false, &impossible);
+        if (uri) {
+            knarr_describe(call->knarr, uri, on_described, self, &result);
+            is_answered(self, &result);
+        }
+        free(uri);
+        free(key);
+    }
+}
+
+/* The part of this directory in the marker or in the prefix; empty: begin with the first name. */
+static struct view
+first_name(const struct directory *self)
+{
+    const struct listing *listing = self->listing;
+    const char *bound =
+        strcmp(listing->last.at, listing->prefix) > 0 ? listing->last.at : listing->prefix;
+    const char *rest = view_begins(view_of(bound), self->key) ? bound + strlen(self->key) : "";
+    size_t length = 0;
+
+    while (rest[length] && rest[length] != '/' && utf8_length(rest + length) > 0 &&
+        length + utf8_length(rest + length) <= NAME_BYTES_MAX)
+        length += utf8_length(rest + length);
+    return (struct view){ rest, length };
+}
+
+/* ---- the walk --------------------------------------------------------------------------------- */
+
+/* False if no more keys below the directory can belong on the page. */
+static bool
+matters(const struct listing *listing, const char *key)
+{
+    const char *last = listing->last.at;
+
+    if (listing->is_truncated || listing->call->refusal.error)
+        return false;
+    if (listing->last_is_common && view_begins(view_of(key), last))
+        return false;
+    return strcmp(key, last) > 0 || view_begins(view_of(last), key);
+}
+
+static void
+visit(struct directory *self, struct item *take_item)
+{
+    struct listing *listing = self->listing;
+    const char *key = take_item->key;
+
+    if (!take_item->object.is_directory) {
+        if (listing_takes(listing, key))
+            self->found(listing, key, &take_item->object);
+    } else if (view_begins(view_of(key), listing->prefix) && matters(listing, key)) {
+        walk(listing, self->found, take_item->object.uri, key);
+    }
+    item_fini(take_item);
+}
+
+/* `before` NULL: all held items. */
+static void
+release(struct directory *self, const char *before)
+{
+    struct items *held = &self->held;
+
+    while (held->first < held->count && matters(self->listing, self->key) &&
+        (!before || strcmp(held->at[held->first].key, before) < 0))
+        visit(self, &held->at[held->first++]);
+    if (held->first == held->count)
+        held->first = held->count = 0;
+}
+
+/* False: the later names are beyond the prefix. */
+static bool
+take(struct directory *self, struct item item)
+{
+    const char *prefix = self->listing->prefix;
+    const size_t length = strlen(item.key) - item.object.is_directory;
+    char *name = memory_copy(item.key, length); /* the key without the slash of a directory */
+    const bool goes_on = item.comes_early || strncmp(name, prefix, strlen(prefix)) <= 0;
+
+    if (self->has_escapes || !item.comes_early)
+        release(self, item.is_escaped ? "" : name);
+    if (item.is_escaped && self->has_escapes)
+        item_fini(&item);
+    else if (item.object.is_directory || (item.comes_early && !self->has_escapes))
+        hold(self, item);
+    else
+        visit(self, &item);
+    free(name);
+    return goes_on;
+}
+
+/* In a mapped bucket, an empty directory is the object "dir/". */
+static void
+visit_empty(struct directory *self)
+{
+    struct call *call = self->listing->call;
+    struct object object;
+
+    if (object_find(call, &call->bucket, self->key, &object) && object.exists &&
+        listing_takes(self->listing, self->key))
+        self->found(self->listing, self->key, &object);
+    object_fini(&object);
+}
+
+static bool
+walk(struct listing *listing, listing_found *found, const char *uri, const char *key)
+{
+    struct directory *self = memory_new(sizeof *self); /* the walk may be 512 levels deep */
+    const bool is_mapped = listing->call->bucket.is_mapped;
+    const size_t prefix_length = strlen(listing->prefix);
+    /* The first key below the directory makes the directory a common prefix. */
+    const bool is_probe = *listing->delimiter && strlen(key) > prefix_length &&
+        strstr(key + prefix_length, listing->delimiter);
+    struct view first;
+    struct item item;
+
+    *self = (struct directory){ .listing = listing, .found = found, .uri = uri, .key = key };
+    first = first_name(self);
+    if (first.length > 0 && !is_mapped)
+        hold_escapes(self);
+    hold_earlier(self, first);
+    self->is_empty = first.length == 0;
+    begin_names(self, first, is_probe ? PAGE_OF_PROBE : listing->most - listing->count + 1);
+    while (matters(listing, key) && next_name(self, &item) && take(self, item))
+        continue;
+    release(self, NULL);
+    if (is_mapped && self->is_empty && *key && matters(listing, key))
+        visit_empty(self);
+    items_fini(&self->page);
+    items_fini(&self->held);
+    free(self);
+    return !listing->call->refusal.error;
+}
+
+/* The walk begins in the deepest directory of the prefix. */
+bool
+listing_walk(struct listing *self, listing_found *found)
+{
+    const struct root *bucket = &self->call->bucket;
+    const char *slash = strrchr(self->prefix, '/');
+    struct refusal impossible = { S3_NO_ERROR };
+    char *key = memory_copy(self->prefix, slash ? (size_t) (slash - self->prefix) + 1 : 0);
+    char *uri = slash
+        ? object_uri(bucket, (struct view){ key, strlen(key) - 1 }, false, &impossible)
+        : view_dup(view_of(bucket->uri));
+    const bool is_done = !uri || self->most == 0 ||
+        (bucket->is_mapped && uri[strlen(uri) - 1] == '/') || walk(self, found, uri, key);
+
+    free(uri);
+    free(key);
+    return is_done;
+}

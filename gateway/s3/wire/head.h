@@ -1,0 +1,38 @@
+#ifndef GATEWAY_S3_WIRE_HEAD_H
+#define GATEWAY_S3_WIRE_HEAD_H
+
+/*
+ * head - the request line and the headers of an S3 request.
+ *
+ * The head is a copy, because a long operation may outlive the connection of its client.
+ */
+
+#include "base/bytes.h"
+#include "gateway/http/target.h"
+
+#include <stdint.h>
+
+struct head {
+    char method[8];              /* "" for a longer method */
+    const struct target *target; /* belongs to the caller */
+    struct view host_bucket;     /* the bucket in the name of the host, or empty */
+    struct bytes headers;        /* "name\0value\0...": names in lower case, values trimmed */
+};
+
+void head_init(struct head *, const char *method, const struct target *);
+void head_add(struct head *, const char *name, const char *value);
+void head_fini(struct head *);
+
+/* Moves to the next header; begin with name == NULL.  False at the end. */
+bool head_next(const struct head *, struct parameter *header);
+/* The first header with this name in lower case, or NULL. */
+const char *head_header(const struct head *, const char *name);
+/* The first parameter of the query with this name, or NULL. */
+const char *head_query(const struct head *, const char *name);
+
+/* A decimal number without a sign, of at most 18 digits. */
+bool text_to_number(const char *text, uint64_t *number);
+/* A time in the form of HTTP, of ISO 8601 or of signatures, in seconds since the epoch. */
+bool text_to_time(const char *text, int64_t *time_s);
+
+#endif

@@ -1,0 +1,472 @@
+#include "gateway/s3/wire/signature.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+#define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+enum { SKEW_SECONDS = 15 * 60, SCOPE_PARTS = 4, REGION_BYTES_MAX = 64, SHA1_BYTES = 20 };
+
+/* ---- the form ---------------------------------------------------------------------------- */
+
+/* KEY/DATE/REGION/s3/aws4_request.  The key may have slashes. */
+static const char *
+parse_credential(struct signature *self, struct view rest)
+{
+    struct view parts[SCOPE_PARTS];
+
+    for (size_t i = SCOPE_PARTS; i-- > 0;) {
+        const char *slash = rest.length > 0 ? memrchr(rest.at, '/', rest.length) : NULL;
+
+        if (!slash)
+            return "the credential must be KEY/DATE/REGION/s3/aws4_request";
+        parts[i] = view_after(rest, (size_t) (slash - rest.at) + 1);
+        rest.length = (size_t) (slash - rest.at);
+    }
+    self->access_key = rest;
+    self->region = parts[1];
+    if (!view_is(parts[2], "s3") || !view_is(parts[3], "aws4_request"))
+        return "the credential must end with /s3/aws4_request";
+    if (self->region.length > REGION_BYTES_MAX)
+        return "the region in the credential is too long";
+    if (!view_equal(parts[0], (struct view){ self->time, SIGV4_DATE_BYTES }))
+        return "the date in the credential is not the day of the request";
+    return NULL;
+}
+
+static bool
+parse_time(struct signature *self, const char *text)
+{
+    if (!text || !text_to_time(text, &self->time_s) || self->time_s < 0)
+        return false;
+    sigv4_time((uint64_t) self->time_s, self->time);
+    return *self->time;
+}
+
+/* The value of "Name=value" in a list with commas or spaces; .at is NULL without the name. */
+static struct view
+member_of(const char *list, const char *name)
+{
+    for (list += strspn(list, ", "); *list; list += strspn(list, ", ")) {
+        const struct view member = { list, strcspn(list, ", ") };
+
+        if (view_begins(member, name))
+            return view_after(member, strlen(name));
+        list += member.length;
+    }
+    return (struct view){ NULL, 0 };
+}
+
+static bool
+parse_header(struct signature *self, const struct head *head, const char *header,
+    struct refusal *refusal)
+{
+    const char *time = head_header(head, "x-amz-date"), *problem;
+
+    if (view_begins(view_of(header), "AWS "))
+        return refuse(refusal, S3_INVALID_REQUEST,
+            "Signatures of version 2 are not supported. Use " SIGV4_ALGORITHM
+            " (signature_version s3v4).");
+    self->signed_headers = member_of(header, "SignedHeaders=");
+    self->given = member_of(header, "Signature=");
+    if (!view_begins(view_of(header), SIGV4_ALGORITHM " ") || !self->signed_headers.at ||
+        !self->given.at)
+        return refuse(refusal, S3_HEADER_MALFORMED,
+            "The header Authorization must be " SIGV4_ALGORITHM
+            " with Credential, SignedHeaders and Signature.");
+    if (!parse_time(self, time ? time : head_header(head, "date")))
+        return refuse(refusal, S3_ACCESS_DENIED, "A valid header x-amz-date or Date is required.");
+    problem = parse_credential(self, member_of(header, "Credential="));
+    if (problem)
+        return refuse(refusal, S3_HEADER_MALFORMED, "In the header Authorization, %s.", problem);
+    self->payload = head_header(head, "x-amz-content-sha256");
+    return self->payload ||
+        refuse(refusal, S3_INVALID_REQUEST, "The header x-amz-content-sha256 is required.");
+}
+
+static struct view
+query_view(const struct head *head, const char *name)
+{
+    const char *value = head_query(head, name);
+
+    return view_of(value ? value : "");
+}
+
+static bool
+parse_link(struct signature *self, const struct head *head, struct refusal *refusal)
+{
+    const char *problem;
+    uint64_t seconds;
+
+    self->kind = IN_LINK;
+    self->signed_headers = query_view(head, "X-Amz-SignedHeaders");
+    self->given = query_view(head, "X-Amz-Signature");
+    if (!view_is(query_view(head, "X-Amz-Algorithm"), SIGV4_ALGORITHM) || !*self->given.at ||
+        !*self->signed_headers.at || !parse_time(self, head_query(head, "X-Amz-Date")))
+        return refuse(refusal, S3_LINK_MALFORMED,
+            "A link needs X-Amz-Algorithm=" SIGV4_ALGORITHM
+            ", X-Amz-Credential, -Date, -Expires, -SignedHeaders and -Signature.");
+    if (!text_to_number(query_view(head, "X-Amz-Expires").at, &seconds) || seconds == 0 ||
+        seconds > SIGV4_LINK_SECONDS_MAX)
+        return refuse(refusal, S3_LINK_MALFORMED,
+            "X-Amz-Expires must be between 1 and %d seconds (7 days).", SIGV4_LINK_SECONDS_MAX);
+    self->expires_s = self->time_s + (int64_t) seconds;
+    problem = parse_credential(self, query_view(head, "X-Amz-Credential"));
+    if (problem)
+        return refuse(refusal, S3_LINK_MALFORMED, "In X-Amz-Credential, %s.", problem);
+    self->payload = head_query(head, "X-Amz-Content-Sha256");
+    if (!self->payload)
+        self->payload = head_header(head, "x-amz-content-sha256");
+    if (!self->payload)
+        self->payload = SIGV4_UNSIGNED;
+    return true;
+}
+
+static bool
+parse_old_link(struct signature *self, const struct head *head, struct refusal *refusal)
+{
+    uint64_t expires_s;
+
+    self->kind = IN_OLD_LINK;
+    self->access_key = query_view(head, "AWSAccessKeyId");
+    self->given = query_view(head, "Signature");
+    self->payload = SIGV4_UNSIGNED;
+    if (!*self->given.at || !text_to_number(query_view(head, "Expires").at, &expires_s))
+        return refuse(refusal, S3_ACCESS_DENIED,
+            "A link of version 2 needs AWSAccessKeyId, Expires and Signature.");
+    self->expires_s = (int64_t) expires_s;
+    return true;
+}
+
+bool
+signature_parse(struct signature *self, const struct head *head, struct refusal *refusal)
+{
+    const char *header = head_header(head, "authorization");
+    const bool is_link = head_query(head, "X-Amz-Algorithm") || head_query(head, "X-Amz-Signature");
+    const bool is_old_link = head_query(head, "AWSAccessKeyId");
+
+    *self = (struct signature){ .kind = IN_HEADER };
+    if (header && (is_link || is_old_link))
+        return refuse(refusal, S3_INVALID_ARGUMENT,
+            "A request has either the header Authorization or a signature in the query.");
+    if (header && *header)
+        return parse_header(self, head, header, refusal);
+    if (is_link)
+        return parse_link(self, head, refusal);
+    if (is_old_link)
+        return parse_old_link(self, head, refusal);
+    return refuse(refusal, S3_ACCESS_DENIED,
+        "The request has no signature. Use an access key of s3_api.keys in ov.conf.");
+}
+
+/* ---- the canonical request ---------------------------------------------------------------- */
+
+static int
+by_name_and_value(const void *left, const void *right)
+{
+    const struct parameter *a = left, *b = right;
+    const int order = strcmp(a->name, b->name);
+
+    return order != 0 ? order : strcmp(a->value, b->value);
+}
+
+/* The order is that of the encoded texts. */
+static void
+add_query(struct bytes *into, const struct target *target)
+{
+    struct parameter sorted[PARAMETERS_MAX];
+    struct bytes encoded = { NULL, 0, 0 };
+    const char *at;
+    size_t count = 0;
+
+    for (size_t i = 0; i < target->count; i++) {
+        if (strcmp(target->parameters[i].name, "X-Amz-Signature") == 0)
+            continue;
+        sigv4_add_encoded(&encoded, view_of(target->parameters[i].name), "");
+        bytes_add(&encoded, (struct view){ "", 1 });
+        sigv4_add_encoded(&encoded, view_of(target->parameters[i].value), "");
+        bytes_add(&encoded, (struct view){ "", 1 });
+        count++;
+    }
+    at = encoded.at;
+    for (size_t i = 0; i < count; i++) {
+        sorted[i] = (struct parameter){ at, at + strlen(at) + 1 };
+        at = sorted[i].value + strlen(sorted[i].value) + 1;
+    }
+    qsort(sorted, count, sizeof *sorted, by_name_and_value);
+    for (size_t i = 0; i < count; i++) {
+        bytes_add_text(into, i > 0 ? "&" : "");
+        bytes_add_text(into, sorted[i].name);
+        bytes_add_text(into, "=");
+        bytes_add_text(into, sorted[i].value);
+    }
+    bytes_free(&encoded);
+}
+
+/* "name:value,value\n", with a single space for every run of blanks. */
+static void
+add_header(struct bytes *into, const struct head *head, struct view name)
+{
+    struct parameter header = { NULL, NULL };
+    const char *separator = "";
+
+    bytes_add(into, name);
+    bytes_add_text(into, ":");
+    while (head_next(head, &header)) {
+        if (!view_is(name, header.name))
+            continue;
+        bytes_add_text(into, separator);
+        separator = ",";
+        for (const char *at = header.value; *at; at += strspn(at, " \t")) {
+            const struct view word = { at, strcspn(at, " \t") };
+
+            at += word.length;
+            bytes_add(into, word);
+            bytes_add_text(into, *at ? " " : "");
+        }
+    }
+    bytes_add_text(into, "\n");
+}
+
+/* Takes the next name from "a;b;c". */
+static bool
+next_name(struct view *rest, struct view *name)
+{
+    const char *end = rest->length > 0 ? memchr(rest->at, ';', rest->length) : NULL;
+
+    *name = (struct view){ rest->at, end ? (size_t) (end - rest->at) : rest->length };
+    *rest = view_after(*rest, name->length + (end ? 1 : 0));
+    return end || name->length > 0;
+}
+
+/* False if a name comes twice: the canonical request could otherwise grow without a limit. */
+static bool
+add_canonical(struct bytes *into, const struct signature *self, const struct head *head)
+{
+    struct view rest = self->signed_headers, name, previous = { "", 0 };
+
+    bytes_add_text(into, head->method);
+    bytes_add_text(into, "\n");
+    sigv4_add_encoded(into, view_of(head->target->path), "/");
+    bytes_add_text(into, "\n");
+    add_query(into, head->target);
+    bytes_add_text(into, "\n");
+    for (; next_name(&rest, &name); previous = name) {
+        if (view_compare(previous, name) >= 0)
+            return false;
+        add_header(into, head, name);
+    }
+    bytes_add_text(into, "\n");
+    bytes_add(into, self->signed_headers);
+    bytes_add_text(into, "\n");
+    bytes_add_text(into, self->payload);
+    return true;
+}
+
+static bool
+is_signed(const struct signature *self, const char *wanted)
+{
+    struct view rest = self->signed_headers, name;
+
+    while (next_name(&rest, &name))
+        if (view_is(name, wanted))
+            return true;
+    return false;
+}
+
+/* Otherwise a proxy, or the owner of a link, could add x-amz-copy-source. */
+static bool
+covers_headers(const struct signature *self, const struct head *head, struct refusal *refusal)
+{
+    struct parameter header = { NULL, NULL };
+
+    if (!is_signed(self, "host"))
+        return refuse(refusal, S3_ACCESS_DENIED, "The header Host must be signed.");
+    while (head_next(head, &header))
+        if (view_begins(view_of(header.name), "x-amz-") && !is_signed(self, header.name) &&
+            strcmp(header.name, "x-amz-content-sha256") != 0) /* signed as the payload */
+            return refuse(refusal, S3_ACCESS_DENIED, "The header %.100s must be signed.",
+                header.name);
+    return true;
+}
+
+/* ---- verification ------------------------------------------------------------------------- */
+
+static bool
+is_equal(struct view given, const char *right)
+{
+    return given.length == strlen(right) && CRYPTO_memcmp(given.at, right, given.length) == 0;
+}
+
+static bool
+mismatch(struct refusal *refusal, struct bytes *string)
+{
+    refuse(refusal, S3_SIGNATURE_MISMATCH,
+        "The signature is wrong. Check the secret key. A proxy in front of this server must pass "
+        "the header Host unchanged, with its port.");
+    document_text(&refusal->details, "StringToSign", bytes_text(string));
+    return false;
+}
+
+/* The derivation costs more than the rest of a small read, and a client repeats the same scope. */
+static void
+find_key(struct signature *self, const char *secret)
+{
+    static _Thread_local struct {
+        char scope[256];
+        uint8_t key[SIGV4_KEY_BYTES];
+    } last;
+    char scope[sizeof last.scope] = "";
+    const size_t length = strlen(secret);
+
+    if (SIGV4_DATE_BYTES + REGION_BYTES_MAX + length >= sizeof scope) {
+        sigv4_key(secret, self->time, self->region, self->key);
+        return;
+    }
+    memcpy(scope, self->time, SIGV4_DATE_BYTES);
+    memcpy(scope + SIGV4_DATE_BYTES, self->region.at, self->region.length);
+    memcpy(scope + SIGV4_DATE_BYTES + REGION_BYTES_MAX, secret, length);
+    if (CRYPTO_memcmp(scope, last.scope, sizeof scope) != 0) {
+        sigv4_key(secret, self->time, self->region, last.key);
+        memcpy(last.scope, scope, sizeof scope);
+    }
+    memcpy(self->key, last.key, sizeof self->key);
+}
+
+static bool
+verify(struct signature *self, const struct head *head, const char *secret, struct refusal *refusal)
+{
+    struct bytes canonical = { NULL, 0, 0 }, string = { NULL, 0, 0 };
+    bool is_right;
+
+    bytes_more(&canonical, head->headers.length + 256);
+    bytes_more(&string, 256);
+    is_right = add_canonical(&canonical, self, head) ||
+        refuse(refusal, self->kind == IN_LINK ? S3_LINK_MALFORMED : S3_HEADER_MALFORMED,
+            "The signed headers must be sorted, and each name may come only once.");
+    if (is_right) {
+        sigv4_add_string(&string, self->time, self->region, bytes_view(&canonical));
+        find_key(self, secret);
+        sigv4_sign(self->key, bytes_view(&string), self->last);
+        is_right = is_equal(self->given, self->last) || mismatch(refusal, &string);
+        if (!is_right)
+            document_text(&refusal->details, "CanonicalRequest", bytes_text(&canonical));
+    }
+    bytes_free(&canonical);
+    bytes_free(&string);
+    return is_right && covers_headers(self, head, refusal);
+}
+
+static bool
+is_on_time(const struct signature *self, int64_t now_s, struct refusal *refusal)
+{
+    if (self->kind != IN_HEADER && now_s > self->expires_s)
+        return refuse(refusal, S3_ACCESS_DENIED, "Request has expired");
+    if (self->kind == IN_LINK && now_s < self->time_s - SKEW_SECONDS)
+        return refuse(refusal, S3_ACCESS_DENIED, "The link is not valid yet. Check the clocks.");
+    if (self->kind != IN_HEADER || llabs(now_s - self->time_s) <= SKEW_SECONDS)
+        return true;
+    refuse(refusal, S3_TIME_SKEWED,
+        "The clocks of the client and of the server differ by more than 15 minutes.");
+    document_text(&refusal->details, "RequestTime", self->time);
+    document_time(&refusal->details, "ServerTime", (uint64_t) now_s * 1000000000);
+    return false;
+}
+
+/* ---- links of version 2 ------------------------------------------------------------------- */
+
+/* The x-amz- headers, sorted by name. */
+static void
+add_old_headers(struct bytes *into, const struct head *head)
+{
+    for (const char *done = "x-amz-";;) {
+        struct parameter header = { NULL, NULL };
+        const char *next = NULL;
+
+        while (head_next(head, &header))
+            if (view_begins(view_of(header.name), "x-amz-") && strcmp(header.name, done) > 0 &&
+                (!next || strcmp(header.name, next) < 0))
+                next = header.name;
+        if (!next)
+            return;
+        add_header(into, head, view_of(next));
+        done = next;
+    }
+}
+
+/* The list is sorted.  Every parameter that selects another operation must be in the list. */
+static void
+add_old_resource(struct bytes *into, const struct head *head)
+{
+    static const char *const signed_names[] = { "acl", "delete", "location", "partNumber",
+        "response-cache-control", "response-content-disposition", "response-content-encoding",
+        "response-content-language", "response-content-type", "response-expires", "tagging",
+        "uploadId", "uploads", "versionId", "versioning", "versions" };
+    const char *separator = "?";
+
+    bytes_add_text(into, head->host_bucket.length > 0 ? "/" : "");
+    bytes_add(into, head->host_bucket);
+    bytes_add(into, head->target->sent_path);
+    for (size_t i = 0; i < sizeof signed_names / sizeof *signed_names; i++) {
+        const char *value = head_query(head, signed_names[i]);
+
+        if (!value)
+            continue;
+        bytes_add_text(into, separator);
+        bytes_add_text(into, signed_names[i]);
+        bytes_add_text(into, *value ? "=" : "");
+        bytes_add_text(into, value);
+        separator = "&";
+    }
+}
+
+static bool
+verify_old(const struct signature *self, const struct head *head, const char *secret,
+    struct refusal *refusal)
+{
+    const char *const lines[] = { head->method, head_header(head, "content-md5"),
+        head_header(head, "content-type"), head_query(head, "Expires") };
+    struct bytes string = { NULL, 0, 0 };
+    uint8_t mac[SHA1_BYTES], right[2 * SHA1_BYTES];
+    bool is_right;
+
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        bytes_add_text(&string, lines[i] ? lines[i] : "");
+        bytes_add_text(&string, "\n");
+    }
+    add_old_headers(&string, head);
+    add_old_resource(&string, head);
+    if (!HMAC(EVP_sha1(), secret, (int) strlen(secret), (uint8_t *) string.at, string.length, mac,
+            NULL))
+        memory_exhausted();
+    EVP_EncodeBlock(right, mac, sizeof mac);
+    is_right = is_equal(self->given, (char *) right) || mismatch(refusal, &string);
+    bytes_free(&string);
+    return is_right;
+}
+
+bool
+signature_verify(struct signature *self, const struct head *head, const char *secret, int64_t now_s,
+    struct refusal *refusal)
+{
+    if (!is_on_time(self, now_s, refusal))
+        return false;
+    return self->kind == IN_OLD_LINK ? verify_old(self, head, secret, refusal)
+                                     : verify(self, head, secret, refusal);
+}
+
+bool
+signature_continues(struct signature *self, bool is_trailer, const char hash[SIGV4_HEX_BYTES],
+    const char *given, struct refusal *refusal)
+{
+    char *string = memory_print(SIGV4_ALGORITHM "-%s\n%s\n%.8s/%.*s/s3/aws4_request\n%s\n%s%s",
+        is_trailer ? "TRAILER" : "PAYLOAD", self->time, self->time, VIEW(self->region), self->last,
+        is_trailer ? "" : EMPTY_HASH "\n", hash);
+
+    sigv4_sign(self->key, view_of(string), self->last);
+    free(string);
+    return is_equal(view_of(given), self->last) ||
+        refuse(refusal, S3_SIGNATURE_MISMATCH, "The signature of %s is wrong.",
+            is_trailer ? "the trailers" : "a chunk");
+}
