@@ -45,6 +45,7 @@ endfunction()
 
 story(commands quick)
 story(manners quick)
+story(s3_api quick)
 busy_story(soak long ${stories}/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
   return() # the others would say nothing more in a build with sanitizers

@@ -16,6 +16,7 @@ option(KNARR_STORIES "Also the tests that run whole programs, beside the soak an
 
 # These tests read files of the source tree, and a compiler cache may shorten __FILE__.
 set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_test.c
+  tests/gateway/s3_request_test.c
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
 # Each x_test.c below tests/<layer>/ is one program and one ctest entry, linked with its layer.

@@ -118,30 +118,38 @@ head_bucket(struct call *call)
     return root_exists(call, &call->bucket);
 }
 
-static bool remove_without_files(struct call *, const char *uri, const struct knarr_wish *);
-
 static bool
-on_left(void *context, const struct knarr_entry *entry)
+on_first(void *context, const struct knarr_entry *entry)
 {
-    char *uri = entry->is_directory ? view_dup(view_of(entry->uri)) : NULL;
-    const bool is_gone =
-        uri && remove_without_files(context, uri, &(struct knarr_wish){ .acks = 0 });
-
-    free(uri);
-    return is_gone;
+    *(char **) context = entry->is_directory ? view_dup(view_of(entry->uri)) : NULL;
+    return false;
 }
 
-/* The server removes only empty directories, so an object that arrives meanwhile stays. */
+/*
+ * Removes the bucket and the directories in it, from the bottom.  The server removes only empty
+ * directories, so an object that arrives meanwhile stays.
+ */
 static bool
-remove_without_files(struct call *call, const char *uri, const struct knarr_wish *wish)
+remove_directories(struct call *call)
 {
-    struct knarr_result result;
+    char *uri = view_dup(view_of(call->bucket.uri));
+    struct knarr_result result = { .outcome = KNARR_DONE };
 
-    knarr_list_names(call->knarr, uri, "", 0, on_left, call, &result);
-    knarr_result_clear(&result);
-    if (call->refusal.error)
-        return false;
-    knarr_remove_empty(call->knarr, uri, wish, &result);
+    while (result.outcome == KNARR_DONE && strlen(uri) >= strlen(call->bucket.uri)) {
+        char *below = NULL;
+
+        knarr_result_clear(&result);
+        knarr_list_names(call->knarr, uri, "", 1, on_first, &below, &result);
+        if (below) {
+            free(uri);
+            uri = below;
+            continue;
+        }
+        knarr_result_clear(&result);
+        knarr_remove_empty(call->knarr, uri, &call->wish, &result);
+        *strrchr(uri, '/') = '\0';
+    }
+    free(uri);
     if (!result_is(&result, CAUSE_DIRECTORY_NOT_EMPTY))
         return call_changed(call, &result);
     refuse(&call->refusal, S3_BUCKET_NOT_EMPTY, "The bucket is not empty. %s", result.reason);
@@ -157,8 +165,7 @@ delete_bucket(struct call *call)
         return refuse(&call->refusal, S3_ACCESS_DENIED,
             "The bucket stands for %s. Remove it from s3_api.buckets in ov.conf.",
             call->bucket.uri);
-    if (!root_exists(call, &call->bucket) ||
-        !remove_without_files(call, call->bucket.uri, &call->wish))
+    if (!root_exists(call, &call->bucket) || !remove_directories(call))
         return false;
     uploads_remove_of_bucket(call->knarr, call->bucket.name);
     return true;

@@ -278,6 +278,7 @@ understand(struct call *self)
     self->began_ns = clock_wall_ns();
     head_init(&self->head, self->request->method, &exchange->target);
     MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
+    head_add_linked(&self->head);
     self->head.host_bucket = bucket_in_host(self);
     if (!authenticate(self) || !find_bucket(self) || !find_operation(self))
         return false;

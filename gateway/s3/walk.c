@@ -33,17 +33,15 @@ struct items { /* at[first] to at[count - 1] are valid */
 };
 
 struct directory {
+    struct directory *parent;
     struct listing *listing;
-    listing_found *found;
-    const char *uri, *key;
+    char *uri, *key;
     struct items page, held;
     char after[NAME_BYTES_MAX + 1]; /* the last listed name */
     uint64_t page_size, listed;     /* `listed`: names in the last page */
     bool has_escapes;               /* all escaped names are in `held` */
     bool is_empty, is_at_end;
 };
-
-static bool walk(struct listing *, listing_found *, const char *uri, const char *key);
 
 /* ---- items ------------------------------------------------------------------------------------ */
 
@@ -160,9 +158,9 @@ begin_names(struct directory *self, struct view after, uint64_t page_size)
     self->is_at_end = false;
 }
 
-/* False at the end, and after a refusal. */
-static bool
-next_name(struct directory *self, struct item *item)
+/* The next name, which stays in the page.  NULL at the end, and after a refusal. */
+static struct item *
+peek(struct directory *self)
 {
     while (self->page.first == self->page.count && !self->is_at_end) {
         char *after = view_dup(view_of(self->after));
@@ -172,15 +170,10 @@ next_name(struct directory *self, struct item *item)
         knarr_list_names(self->listing->call->knarr, self->uri, after, self->page_size, on_name,
             self, &result);
         free(after);
-        if (!is_answered(self, &result))
-            return false;
-        self->is_at_end = self->listed < self->page_size;
+        self->is_at_end = !is_answered(self, &result) || self->listed < self->page_size;
         self->page_size = 4 * self->page_size < PAGE_MAX ? 4 * self->page_size : PAGE_MAX;
     }
-    if (self->page.first == self->page.count)
-        return false;
-    *item = self->page.at[self->page.first++];
-    return true;
+    return self->page.first < self->page.count ? &self->page.at[self->page.first] : NULL;
 }
 
 /* ---- a start in the middle of a directory ----------------------------------------------------- */
@@ -188,15 +181,13 @@ next_name(struct directory *self, struct item *item)
 static void
 hold_escapes(struct directory *self)
 {
-    struct item item;
-
     begin_names(self, view_of(BEFORE_ESCAPES), PAGE_OF_PROBE);
-    for (bool goes_on = true; goes_on && next_name(self, &item);) {
-        goes_on = item.comes_early;
-        if (item.is_escaped)
-            hold(self, item);
+    for (struct item *item = peek(self); item && item->comes_early; item = peek(self)) {
+        self->page.first++;
+        if (item->is_escaped)
+            hold(self, *item);
         else
-            item_fini(&item);
+            item_fini(item);
     }
     self->has_escapes = true;
 }
@@ -273,113 +264,130 @@ matters(const struct listing *listing, const char *key)
     return strcmp(key, last) > 0 || view_begins(view_of(last), key);
 }
 
-static void
-visit(struct directory *self, struct item *take_item)
+/* True if no later name can have a smaller key than the held item. */
+static bool
+is_due(const struct directory *self, const struct item *held, const struct item *next)
 {
-    struct listing *listing = self->listing;
-    const char *key = take_item->key;
+    const struct view name = { next->key, strlen(next->key) - next->object.is_directory };
 
-    if (!take_item->object.is_directory) {
-        if (listing_takes(listing, key))
-            self->found(listing, key, &take_item->object);
-    } else if (view_begins(view_of(key), listing->prefix) && matters(listing, key)) {
-        walk(listing, self->found, take_item->object.uri, key);
-    }
-    item_fini(take_item);
+    if (next->is_escaped || (next->comes_early && !self->has_escapes))
+        return false;
+    return view_compare(view_of(held->key), name) < 0;
 }
 
-/* `before` NULL: all held items. */
-static void
-release(struct directory *self, const char *before)
+static bool
+is_beyond_prefix(const struct directory *self, const struct item *item)
+{
+    const char *prefix = self->listing->prefix;
+    const size_t length = strlen(item->key) - item->object.is_directory;
+
+    return !item->comes_early &&
+        strncmp(item->key, prefix, length < strlen(prefix) ? length : strlen(prefix)) > 0;
+}
+
+/* The next item in the order of the keys.  False at the end. */
+static bool
+next_item(struct directory *self, struct item *item)
 {
     struct items *held = &self->held;
 
-    while (held->first < held->count && matters(self->listing, self->key) &&
-        (!before || strcmp(held->at[held->first].key, before) < 0))
-        visit(self, &held->at[held->first++]);
-    if (held->first == held->count)
-        held->first = held->count = 0;
+    for (;;) {
+        struct item *next = peek(self);
+
+        next = next && !is_beyond_prefix(self, next) ? next : NULL;
+        if (held->first < held->count && (!next || is_due(self, &held->at[held->first], next))) {
+            *item = held->at[held->first++];
+            if (held->first == held->count)
+                held->first = held->count = 0;
+            return true;
+        }
+        if (!next)
+            return false;
+        *item = self->page.at[self->page.first++];
+        if (item->is_escaped && self->has_escapes)
+            item_fini(item);
+        else if (item->object.is_directory || (item->comes_early && !self->has_escapes))
+            hold(self, *item);
+        else
+            return true;
+    }
 }
 
-/* False: the later names are beyond the prefix. */
-static bool
-take(struct directory *self, struct item item)
+static struct directory *
+enter(struct listing *listing, struct directory *parent, char *take_uri, char *take_key)
 {
-    const char *prefix = self->listing->prefix;
-    const size_t length = strlen(item.key) - item.object.is_directory;
-    char *name = memory_copy(item.key, length); /* the key without the slash of a directory */
-    const bool goes_on = item.comes_early || strncmp(name, prefix, strlen(prefix)) <= 0;
-
-    if (self->has_escapes || !item.comes_early)
-        release(self, item.is_escaped ? "" : name);
-    if (item.is_escaped && self->has_escapes)
-        item_fini(&item);
-    else if (item.object.is_directory || (item.comes_early && !self->has_escapes))
-        hold(self, item);
-    else
-        visit(self, &item);
-    free(name);
-    return goes_on;
-}
-
-/* In a mapped bucket, an empty directory is the object "dir/". */
-static void
-visit_empty(struct directory *self)
-{
-    struct call *call = self->listing->call;
-    struct object object;
-
-    if (object_find(call, &call->bucket, self->key, &object) && object.exists &&
-        listing_takes(self->listing, self->key))
-        self->found(self->listing, self->key, &object);
-    object_fini(&object);
-}
-
-static bool
-walk(struct listing *listing, listing_found *found, const char *uri, const char *key)
-{
-    struct directory *self = memory_new(sizeof *self); /* the walk may be 512 levels deep */
-    const bool is_mapped = listing->call->bucket.is_mapped;
-    const size_t prefix_length = strlen(listing->prefix);
+    struct directory *self = memory_new(sizeof *self);
     /* The first key below the directory makes the directory a common prefix. */
-    const bool is_probe = *listing->delimiter && strlen(key) > prefix_length &&
-        strstr(key + prefix_length, listing->delimiter);
+    const bool is_probe = *listing->delimiter && view_begins(view_of(take_key), listing->prefix) &&
+        strstr(take_key + strlen(listing->prefix), listing->delimiter);
     struct view first;
-    struct item item;
 
-    *self = (struct directory){ .listing = listing, .found = found, .uri = uri, .key = key };
+    *self = (struct directory){ parent, listing, take_uri, .key = take_key };
     first = first_name(self);
-    if (first.length > 0 && !is_mapped)
+    if (first.length > 0 && !listing->call->bucket.is_mapped)
         hold_escapes(self);
     hold_earlier(self, first);
     self->is_empty = first.length == 0;
     begin_names(self, first, is_probe ? PAGE_OF_PROBE : listing->most - listing->count + 1);
-    while (matters(listing, key) && next_name(self, &item) && take(self, item))
-        continue;
-    release(self, NULL);
-    if (is_mapped && self->is_empty && *key && matters(listing, key))
-        visit_empty(self);
-    items_fini(&self->page);
-    items_fini(&self->held);
-    free(self);
-    return !listing->call->refusal.error;
+    return self;
 }
 
-/* The walk begins in the deepest directory of the prefix. */
-bool
-listing_walk(struct listing *self, listing_found *found)
+/* Returns the parent.  In a mapped bucket, an empty directory is the object "dir/". */
+static struct directory *
+leave(struct directory *self, listing_found *found)
+{
+    struct directory *parent = self->parent;
+    struct call *call = self->listing->call;
+    struct object object = { .exists = false };
+
+    if (call->bucket.is_mapped && self->is_empty && *self->key &&
+        matters(self->listing, self->key) && object_find(call, &call->bucket, self->key, &object) &&
+        object.exists && listing_takes(self->listing, self->key))
+        found(self->listing, self->key, &object);
+    object_fini(&object);
+    items_fini(&self->page);
+    items_fini(&self->held);
+    free(self->uri);
+    free(self->key);
+    free(self);
+    return parent;
+}
+
+/* The deepest directory of the prefix.  NULL: no key has this prefix. */
+static struct directory *
+enter_prefix(struct listing *self)
 {
     const struct root *bucket = &self->call->bucket;
     const char *slash = strrchr(self->prefix, '/');
+    const size_t length = slash ? (size_t) (slash - self->prefix) : 0;
     struct refusal impossible = { S3_NO_ERROR };
-    char *key = memory_copy(self->prefix, slash ? (size_t) (slash - self->prefix) + 1 : 0);
     char *uri = slash
-        ? object_uri(bucket, (struct view){ key, strlen(key) - 1 }, false, &impossible)
+        ? object_uri(bucket, (struct view){ self->prefix, length }, false, &impossible)
         : view_dup(view_of(bucket->uri));
-    const bool is_done = !uri || self->most == 0 ||
-        (bucket->is_mapped && uri[strlen(uri) - 1] == '/') || walk(self, found, uri, key);
 
+    if (uri && uri[strlen(uri) - 1] != '/')
+        return enter(self, NULL, uri, memory_copy(self->prefix, slash ? length + 1 : 0));
     free(uri);
-    free(key);
-    return is_done;
+    return NULL;
+}
+
+bool
+listing_walk(struct listing *self, listing_found *found)
+{
+    struct directory *directory = self->most > 0 ? enter_prefix(self) : NULL;
+    struct item item;
+
+    while (directory) {
+        if (!matters(self, directory->key) || !next_item(directory, &item)) {
+            directory = leave(directory, found);
+        } else if (item.object.is_directory && view_begins(view_of(item.key), self->prefix) &&
+            matters(self, item.key)) {
+            directory = enter(self, directory, item.object.uri, item.key);
+        } else {
+            if (!item.object.is_directory && listing_takes(self, item.key))
+                found(self, item.key, &item.object);
+            item_fini(&item);
+        }
+    }
+    return !self->call->refusal.error;
 }

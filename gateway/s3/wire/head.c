@@ -31,6 +31,22 @@ head_add(struct head *self, const char *name, const char *value)
 }
 
 void
+head_add_linked(struct head *self)
+{
+    if (head_header(self, "authorization"))
+        return;
+    for (size_t i = 0; i < self->target->count; i++) {
+        const struct parameter *parameter = &self->target->parameters[i];
+        const struct view name = view_of(parameter->name);
+
+        if (view_begins(name, "x-amz-") && !view_begins(name, "x-amz-checksum-") &&
+            !name.at[strspn(name.at, "abcdefghijklmnopqrstuvwxyz0123456789-_.")] &&
+            !strpbrk(parameter->value, "\r\n") && !head_header(self, parameter->name))
+            head_add(self, parameter->name, parameter->value);
+    }
+}
+
+void
 head_fini(struct head *self)
 {
     bytes_free(&self->headers);

@@ -21,6 +21,11 @@ struct head {
 
 void head_init(struct head *, const char *method, const struct target *);
 void head_add(struct head *, const char *name, const char *value);
+/*
+ * SDKs move headers such as x-amz-meta-... into the query of a link.  Makes them headers again,
+ * except for checksums: some SDKs put the sum of an empty body there.  Call after head_add().
+ */
+void head_add_linked(struct head *);
 void head_fini(struct head *);
 
 /* Moves to the next header; begin with name == NULL.  False at the end. */

@@ -275,6 +275,16 @@ is_signed(const struct signature *self, const char *wanted)
     return false;
 }
 
+/* As the hash of the payload, or as a parameter of the query. */
+static bool
+is_signed_elsewhere(const struct head *head, const struct parameter *header)
+{
+    const char *parameter = head_query(head, header->name);
+
+    return strcmp(header->name, "x-amz-content-sha256") == 0 ||
+        (parameter && strcmp(parameter, header->value) == 0);
+}
+
 /* Otherwise a proxy, or the owner of a link, could add x-amz-copy-source. */
 static bool
 covers_headers(const struct signature *self, const struct head *head, struct refusal *refusal)
@@ -285,7 +295,7 @@ covers_headers(const struct signature *self, const struct head *head, struct ref
         return refuse(refusal, S3_ACCESS_DENIED, "The header Host must be signed.");
     while (head_next(head, &header))
         if (view_begins(view_of(header.name), "x-amz-") && !is_signed(self, header.name) &&
-            strcmp(header.name, "x-amz-content-sha256") != 0) /* signed as the payload */
+            !is_signed_elsewhere(head, &header))
             return refuse(refusal, S3_ACCESS_DENIED, "The header %.100s must be signed.",
                 header.name);
     return true;
