@@ -260,6 +260,12 @@ on_file_for_mode(struct task *task)
     note_source(task);
     copy_label(copy, &task->ask);
     copy_relabel(copy, LABEL_MODE, memory_print("%u", 0100000 | task->change->mode));
+    if (task->change->sets_attributes) {
+        attributes_fill(copy->attributes, task->change->attributes);
+        copy_relabel(copy, LABEL_TIME,
+            memory_print("%" PRIu64 ".%09" PRIu64, task->change->mtime_ns / 1000000000,
+                task->change->mtime_ns % 1000000000));
+    }
     begin_copy(task, task->key, on_relabelled);
 }
 
@@ -342,6 +348,10 @@ on_source_looked(struct task *task)
         return;
     }
     note_source(task);
+    if (task->change->kind == LINK && task->change->attributes.length > 0) {
+        copy_label(&task->haul->copy, &task->ask);
+        attributes_fill(task->haul->copy.attributes, task->change->attributes);
+    }
     if (strcmp(task->key, task->to) == 0)
         task_finish(task);
     else

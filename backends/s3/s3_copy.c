@@ -36,6 +36,8 @@ copy_label(struct copy *copy, const struct ask *source)
 
         copy->label[i] = value ? memory_copy(value, strlen(value)) : NULL;
     }
+    copy->attributes = memory_new(sizeof *copy->attributes);
+    object_attributes(source, copy->attributes);
     copy->has_label = true;
 }
 
@@ -49,6 +51,7 @@ copy_relabel(struct copy *copy, enum label which, char *take_value)
 static void
 add_label(const struct copy *copy, struct ask *ask)
 {
+    object_add_attributes(copy->place, ask, copy->to, attributes_view(copy->attributes));
     for (unsigned i = 0; i < LABELS; i++)
         if (copy->label[i])
             ask_header(ask, label_names[i], "%s", copy->label[i]);
@@ -217,7 +220,7 @@ is_made(const struct copy *copy, const struct ask *head)
     for (unsigned i = 0; i < LABELS; i++) {
         const char *value = http_header(&head->http, label_names[i]);
 
-        if (copy->label[i] && (!value || strcmp(value, copy->label[i]) != 0))
+        if (i != LABEL_TYPE && copy->label[i] && (!value || strcmp(value, copy->label[i]) != 0))
             return false;
     }
     return entry.size == copy->size;
@@ -389,6 +392,8 @@ copy_end(struct copy *copy)
         ask_aside(copy->place, HTTP_DELETE, copy->note_key, NULL);
     for (unsigned i = 0; i < LABELS; i++)
         copy_relabel(copy, i, NULL);
+    free(copy->attributes);
+    copy->attributes = NULL;
     free(copy->from);
     free(copy->to);
     free(copy->tag);

@@ -46,6 +46,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
     char hash[S3_HASH_TEXT_BYTES];
 
+    object_add_attributes(task->place, ask, task->key, change->attributes);
     ask_header(ask, METADATA "mtime", "%" PRIu64 ".%09" PRIu64, time_ns / 1000000000,
         time_ns % 1000000000);
     ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);

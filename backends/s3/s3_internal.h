@@ -19,6 +19,7 @@
  *     s3_put.c      PUT, as a single request or a multipart upload
  *     s3_upload.c   multipart uploads
  *     s3_describe.c object metadata
+ *     s3_attributes.c the attributes of a file, as headers
  *     s3_tidy.c     removes garbage
  *     s3_stale.c    aborts abandoned uploads
  *     s3_examine.c  tests the features of the service
@@ -307,6 +308,7 @@ struct copy {
     uint64_t size;
     bool has_label; /* else the copy inherits the source's metadata */
     char *label[LABELS];
+    struct attributes *attributes; /* with has_label */
     void (*ended)(struct copy *, enum outcome, const struct report *);
 
     char *upload, *note_key, *note; /* for a multipart copy */

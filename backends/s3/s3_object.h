@@ -54,6 +54,12 @@ bool object_tag_is_md5(const struct ask *);
 uint64_t version_of(const char *etag); /* 0 without an ETag */
 uint32_t object_mode(const struct ask *, uint32_t usual);
 
+/* ---- s3_attributes.c ---- */
+
+/* Call before adding other headers, because an attribute replaces the usual content-type. */
+void object_add_attributes(const struct backend *, struct ask *, const char *key, struct view);
+void object_attributes(const struct ask *response, struct attributes *into); /* may be NULL */
+
 /* ---- s3_copy.c ---- */
 
 /* The upload id and the ETag in a response; "" if absent. */

@@ -203,6 +203,8 @@ on_head(struct ask *ask, enum outcome outcome, const struct report *report)
         object_entry(ask, &look->lookup->entry);
     else if (outcome == DONE)
         object_entry(ask, &look->reading->entry);
+    if (outcome == DONE)
+        object_attributes(ask, look->lookup ? look->lookup->attributes : look->reading->attributes);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
         look_below(look);
     else
@@ -449,6 +451,7 @@ on_bytes(struct ask *ask, enum outcome outcome, const struct report *report)
         return;
     }
     object_entry(ask, &look->reading->entry);
+    object_attributes(ask, look->reading->attributes);
     if (look->from == 0 && !is_whole(look))
         look->place->ranges_due = RANGES_AFTER_MORE;
     if (came(look).length == expected_of(look))

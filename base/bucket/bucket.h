@@ -36,6 +36,7 @@ struct bucket {
     uint64_t stall_ms;    /* time limit for a request without progress */
     /* budget for repeated requests, shared by all holders; see s3_ask.c */
     atomic_uint patience_spent;
+    atomic_bool limits_metadata; /* the service has answered MetadataTooLarge */
     atomic_uint holders;
 };
 

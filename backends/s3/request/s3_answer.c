@@ -162,6 +162,13 @@ refusal_tell(const struct backend *self, const struct ask *ask, const struct ref
 {
     const struct meaning *meaning = meaning_of(ask, refusal->code);
 
+    /* The next attempt of a backup has fewer attributes: see s3_attributes.c. */
+    if (strcmp(refusal->code, "MetadataTooLarge") == 0 && !self->is_primary) {
+        self->bucket->limits_metadata = true;
+        return report_set(report, RETRY, CAUSE_BUSY,
+            "%s: %.80s has no room for the attributes of %.200s", self->name, self->bucket->server,
+            ask->key);
+    }
     if ((meaning->how & SAYS_REGION) && *refusal->region &&
         strcmp(refusal->region, self->bucket->region) != 0)
         return report_set(report, RETRY, CAUSE_CONFIG,
