@@ -58,6 +58,13 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
     "NOT NULL,"                                                                                   \
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
 
+/* Likewise. A replaced row of `away` does not fire the trigger, so every open also cleans up. */
+static const char attributes[] =
+    "CREATE TABLE IF NOT EXISTS attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"
+    "CREATE TRIGGER IF NOT EXISTS away_gone AFTER DELETE ON away"
+    " BEGIN DELETE FROM attributes WHERE kept = old.kept; END;"
+    "DELETE FROM attributes WHERE kept NOT IN (SELECT kept FROM away);";
+
 static const char schema[] =
     "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
@@ -363,6 +370,8 @@ open_all(struct catalog *self, struct report *report)
         outcome = identify(self, report);
     if (outcome == DONE)
         outcome = execute(self, HELD, report);
+    if (outcome == DONE)
+        outcome = execute(self, attributes, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)

@@ -11,6 +11,7 @@
  *     lag      (backup id, path) -> seq, ...    the pending paths of each backup
  *     held     (backup id, path) -> size        files that a backup has and the primary does not
  *     away     path -> kept, keepers, ...       redirected files; keepers: backups with the content
+ *     attributes  kept -> text                  the attributes of stubs
  *     litter   kept -> keepers                  garbage: content that is no longer needed
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
@@ -26,6 +27,7 @@
  * The iteration may or may not visit rows that are put meanwhile.
  */
 
+#include "base/attributes.h"
 #include "base/content_hash.h"
 #include "base/names/path.h"
 #include "base/outcome.h"
@@ -201,6 +203,9 @@ void catalog_away_in(struct catalog *, const char *directory,
 size_t catalog_aways(struct catalog *, bool are_open, uint64_t after, size_t limit,
     void (*each)(void *context, const struct catalog_away *), void *context);
 
+/* The attributes of a stub, as the primary would store them. They go with the row of the stub. */
+void catalog_attributes_put(struct catalog *, uint64_t kept, struct view);
+void catalog_attributes_get(struct catalog *, uint64_t kept, struct attributes *);
 /* True if the catalog has a redirected file, or litter that a backup must remove. */
 bool catalog_has_aways(struct catalog *);
 

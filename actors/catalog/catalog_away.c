@@ -233,6 +233,30 @@ catalog_away_move(struct catalog *self, const char *path, const char *to)
     catalog_run_untold(self, statement);
 }
 
+/* ---- attributes --------------------------------------------------------------------- */
+
+void
+catalog_attributes_put(struct catalog *self, uint64_t kept, struct view text)
+{
+    sqlite3_stmt *statement = catalog_begin(self, text.length ? ATTRIBUTES_PUT : ATTRIBUTES_DELETE);
+
+    catalog_bind_number(statement, 1, kept);
+    if (text.length)
+        bind_view(statement, 2, text);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_attributes_get(struct catalog *self, uint64_t kept, struct attributes *into)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ATTRIBUTES_GET);
+
+    catalog_bind_number(statement, 1, kept);
+    attributes_fill(into,
+        catalog_row(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
+    catalog_end_untold(self, statement);
+}
+
 /* ---- litter ------------------------------------------------------------------------- */
 
 void

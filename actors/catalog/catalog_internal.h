@@ -99,6 +99,9 @@
     STATEMENT(AWAY_MOVE_BELOW,                                                                    \
         "UPDATE away SET path = CAST(?3 || substr(path, ?4) AS BLOB)"                             \
         " WHERE path > ?1 AND path < ?2")                                                         \
+    STATEMENT(ATTRIBUTES_PUT, "INSERT OR REPLACE INTO attributes VALUES (?1, ?2)")                \
+    STATEMENT(ATTRIBUTES_GET, "SELECT text FROM attributes WHERE kept = ?1")                      \
+    STATEMENT(ATTRIBUTES_DELETE, "DELETE FROM attributes WHERE kept = ?1")                        \
     STATEMENT(LITTER_OF,                                                                          \
         "INSERT OR REPLACE INTO litter"                                                           \
         " SELECT kept, keepers, ?2 FROM away WHERE path = ?1 AND keepers <> x''")                 \

@@ -16,7 +16,7 @@
  * If the map was outdated at the last stop, or the catalog is behind the journal, the catalog wins.
  * The exceptions are names in OpenViking's log and files that have appeared on the primary.
  *
- * A map has no sizes and no times. These values come from the first target that answers.
+ * A map has no sizes, times or attributes. These values come from the first target that answers.
  */
 
 #include "actors/journal/recovery_internal.h"
@@ -64,6 +64,7 @@ maps_adopt_changed(struct maps *self, const char *name)
 
 struct looking {
     struct entry entry;
+    struct attributes attributes;
     enum outcome outcome;
     bool is_missing;
     bool is_old; /* OpenViking has since written to another target */
@@ -75,7 +76,8 @@ look(const struct backend_kind *kind, struct backend *backend, const char *path)
     struct looking looking = { .is_missing = false };
     struct report report;
 
-    looking.outcome = backend_look(kind, backend, path, &looking.entry, &report);
+    looking.outcome =
+        backend_describe(kind, backend, path, &looking.entry, &looking.attributes, &report);
     if (looking.outcome != DONE)
         looking.is_missing =
             report.cause == CAUSE_NOT_FOUND || report.cause == CAUSE_NOT_A_DIRECTORY;
@@ -154,8 +156,9 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path)
 /* ---- one directory ------------------------------------------------------------------------ */
 
 static void
-adopt_stub(struct maps *self, const char *path, const struct entry *entry)
+adopt_stub(struct maps *self, const char *path, const struct looking *found)
 {
+    const struct entry *entry = &found->entry;
     const struct catalog_away away = {
         .path = path,
         .kept = kept_made_up(self->journal),
@@ -169,6 +172,7 @@ adopt_stub(struct maps *self, const char *path, const struct entry *entry)
 
     self->adopted++;
     catalog_away_put(self->journal->catalog, &away, &report); /* a failure breaks the catalog */
+    away_note_attributes(self->journal, path, away.kept, attributes_view(&found->attributes));
 }
 
 /* False: the state of the file cannot be decided yet. */
@@ -189,7 +193,7 @@ adopt_entry(struct maps *self, const char *path, const json_t *targets)
     if (here.outcome != DONE && !here.is_missing)
         return false;
     if (here.outcome != DONE || here.entry.mtime_ns < found->mtime_ns)
-        adopt_stub(self, path, found);
+        adopt_stub(self, path, &there);
     return true;
 }
 

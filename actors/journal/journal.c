@@ -90,8 +90,13 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
 .was_ns = op->was_ns,
         },
     };
+    struct attributes plain;
     struct body body;
 
+    if (op->kind == STUB || op->was_ns) {
+        away_open_attributes(self, op->path, op_attributes(op), &plain);
+        message.apply.attributes = attributes_view(&plain);
+    }
     body_share(&body, &op->body);
     host_post(self->host, "store/0", &message, &body);
 }

@@ -348,6 +348,11 @@ void hand_over(struct journal *);
 void away_open(struct journal *);
 /* Update the table of redirected files for a change that the primary has applied. */
 void away_note(struct journal *, const struct op *);
+/* Decrypt attributes if necessary: the stubs in memory have plain attributes. */
+void away_open_attributes(const struct journal *, const char *path, struct view,
+    struct attributes *);
+/* Record the attributes of a stub, encrypted as a new file would be. */
+void away_note_attributes(struct journal *, const char *path, uint64_t kept, struct view);
 /* A failed change of the path may have been applied anyway, hidden by the stub. */
 void away_doubt(struct journal *, const char *path);
 void on_left(void *, struct envelope *); /* litter.c */

@@ -54,7 +54,10 @@ granted_offload(struct request *r)
 {
     struct report report;
     struct entry entry;
-    const bool is_there = look_closely(r->router, r->path, &entry, &report) == DONE;
+    struct attributes attributes;
+    const bool is_there =
+        (r->kept == 0 ? look_closely(r->router, r->path, &entry, &report)
+                      : look_with_attributes(r, &entry, &attributes, &report)) == DONE;
 
     if (r->kept == 0 && is_there && recall(r, &entry))
         return;
@@ -64,6 +67,8 @@ granted_offload(struct request *r)
     }
     if (!is_there || entry.is_directory) /* the journal does not know of this state */
         entry = (struct entry){ .size = SIZE_UNKNOWN };
+    else
+        request_set_attributes(r, attributes_view(&attributes));
     r->old = entry;
     r->mode = entry.mode;
     change_commit(r, STUB, 0);

@@ -8,9 +8,10 @@
 #include <utlist.h>
 
 void
-tiered_know(struct backend *self, const char *path, const struct entry *entry)
+tiered_know(struct backend *self, const char *path, const struct entry *entry,
+    struct view attributes)
 {
-    stub_put(self, path, entry);
+    stub_put(self, path, entry, attributes);
 }
 
 /* ---- lookups and reads ------------------------------------------------------------------ */
@@ -53,7 +54,7 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
     }
     if (outcome == DONE)
         outer->entry = lookup->entry;
-    else if (stub_find(self, outer->path, &outer->entry) ||
+    else if (stub_describe(self, outer->path, &outer->entry, outer->attributes) ||
         (report->cause == CAUSE_NOT_FOUND &&
             stubs_make_directory(self, outer->path, &outer->entry)))
         outcome = DONE;
@@ -68,7 +69,7 @@ tiered_lookup(struct backend *self, struct lookup *lookup)
     const uint64_t returns = stub_returns(lookup->path);
     struct look *look;
 
-    if (stub_find(self, lookup->path, &lookup->entry)) {
+    if (stub_describe(self, lookup->path, &lookup->entry, lookup->attributes)) {
         lookup->ended(lookup, DONE, &fine);
         return;
     }
@@ -135,7 +136,7 @@ static void
 tell_read(struct backend *self, const struct reading *reading, struct reading *outer,
     enum outcome outcome, const struct report *report)
 {
-    if (outcome != DONE && stub_find(self, outer->path, &outer->entry)) {
+    if (outcome != DONE && stub_describe(self, outer->path, &outer->entry, outer->attributes)) {
         read_stub(self, outer);
         return;
     }
@@ -175,7 +176,7 @@ tiered_read(struct backend *self, struct reading *reading)
     const uint64_t returns = stub_returns(reading->path);
     struct attempt *attempt;
 
-    if (stub_find(self, reading->path, &reading->entry)) {
+    if (stub_describe(self, reading->path, &reading->entry, reading->attributes)) {
         read_stub(self, reading);
         return;
     }

@@ -29,6 +29,6 @@ extern const struct backend_kind backend_tiered; /* wraps kinds that end at once
 const struct backend_kind *tiered_kind(const struct backend_kind *wraps);
 
 /* Create a stub at path, whatever is there. Unlike STUB, this call does not change the place. */
-void tiered_know(struct backend *, const char *path, const struct entry *);
+void tiered_know(struct backend *, const char *path, const struct entry *, struct view attributes);
 
 #endif

@@ -73,6 +73,21 @@ clear_way(struct backend *self, const char *path)
 }
 
 static void
+settle_mode(struct backend *self, const struct change *change)
+{
+    struct entry stub;
+
+    if (!stub_find(self, change->path, &stub))
+        return;
+    stub.mode = change->mode;
+    stub.mtime_ns = change->mtime_ns;
+    if (change->sets_attributes)
+        stub_put(self, change->path, &stub, change->attributes);
+    else
+        stubs_change(self, CHMOD, change->path, NULL, change->mode);
+}
+
+static void
 settle(struct backend *self, const struct change *change)
 {
     const struct entry stub = {
@@ -99,11 +114,8 @@ settle(struct backend *self, const struct change *change)
         clear_way(self, change->to);
         stubs_change(self, RENAME, change->path, change->to, 0);
         return;
-    case CHMOD:
-        if (stub_find(self, change->path, &entry))
-            stubs_change(self, CHMOD, change->path, NULL, change->mode);
-        return;
-    case STUB: stub_put(self, change->path, &stub); break;
+    case CHMOD: settle_mode(self, change); return;
+    case STUB: stub_put(self, change->path, &stub, change->attributes); break;
     case CHANGE_KINDS: break;
     }
     clear_way(self, change->kind == LINK ? change->to : change->path);

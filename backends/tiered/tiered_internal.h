@@ -54,12 +54,13 @@ enum outcome stubs_open(struct backend *, const char *place, struct report *);
 void stubs_close(struct backend *);
 bool stubs_are_none(const struct backend *);
 bool stub_find(const struct backend *, const char *path, struct entry *); /* finds files only */
+bool stub_describe(const struct backend *, const char *path, struct entry *, struct attributes *);
 /*
  * A number that changes whenever the content of a stub at the path comes back. Other paths
  * sometimes change the number, too.
  */
 uint64_t stub_returns(const char *path);
-void stub_put(struct backend *, const char *path, const struct entry *);
+void stub_put(struct backend *, const char *path, const struct entry *, struct view attributes);
 /* Apply any change except PUT and LINK. Directories that become empty are removed. */
 void stubs_change(struct backend *, enum change_kind, const char *path, const char *to,
     uint32_t mode);

@@ -65,10 +65,19 @@ on_found(struct reading *reading, enum outcome outcome, const struct report *rep
 bool
 stub_find(const struct backend *self, const char *path, struct entry *entry)
 {
+    return stub_describe(self, path, entry, NULL);
+}
+
+bool
+stub_describe(const struct backend *self, const char *path, struct entry *entry,
+    struct attributes *attributes)
+{
     struct stub stub;
-    struct finding finding = {
-        .reading = { .path = path, .into = &stub, .length = sizeof stub, .ended = on_found }
-    };
+    struct finding finding = { .reading = { .path = path,
+                                   .into = &stub,
+                                   .length = sizeof stub,
+                                   .attributes = attributes,
+                                   .ended = on_found } };
 
     backend_memory.read(self->stubs, &finding.reading);
     if (!finding.is_found)
@@ -92,7 +101,7 @@ on_changed(struct change *change, enum outcome outcome, const struct report *rep
 }
 
 void
-stub_put(struct backend *self, const char *path, const struct entry *entry)
+stub_put(struct backend *self, const char *path, const struct entry *entry, struct view attributes)
 {
     const struct stub stub = { entry->size, entry->kept };
     struct change change = {
@@ -101,6 +110,7 @@ stub_put(struct backend *self, const char *path, const struct entry *entry)
         .size = sizeof stub,
         .mode = entry->mode,
         .mtime_ns = entry->mtime_ns,
+        .attributes = attributes,
         .ended = on_changed,
     };
 

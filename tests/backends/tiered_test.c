@@ -11,7 +11,8 @@
 static void
 with_a_stub(struct scene *scene)
 {
-    tiered_know(scene->backend, "/.knarr-test/stub", &(struct entry){ .size = 1, .kept = 1 });
+    tiered_know(scene->backend, "/.knarr-test/stub", &(struct entry){ .size = 1, .kept = 1 },
+        view_of(""));
 }
 
 static const struct subject subject = { .kind = "local",
@@ -161,7 +162,7 @@ what_lies_below_a_stub_is_not_seen(void)
 
     scene_begin(&scene, &subject);
     check(put(&scene, "/s", "remainder") == DONE);
-    tiered_know(scene.backend, "/s", &entry);
+    tiered_know(scene.backend, "/s", &entry, view_of(""));
     check(is_stub(&scene, "/s", 8) && names_are(&scene, "/", "s|"));
     check(move(&scene, "/s", "/t") == DONE && names_are(&scene, "/", "t|"));
     check(drop(&scene, "/t") == DONE && names_are(&scene, "/", ""));
@@ -314,7 +315,8 @@ what_lies_below_a_stub_goes_alone(void)
 
     scene_begin(&scene, &subject);
     check(put(&scene, "/a", "left") == DONE && put(&scene, "/b", "here") == DONE);
-    tiered_know(scene.backend, "/a", &(struct entry){ .mode = 0640, .size = 4, .kept = 7 });
+    tiered_know(scene.backend, "/a", &(struct entry){ .mode = 0640, .size = 4, .kept = 7 },
+        view_of(""));
     check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .kept = 6 }) == DONE);
     check(lies(&scene, "a"));
     check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .kept = 7 }) == DONE);
@@ -380,7 +382,7 @@ a_stub_has_a_directory_where_trees_go_piece_by_piece(void)
                   .is_reader = true,
                   .wraps = &in_pieces },
               &reader.report) == DONE);
-    tiered_know(reader.backend, "/t/d/f", &(struct entry){ .size = 1, .kept = 7 });
+    tiered_know(reader.backend, "/t/d/f", &(struct entry){ .size = 1, .kept = 7 }, view_of(""));
     check(names_are(&reader, "/", ".knarr-test|t|") && names_are(&reader, "/t", "d|"));
     check(names_are(&reader, "/t/d", "f|"));
     check(lookup(&reader, "/t/d") == DONE && reader.entry.is_directory);

@@ -20,6 +20,7 @@
 
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
+#include "backends/sealed/sealed.h"
 #include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -62,6 +63,28 @@ kept_made_up(struct journal *self)
 
     self->moves.made_up = now > self->moves.made_up ? now : self->moves.made_up + 1;
     return self->moves.made_up;
+}
+
+/* ---- attributes ----------------------------------------------------------------------- */
+
+void
+away_open_attributes(const struct journal *self, const char *path, struct view text,
+    struct attributes *plain)
+{
+    attributes_fill(plain, text);
+    if (self->primary.sealed.keys)
+        attributes_open(self->primary.sealed.keys, path, plain);
+}
+
+void
+away_note_attributes(struct journal *self, const char *path, uint64_t kept, struct view text)
+{
+    struct attributes attributes;
+
+    away_open_attributes(self, path, text, &attributes);
+    if (is_sealing(&self->primary.sealed))
+        attributes_seal(self->primary.sealed.keys, path, &attributes);
+    catalog_attributes_put(self->catalog, kept, attributes_view(&attributes));
 }
 
 /* ---- following the primary's changes ------------------------------------------------ */
@@ -121,6 +144,7 @@ note_stub(struct journal *self, const struct op *op)
             .mode = op->mode,
             .is_away = true,
             .is_open = true });
+    away_note_attributes(self, op->path, op->kept, op_attributes(op));
     map_changes(self, op->path);
 }
 
@@ -132,7 +156,11 @@ note_mode(struct journal *self, const struct op *op)
     if (!catalog_away_get(self->catalog, op->path, &away))
         return;
     away.mode = op->mode;
+    if (op->was_ns)
+        away.mtime_ns = op->mtime_ns;
     put(self, &away);
+    if (op->was_ns) /* a crash can undo the recall that came before */
+        away_note_attributes(self, op->path, away.kept, op_attributes(op));
 }
 
 static void
@@ -199,7 +227,9 @@ away_note(struct journal *self, const struct op *op)
         .mtime_ns = op->mtime_ns,
         .inode = op->inode,
         .kept = op->kept,
-        .mode = op->mode };
+        .mode = op->mode,
+        .was_ns = op->was_ns };
+    op_set_attributes(copy, op_attributes(op));
     body_share(&copy->body, &op->body);
     DL_APPEND(self->moves.later, copy);
 }
@@ -293,31 +323,51 @@ away_check(struct journal *self, struct op *op, struct report *report)
 /* ---- startup --------------------------------------------------------------------------- */
 
 struct loading {
+    struct journal *journal;
     struct backend *primary;
     uint64_t last;
     uint64_t stubs;
 };
 
+/* After a change of the keys or of the encryption, the catalog gets the new form at once. */
+static void
+load_attributes(struct journal *self, const struct catalog_away *away, struct attributes *plain)
+{
+    const struct sealed_args *sealed = &self->primary.sealed;
+    struct attributes stored;
+
+    catalog_attributes_get(self->catalog, away->kept, &stored);
+    away_open_attributes(self, away->path, attributes_view(&stored), plain);
+    if (plain->length > 0 && sealed->keys &&
+        (keys_count(sealed->keys) > 1 ||
+            attributes_are_sealed(attributes_view(&stored)) != is_sealing(sealed)))
+        away_note_attributes(self, away->path, away->kept, attributes_view(plain));
+}
+
 static void
 load_one(void *context, const struct catalog_away *away)
 {
     struct loading *loading = context;
+    struct attributes attributes;
 
     loading->last = away->kept;
     loading->stubs += away->is_away;
-    if (away->is_away)
-        tiered_know(loading->primary, away->path,
-            &(struct entry){ .mode = away->mode,
-                .size = away->size,
-                .mtime_ns = away->mtime_ns,
-                .kept = away->kept });
+    if (!away->is_away)
+        return;
+    load_attributes(loading->journal, away, &attributes);
+    tiered_know(loading->primary, away->path,
+        &(struct entry){ .mode = away->mode,
+            .size = away->size,
+            .mtime_ns = away->mtime_ns,
+            .kept = away->kept },
+        attributes_view(&attributes));
 }
 
 enum outcome
 away_load(struct journal *self, struct report *report)
 {
     struct backend_args args = self->primary;
-    struct loading loading = { 0 };
+    struct loading loading = { .journal = self };
     enum outcome outcome;
 
     if (!self->moves.are_used || self->is_successor) /* the primary already knows the stubs */
