@@ -7,6 +7,8 @@
 #include "gateway/server/staging.h"
 #include "gateway/users/access.h"
 
+#include <stdio.h>
+
 struct work {
     struct request *request;
     struct copy *copy;
@@ -17,6 +19,8 @@ struct work {
     bool is_directory;
     uint32_t mode;
     uint64_t size;
+    uint64_t version; /* of the file being copied, if it has attributes; else 0 */
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
 };
 
 static struct knarr_wish
@@ -31,13 +35,28 @@ wish_of(const struct copy *copy, enum knarr_how how, uint32_t mode)
     return wish;
 }
 
+static bool
+learn_attributes(void *context, const struct knarr_entry *entry)
+{
+    struct work *self = context;
+
+    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
+    self->version = *entry->attributes ? entry->version : 0;
+    return true;
+}
+
 static enum knarr_outcome
 copy_file(struct work *self, const char *from, const char *to, uint64_t size,
     const struct knarr_wish *wish)
 {
     struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
+    struct knarr_wish described = *wish;
 
-    knarr_put(self->request->knarr, to, size, reader_more, &reader, wish, self->result);
+    if (knarr_describe(self->source, from, learn_attributes, self, self->result) != KNARR_DONE)
+        return self->result->outcome;
+    described.attributes = self->attributes;
+    reader.version = self->version;
+    knarr_put(self->request->knarr, to, size, reader_more, &reader, &described, self->result);
     if (reader.result.outcome != KNARR_DONE) { /* the cause of the aborted write */
         knarr_result_clear(self->result);
         *self->result = reader.result;

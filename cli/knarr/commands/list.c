@@ -112,7 +112,7 @@ run_stat(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    knarr_stat(call->knarr, call->arguments[0], print_stat, NULL, &result);
+    knarr_describe(call->knarr, call->arguments[0], print_stat, NULL, &result);
     return end_listing(&none, &result);
 }
 

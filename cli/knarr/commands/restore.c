@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/described.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
@@ -189,17 +190,20 @@ static void
 put_back(struct restoring *all, const struct file *file, struct knarr_result *result)
 {
     struct piece piece = { .all = all, .file = file };
-    struct knarr_entry found = { .size = 0 };
-    struct knarr_wish wish = { .how = file->how, .acks = KNARR_ACKS_CONFIGURED };
+    struct described found = { .attributes = "" };
+    struct knarr_wish wish = { .how = file->how,
+        .acks = KNARR_ACKS_CONFIGURED,
+        .attributes = found.attributes };
     char uri[URI_BYTES_MAX + 1];
 
-    knarr_list_copy(all->reader->knarr, all->backup, file->path, true, take_entry, &found, result);
+    knarr_describe_copy(all->reader->knarr, all->backup, file->path, described_take, &found,
+        result);
     if (result->outcome != KNARR_DONE || !act_for(all, file->path, uri))
         return;
-    wish.mode = found.mode;
-    wish.mtime_ns = found.mtime_ns;
+    wish.mode = found.entry.mode;
+    wish.mtime_ns = found.entry.mtime_ns;
     knarr_result_clear(result);
-    knarr_put(all->writer->knarr, uri, found.size, read_more, &piece, &wish, result);
+    knarr_put(all->writer->knarr, uri, found.entry.size, read_more, &piece, &wish, result);
     if (piece.result.outcome != KNARR_DONE) { /* the failed read is the cause of the failed write */
         knarr_result_clear(result);
         *result = piece.result;

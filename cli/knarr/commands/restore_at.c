@@ -17,6 +17,7 @@
 #include "base/content_hash.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
+#include "cli/knarr/described.h"
 #include "cli/knarr/moment.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
@@ -293,7 +294,9 @@ may_replace(struct restoring *all, const char *path, const char *uri)
 static void
 restore_one(struct restoring *all, const struct file *file)
 {
+    struct described then = { .attributes = "" };
     const struct knarr_wish wish = { .how = file->how,
+        .attributes = then.attributes,
         .mode = file->then.mode,
         .acks = KNARR_ACKS_CONFIGURED,
         .mtime_ns = file->then.mtime_ns > 0 ? file->then.mtime_ns : 1 };
@@ -309,6 +312,9 @@ restore_one(struct restoring *all, const struct file *file)
         all->restored++;
         return;
     }
+    knarr_describe_copy(all->reader.knarr, all->backup, file->path, described_take, &then, &result);
+    if (!is_done(all, &result))
+        return;
     knarr_put(all->writer->knarr, uri, file->then.size, read_more, &piece, &wish, &result);
     if (is_done(all, &piece.result)) /* a failed read is the cause of the failed write */
         all->restored += is_done(all, &result);

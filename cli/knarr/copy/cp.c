@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/described.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"
@@ -56,7 +57,7 @@ read_more(void *context, void *into, size_t room)
     uint64_t got;
 
     self->into = into;
-    if (self->need.version != 0 && self->offset == self->result.size)
+    if (self->result.version != 0 && self->offset == self->result.size)
         return 0;
     if (knarr_get(self->reader, self->uri, self->offset, room, take, self, &self->need,
             &self->result) != KNARR_DONE)
@@ -76,9 +77,16 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct stream stream = { .reader = self->reader,
         .uri = entry->uri,
         .need = { .consistency = KNARR_FRESH } };
+    struct described source = { .attributes = "" };
+    struct knarr_wish wish = self->wish;
 
+    knarr_describe(self->reader, entry->uri, described_take, &source, result);
+    knarr_result_clear(result);
+    wish.attributes = source.attributes;
+    if (*source.attributes) /* they must belong to the content */
+        stream.need.version = source.entry.version;
     progress_begin(&stream.progress, local_name(entry->uri), entry->size);
-    knarr_put(self->writer, to, KNARR_SIZE_UNKNOWN, read_more, &stream, &self->wish, result);
+    knarr_put(self->writer, to, KNARR_SIZE_UNKNOWN, read_more, &stream, &wish, result);
     progress_end(&stream.progress);
     if (stream.result.outcome != KNARR_DONE) {
         knarr_result_clear(result);

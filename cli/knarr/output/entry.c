@@ -1,5 +1,6 @@
 #include "cli/knarr/output/entry.h"
 
+#include "base/attributes.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/output/text.h"
 
@@ -58,6 +59,27 @@ entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
     print_name(entry, base);
 }
 
+/* Prints to `json`, or with NULL as lines of a sheet. */
+static void
+print_attributes(struct json *json, const char *attributes)
+{
+    struct view found, value;
+
+    while (attributes_next(&attributes, &found, &value)) {
+        char *name = view_dup(found), *text = view_dup(value);
+
+        if (json) {
+            json_text(json, name, text);
+        } else {
+            printf("attribute %s: ", name);
+            text_print(stdout, text);
+            putchar('\n');
+        }
+        free(name);
+        free(text);
+    }
+}
+
 void
 entry_sheet(const struct knarr_entry *entry)
 {
@@ -69,6 +91,7 @@ entry_sheet(const struct knarr_entry *entry)
     printf("mode      %04o %s\n", entry->mode, mode_text(entry, mode));
     printf("size      %" PRIu64 "\n", entry->size);
     printf("modified  %s\n", text_time(entry->mtime_ns, when));
+    print_attributes(NULL, entry->attributes);
 }
 
 static const char *
@@ -96,5 +119,10 @@ entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
     json_number(json, "mtime_ns", entry->mtime_ns);
     json_flag(json, "isDir", entry->is_directory);
     json_text(json, "uri", entry->uri);
+    if (entry->attributes && *entry->attributes) {
+        json_open(json, "attributes", '{');
+        print_attributes(json, entry->attributes);
+        json_close(json, '}');
+    }
     json_close(json, '}');
 }

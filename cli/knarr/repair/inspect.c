@@ -4,6 +4,7 @@
 
 #include "cli/knarr/repair/file.h"
 
+#include "cli/knarr/described.h"
 #include "client/change.h"
 #include "client/pages.h"
 
@@ -255,6 +256,21 @@ read_more(void *context, void *into, size_t room)
     return (ssize_t) (stream->next.offset - before);
 }
 
+/* The primary's attributes stay. A file that has lost them gets those of the right copy. */
+static void
+find_attributes(struct knarr *reader, struct knarr *writer, const struct file *file,
+    const char *uri, const char *source, struct described *found)
+{
+    struct knarr_result result;
+
+    knarr_describe(writer, uri, described_take, found, &result);
+    knarr_result_clear(&result);
+    if (*found->attributes || !*source)
+        return;
+    knarr_describe_copy(reader, source, file->path, described_take, found, &result);
+    knarr_result_clear(&result);
+}
+
 enum knarr_outcome
 order_write(struct knarr *reader, struct knarr *writer, const struct file *file, const char *uri,
     const char *source, struct knarr_result *result)
@@ -262,12 +278,15 @@ order_write(struct knarr *reader, struct knarr *writer, const struct file *file,
     const struct copy *first = &file->copies[0], *right = file->right;
     const bool is_primary = first->backup == ON_PRIMARY;
     const uint64_t mtime_ns = is_primary && first->mtime_ns ? first->mtime_ns : right->mtime_ns;
+    struct described found = { .attributes = "" };
     const struct knarr_wish wish = { .how = KNARR_REPAIR,
+        .attributes = found.attributes,
         .mode = is_primary && first->state == COPY_ABSENT ? right->mode : 0,
         .acks = KNARR_ACKS_CONFIGURED,
         .mtime_ns = mtime_ns ? mtime_ns : 1 };
     struct upload upload = { .right = right };
 
+    find_attributes(reader, writer, file, uri, source, &found);
     stream_init(&upload.stream, reader, file->path, source, right->is_kept ? file->record.kept : 0);
     knarr_put(writer, uri, right->size, read_more, &upload, &wish, result);
     stream_fini(&upload.stream);

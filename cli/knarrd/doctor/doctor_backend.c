@@ -191,6 +191,21 @@ fix_there(const struct subject *self, enum cause cause)
     return self->conf->bucket ? fix_at_store(cause) : fix_of(cause);
 }
 
+/* Says nothing if the place keeps the attributes of a file. */
+static void
+look_at_attributes(struct subject *self)
+{
+    char label[CHECK_LABEL_BYTES];
+
+    if (!probe_loses_attributes(self->kind, self->backend))
+        return;
+    check_warn(self->patient->checks, label_of(self, "attributes", label),
+        "for the S3 API, use a file system with extended attributes, such as ext4, XFS or btrfs",
+        "the place cannot store the attributes of files (ETag, type, metadata): %s",
+        self->number == 0 ? "writes through the S3 API are refused"
+                          : "objects of the S3 API are copied without them");
+}
+
 static void
 look_further(struct subject *self)
 {
@@ -262,6 +277,8 @@ look_at_one(struct subject *self)
             self->is_new ? ", in a directory that the first start makes" : "");
     else
         check_fail(checks, self->label, fix_there(self, report.cause), "%s", report.text);
+    if (outcome == DONE && strcmp(self->kind->name, "s3") != 0)
+        look_at_attributes(self);
     if (outcome == DONE && strcmp(self->kind->name, "s3") == 0)
         look_at_store(self);
     if (self->backend)

@@ -124,5 +124,6 @@ bool are_one_store(const struct patient *, const struct conf_backend *,
  * /.knarr-doctor, and flushes.  The report names the failed step.
  */
 enum outcome probe_backend(const struct backend_kind *, struct backend *, struct report *);
+bool probe_loses_attributes(const struct backend_kind *, struct backend *);
 
 #endif

@@ -226,3 +226,23 @@ probe_backend(const struct backend_kind *kind, struct backend *backend, struct r
     }
     return DONE;
 }
+
+bool
+probe_loses_attributes(const struct backend_kind *kind, struct backend *backend)
+{
+    const struct change put = { .kind = PUT,
+        .path = PROBE_FILE,
+        .seq = (uint64_t) getpid() << 32,
+        .mode = 0600,
+        .attributes = view_of("probe: of doctor\n") };
+    struct attributes found;
+    struct entry entry;
+    struct report report;
+    struct probe probe = { .kind = kind, .backend = backend, .seq = put.seq, .report = &report };
+    const bool loses = backend_do(kind, backend, &put, NULL, &report) != DONE ||
+        (backend_describe(kind, backend, PROBE_FILE, &entry, &found, &report) == DONE &&
+            !view_equal(attributes_view(&found), put.attributes));
+
+    do_clear(&probe);
+    return loses;
+}

@@ -126,6 +126,7 @@ begin_put(struct copy *copy)
         .size = entry->size,
         .mode = entry->mode,
         .mtime_ns = copy_mtime_ns(entry->mtime_ns),
+        .attributes = attributes_view(&copy->attributes),
         .ended = on_ended,
         .consumed = on_consumed };
     copy->is_begun = true;
@@ -190,6 +191,7 @@ read_piece(struct copy *copy)
         .into = copy->piece,
         .length = size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES,
         .if_version = copy->given > 0 ? copy->reading.entry.version : 0,
+        .attributes = copy->is_begun ? NULL : &copy->attributes,
         .ended = on_read };
     copy->next = after_read;
     copy->is_waiting = true;

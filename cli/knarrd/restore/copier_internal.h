@@ -17,6 +17,7 @@ struct copy {
     struct lookup here, there;
     struct reading reading;
     struct change put;
+    struct attributes attributes; /* from the first read */
     char *piece;
     uint64_t given, held; /* bytes of the file: passed to the target; not consumed yet */
     bool is_begun, has_ended;
