@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "tests/history/snapshot.h"
 #include "tests/sim/checks/acks.h"
+#include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
@@ -101,7 +102,8 @@ say_write(const struct client *client, const struct step *step, uint64_t id, str
             .how = step->kind == OP_WRITE_AT ? 3 : step->kind == OP_APPEND,
             .offset = step->offset,
             .size = step->streams ? UINT64_MAX : step->size,
-            .acks = UINT64_MAX },
+            .acks = UINT64_MAX,
+            .attributes = attributes_of_deed(id) },
     };
 
     pieces_write(peer_of(client), &message, step->size);
@@ -124,15 +126,18 @@ say(const struct client *client, const struct step *step, uint64_t id)
         m = (struct message){ TRUNCATE, .truncate = { id, uri, step->size, acks, false, 0 } };
         break;
     case OP_REMOVE:
-        m = (struct message){ DELETE, .delete = { id, uri, false, acks, false, 0 } };
+        m = (struct message){ DELETE, .delete = { .id = id, .uri = uri, .acks = acks } };
         break;
     case OP_REMOVE_TREE:
-        m = (struct message){ DELETE, .delete = { id, uri, true, acks, false, 0 } };
+        m = (struct message){ DELETE, .delete = { id, uri, true, .acks = acks } };
         break;
     case OP_RENAME: m = (struct message){ MOVE, .move = { id, uri, to, acks, false, 0 } }; break;
     case OP_MKDIR: m = (struct message){ MAKE, .make = { id, uri, 0, acks, false, 0 } }; break;
     case OP_KINDS:
         m = (struct message){ MODE, .mode = { id, uri, step->mode, acks, false, 0 } };
+        if (attributes_of_deed(id).length > 0)
+            m = (struct message){ WRITE,
+                .write = { id, uri, 5, .acks = acks, .attributes = attributes_of_deed(id) } };
         break;
     }
     if (m.tag != MESSAGE_TAGS)

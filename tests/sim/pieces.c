@@ -15,6 +15,8 @@ pieces_write(struct view peer, const struct message *write, uint64_t size)
     struct message m = *write;
     uint64_t said = 0;
 
+    if (write->write.size == UINT64_MAX)
+        m.write.attributes.length = 0; /* a stream sends them last */
     do {
         const size_t length = size - said < WRITTEN_BYTES ? (size_t) (size - said) : WRITTEN_BYTES;
         char *bytes = memory_new(length + 1);
@@ -27,6 +29,7 @@ pieces_write(struct view peer, const struct message *write, uint64_t size)
         m = (struct message){ .tag = DATA, .data = { .id = id, .offset = said } };
     } while (said < size);
     m.data.last = true;
+    m.data.attributes = write->write.attributes;
     if (write->write.size == UINT64_MAX)
         sim_say(peer, &m, NULL);
 }

@@ -301,6 +301,8 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
     choose_workers(s, seed, workers_per_mille);
     choose_stores(s, seed);
     choose_second_workers(s, seed);
+    random_seed(&random, seed, 'A');
+    s->has_attributes = random_chance(&random, 400);
 }
 
 /* Not with the primary in a bucket: OpenViking would wait for answers before any loop runs. */
@@ -318,7 +320,7 @@ settings_print(const struct settings *s, FILE *out)
 {
     fprintf(out,
         "%u backups, %s, %u clients, %s disks%s%s; bodies in the journal up to %" PRIu64
-        ", checkpoints each %" PRIu64 " ms%s%s%s%s%s%s%s%s\n",
+        ", checkpoints each %" PRIu64 " ms%s%s%s%s%s%s%s%s%s\n",
         s->backups, s->is_sync ? "sync" : "async", s->clients,
         s->has_ordered_disks ? "ordered" : "loose", s->excludes ? ", some files excluded" : "",
         s->redirects ? ", some files redirected" : "", s->body_bytes, s->checkpoint_ms,
@@ -332,5 +334,6 @@ settings_print(const struct settings *s, FILE *out)
             : s->far ? "; workers"
                      : "",
         s->in_buckets & 1 ? "; the primary in a bucket" : "",
-        s->in_buckets >> 1 ? "; some backups in buckets" : "");
+        s->in_buckets >> 1 ? "; some backups in buckets" : "",
+        s->has_attributes ? "; attributes" : "");
 }

@@ -61,9 +61,10 @@ struct settings {
     uint64_t body_bytes, checkpoint_ms, window_items, in_flight, flush_delay_ms, flush_items,
         breaker_ms, quarantine_ms, quarantine_after, concurrency;
     uint64_t late_per_mille, late_ms, batch_max;
-    int64_t drift_ppm; /* of the wall clock */
-    bool has_guests;   /* between two lives OpenViking may run */
-    uint64_t fault_ns; /* the extra time of each call at a disk with any fault */
+    int64_t drift_ppm;   /* of the wall clock */
+    bool has_attributes; /* see checks/attributes.h */
+    bool has_guests;     /* between two lives OpenViking may run */
+    uint64_t fault_ns;   /* the extra time of each call at a disk with any fault */
 };
 
 void settings_choose(struct settings *, struct random *);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "tests/history/replay/glances.h"
 #include "tests/history/replay/replay.h"
+#include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/look.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/world.h"
@@ -183,4 +184,6 @@ judge(void)
         world_complain(said, "%s", colon + 2);
     }
     free(said);
+    if (world->script.settings.has_attributes)
+        attributes_check_places();
 }

@@ -1,5 +1,6 @@
 #include "tests/sim/checks/look.h"
 
+#include "backends/sealed/sealed.h"
 #include "base/crypto/seal.h"
 #include "base/memory.h"
 #include "tests/sim/bucket/http.h"
@@ -8,6 +9,7 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
 
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -124,4 +126,45 @@ look_has(unsigned place, const char *path, const void *bytes, size_t length)
     bytes_free(&content);
     keys_free(&keys);
     return has;
+}
+
+/* The scripts have one line for a header, and fewer bytes than one private header has. */
+static void
+read_labels(unsigned place, const char *path, struct attributes *found)
+{
+    char *key = memory_print(OBJECTS_PREFIX "%s", path), *end;
+    const struct object *object = objects_find(place, key);
+    const char *text = object_value(object, "x-amz-meta-knarr-attributes-1");
+    const char *deed = object_value(object, "x-amz-meta-deed");
+
+    free(key);
+    found->length = 0;
+    if (!text)
+        return;
+    found->length = (size_t) EVP_DecodeBlock((uint8_t *) found->bytes, (const uint8_t *) text,
+                        (int) strlen(text)) -
+        strlen(text + strcspn(text, "="));
+    end = found->bytes + found->length - 1;
+    if (deed)
+        found->length += (size_t) sprintf(end, ": %s\n", deed) - 1;
+}
+
+void
+look_attributes(unsigned place, const char *path, struct attributes *found)
+{
+    struct keys *keys = settings_seals(&world->settings, place) ? read_keys() : NULL;
+    char root[ROOT_BYTES], *whole;
+
+    print_root(place, root);
+    whole = memory_print("%s%s", root, path);
+    if (settings_is_in_bucket(&world->settings, place))
+        read_labels(place, path, found);
+    else
+        attributes_fill(found, sim_disk_xattr(whole));
+    if (keys && found->length > 0 && !attributes_are_sealed(attributes_view(found)))
+        world_complain("I8 plain", "place %u has plain attributes for %s", place, path);
+    if (keys)
+        attributes_open(keys, path, found);
+    keys_free(&keys);
+    free(whole);
 }

@@ -5,11 +5,15 @@
  * look - the decrypted content of a place. Place 0 is the primary.
  */
 
+#include "base/attributes.h"
 #include "tests/history/snapshot.h"
 
 /* In an encrypted place, a file that cannot be decrypted has the hash "closed". */
 void look_at(unsigned place, struct snapshot *);
 /* Does the place have the file with exactly these bytes? */
 bool look_has(unsigned place, const char *path, const void *bytes, size_t length);
+
+/* The plain attributes of a file on a disk or in a bucket. */
+void look_attributes(unsigned place, const char *path, struct attributes *);
 
 #endif

@@ -1,6 +1,7 @@
 #include "tests/sim/checks/visit.h"
 
 #include "base/memory.h"
+#include "tests/sim/checks/attributes.h"
 #include "tests/sim/pieces.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/world.h"
@@ -17,6 +18,7 @@ static struct snapshot seen;
 static size_t next_file;     /* to be read */
 static struct bytes content; /* of that file, so far */
 static bool is_listed, waits;
+static bool is_described; /* the file was read, and its attributes are asked for */
 
 static void
 ask_list(void)
@@ -41,6 +43,7 @@ ask_file(void)
     if (next_file == seen.count)
         return false;
     content.length = 0;
+    is_described = false;
     pieces_read(view_of("op"), VISIT_ID, seen.at[next_file].path + strlen(PLACE));
     return true;
 }
@@ -106,6 +109,27 @@ hear_content(struct envelope *envelope)
     if (settings_is_in_bucket(&world->settings, 0))
         found->mode = (unsigned) envelope_message(envelope)->content.mode; /* not in listings */
     hash_print(content.at ? content.at : "", content.length, found->hash);
+    is_described = world->script.settings.has_attributes;
+    if (is_described) {
+        char *uri = memory_print(URI "%s", found->path + strlen(PLACE));
+
+        sim_say(view_of("op"), &(struct message){ STAT, .stat = { VISIT_ID, view_of(uri), true } },
+            NULL);
+        free(uri);
+        return false;
+    }
+    next_file++;
+    return !ask_file();
+}
+
+static bool
+hear_description(struct envelope *envelope)
+{
+    struct view entries = body_view(envelope_body(envelope));
+    struct message m;
+
+    if (message_next(&entries, &m))
+        attributes_check_file("a client", &seen.at[next_file], m.entry.attributes);
     next_file++;
     return !ask_file();
 }
@@ -126,7 +150,7 @@ visit_hear(struct envelope *envelope)
     bool is_over = false;
 
     if (m->tag == PAGE && m->page.id == VISIT_ID)
-        is_over = hear_page(envelope);
+        is_over = is_described ? hear_description(envelope) : hear_page(envelope);
     else if (m->tag == CONTENT)
         is_over = hear_content(envelope);
     else if (m->tag == ANSWER && m->answer.id == VISIT_ID)

@@ -98,6 +98,14 @@ sim_disk_read(const char *path, struct bytes *content)
     return true;
 }
 
+struct view
+sim_disk_xattr(const char *path)
+{
+    const struct node *node = find(path);
+
+    return node ? (struct view){ node->seen.xattr, node->seen.xattr_bytes } : view_of("");
+}
+
 static void
 see(struct snapshot *snapshot, const struct node *node, const char *path)
 {

@@ -20,6 +20,7 @@
  */
 
 #include "base/disk.h"
+#include "base/view.h"
 #include "tests/sim/runtime/random.h"
 
 #include <stdint.h>
@@ -55,6 +56,7 @@ void sim_disk_settle(void); /* makes every change durable */
 /* Append the file's bytes to `content`. False if the file does not exist. */
 struct bytes;
 bool sim_disk_read(const char *path, struct bytes *content);
+struct view sim_disk_xattr(const char *path); /* empty if the file has none */
 
 /* Take a snapshot of a directory, as tests/history/snapshot.h does for real directories. */
 struct snapshot;
