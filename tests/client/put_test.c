@@ -330,6 +330,54 @@ in_steps(void)
     check(fake.heard == 4);
 }
 
+struct hashing {
+    struct bytes bytes;
+    struct knarr_wish wish;
+};
+
+static ssize_t
+more_then_hash(void *context, void *into, size_t room)
+{
+    struct hashing *self = context;
+    const ssize_t length = more(&self->bytes, into, room);
+
+    self->wish.attributes = self->bytes.at == self->bytes.size ? "etag: late\n" : "etag: early\n";
+    return length;
+}
+
+static void
+expect_attributes(struct fake *fake, const struct message *message, struct view body)
+{
+    struct seen *seen = fake->data;
+
+    receive(fake, message, body);
+    seen->is_right &=
+        view_is(message->tag == WRITE ? message->write.attributes : message->data.attributes,
+            seen->is_complete ? "etag: late\n" : "");
+}
+
+static void
+late_attributes(void)
+{
+    for (int i = 0; i < 4; i++) {
+        struct hashing hashing = { .bytes = { .size = i % 2 ? 3 * CHUNK_BYTES : 5 } };
+        struct seen seen = { .id = 0 };
+        struct fake fake = { .hear = expect_attributes,
+            .credit_bytes = CREDIT_BYTES,
+            .data = &seen };
+        struct knarr_result result;
+        struct knarr *knarr;
+
+        fake_start(&fake);
+        knarr = knarr_open(fake.endpoint, NULL, &result);
+        check(knarr_put(knarr, uri, i < 2 ? hashing.bytes.size : KNARR_SIZE_UNKNOWN, more_then_hash,
+                  &hashing, &hashing.wish, &result) == KNARR_DONE);
+        knarr_close(&knarr);
+        fake_end(&fake);
+        check(seen.is_right);
+    }
+}
+
 static const struct test tests[] = {
     { "a file that fits in a chunk is one message", small_files },
     { "so is a stream that ends within one", small_stream },
@@ -341,6 +389,7 @@ static const struct test tests[] = {
     { "a file that became shorter is not written", comes_short },
     { "a file that grows is written as it was announced", grows_meanwhile },
     { "a URI that fits in no message is refused", long_uri },
+    { "attributes are read after the last bytes, and go with them", late_attributes },
     { "a write in steps is repeated if the server has forgotten the client", in_steps },
 };
 

@@ -235,7 +235,9 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
 enum outcome
 lookup(struct scene *scene, const char *path)
 {
-    struct looking looking = { .lookup = { .path = path, .ended = on_looked } };
+    struct looking looking = {
+        .lookup = { .path = path, .attributes = scene->attributes, .ended = on_looked }
+    };
 
     scene->kind->lookup(scene->backend, &looking.lookup);
     await(scene, &looking.ending);
@@ -263,6 +265,7 @@ read_at(struct scene *scene, const char *path, uint64_t offset, void *into, size
                                      .into = into,
                                      .length = length,
                                      .if_version = if_version,
+                                     .attributes = scene->attributes,
                                      .ended = on_read } };
 
     scene->kind->read(scene->backend, &fetching.reading);

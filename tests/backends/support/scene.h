@@ -39,8 +39,9 @@ struct scene {
     char *place;
     uint64_t seq;
     struct report report;
-    struct entry entry; /* of the last lookup or read */
-    size_t got;         /* by the last read */
+    struct entry entry;            /* of the last lookup or read */
+    size_t got;                    /* by the last read */
+    struct attributes *attributes; /* for the next lookups and reads; or NULL */
 };
 
 /* Does the place store modes? Uses the entry of the last lookup. */
