@@ -161,9 +161,10 @@ bool ledger_is_fault(const struct ledger *, unsigned backup, uint64_t attempt, e
 
 /*
  * The attempt has found no file on the primary, because a later change has removed the file.  The
- * backup still has an old version, so the attempt acknowledges no write.
+ * backup still has an old version, so the attempt acknowledges no write.  If the attempt removes
+ * an empty directory, and the removal of `path` is older, the attempt is repeated later.
  */
-void ledger_overtaken(struct ledger *, unsigned backup, uint64_t attempt);
+void ledger_overtaken(struct ledger *, unsigned backup, uint64_t attempt, const char *path);
 
 /*
  * Record the result of an attempt. Returns the seq that the journal may note as applied, or 0. The

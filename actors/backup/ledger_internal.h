@@ -95,6 +95,7 @@ struct sent {
     bool is_probe;
     bool prunes_tree;  /* a LAG_PRUNE before a walk */
     bool is_overtaken; /* see ledger_overtaken() */
+    bool is_early;     /* removes an empty directory before an older removal in the directory */
 };
 
 struct moved {

@@ -155,7 +155,8 @@ rename_below(struct ledger *ledger, struct backup *b, struct mark *mark, const s
     owe_moved(list, mark, p, is_tree);
     ledger_unlist(b, mark);
     ledger_drop_body(b, mark);
-    if (is_itself) { /* the directory itself: only its attributes are pending, not its files */
+    /* Only the attributes of the directory are pending, or the removal of an empty directory. */
+    if (is_itself || (mark->kind == LAG_PRUNE && !mark->removes)) {
         ledger_forget(ledger, b, mark);
         b->superseded++;
         return;

@@ -392,12 +392,16 @@ tree_pruned(struct ledger *ledger, struct backup *b, const struct sent *sent, en
 }
 
 void
-ledger_overtaken(struct ledger *ledger, unsigned backup, uint64_t attempt)
+ledger_overtaken(struct ledger *ledger, unsigned backup, uint64_t attempt, const char *path)
 {
     struct sent *sent = find_sent(&ledger->backups[backup], attempt);
+    const struct mark *mark = sent ? sent->mark : NULL;
+    const struct mark *other = ledger_find(&ledger->backups[backup], path);
 
-    if (sent && sent->mark && (sent->mark->kind == PUT || sent->mark->kind == LAG_PATH))
+    if (mark && (mark->kind == PUT || mark->kind == LAG_PATH))
         sent->is_overtaken = true;
+    if (mark && mark->kind == LAG_PRUNE && !mark->removes && other && other->seq < mark->seq)
+        sent->is_early = true;
 }
 
 uint64_t
@@ -416,6 +420,9 @@ ledger_ended(struct ledger *ledger, unsigned backup, uint64_t attempt, enum outc
     } else if (outcome == DONE && sent->is_overtaken && sent->mark->links) {
         ledger_note_success(b);
         fail(ledger, b, sent, RETRY, CAUSE_BUSY, view_of("the file was removed before the copy"));
+    } else if (outcome == DONE && sent->is_early) {
+        ledger_note_success(b);
+        fail(ledger, b, sent, RETRY, CAUSE_BUSY, view_of("a file in it is not removed yet"));
     } else if (outcome == DONE) {
         applied_seq = sent->mark->is_exact ? sent->mark->seq : 0;
         ledger_note_success(b);

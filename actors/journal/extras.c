@@ -85,7 +85,7 @@ on_extra(void *arg, struct envelope *envelope)
         hold_aside(self, backup, path, m->size);
     else if (journal_is_changing(self, path) ||
         ledger_will_change(self->ledger, backup, m->attempt, path))
-        ledger_overtaken(self->ledger, backup, m->attempt);
+        ledger_overtaken(self->ledger, backup, m->attempt, path);
     else if (m->is_newer)
         ledger_newer(self->ledger, backup, m->attempt);
     else if (m->is_directory && is_account(self, path)) /* to find each file of the account */

@@ -378,7 +378,7 @@ report_extras(struct world *w, const struct order_copy *copy)
             model_look(w->primary, path, &entry))
             continue;
         check(is_changing(w, path) || ledger_will_change(w->ledger, 0, order->attempt, path));
-        ledger_overtaken(w->ledger, 0, order->attempt);
+        ledger_overtaken(w->ledger, 0, order->attempt, path);
     }
     model_paths_free(paths);
 }

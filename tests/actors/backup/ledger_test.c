@@ -256,7 +256,7 @@ a_copy_that_a_removal_overtook_acknowledges_nothing(void)
     ledger_promise(ledger, 0, &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" },
         NULL);
     check(ledger_next(ledger, 0, &order) && order.is_barrier);
-    ledger_overtaken(ledger, 0, copy);
+    ledger_overtaken(ledger, 0, copy, "/d/f");
     end_well(copy);
     check(wait_acked(wait) == 0);
     end_well(order.attempt);
@@ -264,6 +264,35 @@ a_copy_that_a_removal_overtook_acknowledges_nothing(void)
     end_well(order.attempt);
     check(wait_acked(wait) == 1);
     end_removal(wait);
+}
+
+/* Retries change the order, so the backup may still have a removed file of the directory. */
+static void
+an_empty_directory_waits_only_for_older_removals(void)
+{
+    const struct promise empty = { .seq = 2,
+        .kind = REMOVE_TREE,
+        .path = "/d",
+        .is_directory = true };
+
+    for (int is_older = 0; is_older <= 1; is_older++) {
+        const uint64_t seq = is_older ? 1 : 3;
+        uint64_t file, directory;
+
+        begin_ledger();
+        ledger_compare(ledger, 0, &empty, NULL);
+        ledger_promise(ledger, 0, &(struct promise){ .seq = seq, .kind = REMOVE, .path = "/d/f" },
+            NULL);
+        check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE && !order.removes);
+        directory = order.attempt;
+        check(ledger_next(ledger, 0, &order));
+        file = order.attempt;
+        ledger_overtaken(ledger, 0, directory, "/d/f");
+        end_well(directory);
+        end_well(file);
+        check(ledger_will_change(ledger, 0, 0, "/d") == is_older);
+        end_ledger();
+    }
 }
 
 static void
@@ -508,6 +537,8 @@ static const struct test tests[] = {
     { "a rename waits for what it moves", a_rename_waits_for_what_it_moves },
     { "a file renamed before it was sent leaves its old name",
         a_file_renamed_before_it_was_sent_leaves_its_old_name },
+    { "an empty directory waits only for older removals",
+        an_empty_directory_waits_only_for_older_removals },
     { "a tree is not gone before what was kept of it is replaced",
         a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced },
     { "a tree is gone when nothing of it can have been kept",
