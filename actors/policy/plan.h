@@ -19,7 +19,8 @@
  * policies. The policies are checked again when content is fetched, so no walk, refill or
  * comparison copies an excluded file.
  *
- * All backups except the targets exclude a redirected file.
+ * All backups except the targets exclude a redirected file. All backups exclude the files of
+ * unfinished S3 uploads (base/names/object.h), and no redirect applies to these files.
  */
 
 #include "backends/backend.h"

@@ -308,6 +308,8 @@ take_entry(struct search *self)
     if (self->kind == SEARCH_WALK)
         return add_place(self, self->walk.path, &self->walk.entry);
     if (!path_to_uri(view_of(self->walk.path), uri) ||
+        (!self->hidden && path_is_in_uploads(view_of(self->walk.path)) &&
+            !path_is_in_uploads(view_of(self->path))) ||
         /* The buckets are not a part of viking://. */
         path_is_in_buckets(view_of(self->walk.path)) != path_is_in_buckets(view_of(self->path))) {
         walk_prune(&self->walk);

@@ -11,6 +11,7 @@
 
 #include "actors/policy/plan.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
 
@@ -321,6 +322,19 @@ target_takes_file(const struct request *r, struct report *report)
     return uri_permits(URI_FILE, uri, view_of(r->to), report);
 }
 
+/* The directory would give wrong names to buckets, or lack its files on the backups. */
+static enum outcome
+target_takes_directory(const struct request *r, struct report *report)
+{
+    const struct view to = view_of(r->to);
+
+    if (path_is_in_uploads(view_of(r->path)) || path_is_in_uploads(to) ||
+        (path_is_in_buckets(to) && path_is_scope(to)))
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "A directory cannot be moved to " URI_S3 ", or to or from " URI_S3 UPLOADS_BUCKET);
+    return DONE;
+}
+
 static void
 move_small(struct request *r)
 {
@@ -371,8 +385,8 @@ granted_move(struct request *r)
             "Cannot move below itself: %.400s", r->uri);
     else
         outcome = target_fits(r, &from, &report);
-    if (outcome == DONE && !from.is_directory)
-        outcome = target_takes_file(r, &report);
+    if (outcome == DONE)
+        outcome = (from.is_directory ? target_takes_directory : target_takes_file)(r, &report);
     r->old = from;
     if (!from.is_directory) /* recovery writes the file again */
         request_set_attributes(r, attributes_view(&attributes));

@@ -107,3 +107,12 @@ path_is_in_buckets(struct view path)
 
     return path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE);
 }
+
+bool
+path_is_in_uploads(struct view path)
+{
+    struct view rest = path, part;
+
+    return path_next(&rest, &part) && path_next(&rest, &part) && view_is(part, BUCKETS_SCOPE) &&
+        path_next(&rest, &part) && view_is(part, UPLOADS_BUCKET);
+}

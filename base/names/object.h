@@ -38,4 +38,7 @@ bool object_is_escaped(struct view name);
 /* True for the directory /{account}/buckets and for all paths below. */
 bool path_is_in_buckets(struct view path);
 
+/* True for the directory /{account}/buckets/.uploads and for all paths below. */
+bool path_is_in_uploads(struct view path);
+
 #endif

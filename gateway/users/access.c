@@ -1,5 +1,6 @@
 #include "gateway/users/access.h"
 
+#include "base/names/object.h"
 #include "base/names/uri.h"
 #include "gateway/http/exchange.h"
 #include "gateway/text.h"
@@ -23,6 +24,8 @@ access_shows(const struct request *request, const char *canonical)
 {
     const char *owner;
 
+    if (access_is_limited(request) && view_begins(view_of(canonical), URI_S3 UPLOADS_BUCKET))
+        return false; /* an upload may go to the directory of a user */
     if (!access_is_limited(request) || strncmp(canonical, USERS, strlen(USERS)) != 0)
         return true;
     owner = canonical + strlen(USERS);
@@ -43,7 +46,8 @@ access_allows(struct request *request, const char *uri)
         !path_to_uri(view_of(path), canonical) || access_shows(request, canonical))
         return true;
     answer_error(request, CAUSE_PERMISSION_DENIED, json_pack("{s:o}", "resource", text_json(uri)),
-        "Access denied for %.400s (the directory of another user)", uri);
+        "Access denied for %.400s (%s)", uri,
+        path_is_in_buckets(view_of(path)) ? "unfinished uploads" : "the directory of another user");
     return false;
 }
 
