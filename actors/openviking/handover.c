@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 #include "conf/conf.h"
 
 #include <errno.h>
@@ -66,7 +67,7 @@ add_directory(struct handover *self, struct view path)
     struct directory *directory;
 
     HASH_FIND(hh, self->directories, path.at, path.length, directory);
-    if (directory)
+    if (directory || path_is_in_buckets(path))
         return;
     directory = memory_new(sizeof *directory + path.length + 1);
     memcpy(directory->path, path.at, path.length);

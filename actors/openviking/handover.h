@@ -9,6 +9,7 @@
  *
  * A log names only pending paths: for OpenViking, a name without an entry has no pending change.
  * An entry describes the current state of the primary: a file, a directory, or a removal.
+ * Buckets get no logs: OpenViking does not use buckets, and the catalog keeps their pending paths.
  *
  * The catalog records a directory before the directory gets a log.  So a start finds every log,
  * also after a crash during the stop.  Both functions block.

@@ -243,6 +243,10 @@ print_result(const struct exporting *self)
     for (size_t b = 0; b < conf->backup_count; b++)
         warn_of_backup(self->places.catalog, &conf->backups[b]);
     printf("The workspace is exported: the primary has every file.\n");
+    if (conf->s3.is_on)
+        printf(
+            "Remove s3_api from the configuration: older versions of OpenViking refuse the key.\n"
+            "The files of the buckets stay, but OpenViking does not show them.\n");
     if (conf->backup_count > 0)
         printf("OpenViking up to 0.5.2 needs no further setting, and 0.5.2 refuses the next line.\n"
                "If a later version has this setting, add the line to storage.agfs.backups:\n"
