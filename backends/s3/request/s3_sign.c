@@ -1,33 +1,21 @@
 #include "backends/s3/s3_internal.h"
 
-#include "base/bytes.h"
+#include "base/bucket/sigv4.h"
 #include "base/hex.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <stdio.h>
-#include <time.h>
-
-enum { MAC_BYTES = 32, DATE_BYTES = 8 };
 
 void
 s3_time(uint64_t time_s, char text[S3_TIME_BYTES])
 {
-    const time_t time = (time_t) time_s;
-    struct tm parts;
-
-    if (!gmtime_r(&time, &parts) || strftime(text, S3_TIME_BYTES, "%Y%m%dT%H%M%SZ", &parts) == 0)
-        *text = '\0';
+    sigv4_time(time_s, text);
 }
 
 void
 s3_hash(struct view bytes, char text[S3_HASH_BYTES])
 {
-    uint8_t hash[MAC_BYTES];
-
-    if (EVP_Digest(bytes.at, bytes.length, hash, NULL, EVP_sha256(), NULL) != 1)
-        memory_exhausted();
-    hex_write(text, hash, sizeof hash);
+    sigv4_hash(bytes, text);
 }
 
 void
@@ -48,27 +36,6 @@ s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES])
     if (EVP_Digest(bytes.at, bytes.length, hash, NULL, EVP_md5(), NULL) != 1)
         memory_exhausted();
     EVP_EncodeBlock((uint8_t *) text, hash, sizeof hash);
-}
-
-static void
-authenticate(const void *key, size_t length, const char *text, uint8_t mac[MAC_BYTES])
-{
-    if (!HMAC(EVP_sha256(), key, (int) length, (const uint8_t *) text, strlen(text), mac, NULL))
-        memory_exhausted();
-}
-
-/* The signing key is valid for one day, one region and the service "s3". */
-static void
-derive_key(const struct s3_signing *s, const char *date, uint8_t key[MAC_BYTES])
-{
-    char *secret = memory_print("AWS4%s", s->secret_key);
-
-    authenticate(secret, strlen(secret), date, key);
-    authenticate(key, MAC_BYTES, s->region, key);
-    authenticate(key, MAC_BYTES, "s3", key);
-    authenticate(key, MAC_BYTES, "aws4_request", key);
-    OPENSSL_cleanse(secret, strlen(secret));
-    free(secret);
 }
 
 static void
@@ -118,30 +85,24 @@ write_names(const struct s3_signing *s, struct bytes *out)
 static char *
 scope_of(const struct s3_signing *s, const char *time)
 {
-    return memory_print("%.*s/%s/s3/aws4_request", DATE_BYTES, time, s->region);
+    return memory_print("%.*s/%s/s3/aws4_request", SIGV4_DATE_BYTES, time, s->region);
 }
 
 static void
 sign(const struct s3_signing *s, const char *names, char signature[S3_HASH_BYTES])
 {
-    char time[S3_TIME_BYTES], date[DATE_BYTES + 1], hash[S3_HASH_BYTES];
-    struct bytes canonical = { NULL, 0, 0 };
-    uint8_t mac[MAC_BYTES];
-    char *scope, *text;
+    struct bytes canonical = { NULL, 0, 0 }, string = { NULL, 0, 0 };
+    char time[S3_TIME_BYTES];
+    uint8_t key[SIGV4_KEY_BYTES];
 
     s3_time(s->time_s, time);
-    snprintf(date, sizeof date, "%.8s", time);
     write_canonical(s, names, &canonical);
-    s3_hash((struct view){ canonical.at, canonical.length }, hash);
-    scope = scope_of(s, time);
-    text = memory_print("AWS4-HMAC-SHA256\n%s\n%s\n%s", time, scope, hash);
-    derive_key(s, date, mac);
-    authenticate(mac, sizeof mac, text, mac);
-    hex_write(signature, mac, sizeof mac);
-    OPENSSL_cleanse(mac, sizeof mac);
+    sigv4_add_string(&string, time, view_of(s->region), bytes_view(&canonical));
+    sigv4_key(s->secret_key, time, view_of(s->region), key);
+    sigv4_sign(key, bytes_view(&string), signature);
+    OPENSSL_cleanse(key, sizeof key);
     bytes_free(&canonical);
-    free(scope);
-    free(text);
+    bytes_free(&string);
 }
 
 char *
