@@ -12,6 +12,7 @@
 
 #define SCHEME "viking://"
 #define VARIABLE "{calendar:"
+#define KEYLESS "%!" /* in a URI, before a name that no key has */
 #define SCOPES "resources, user, agent, session"
 
 enum {
@@ -290,6 +291,19 @@ add_rest(struct building *self, struct view rest, struct view user, struct repor
 
 /* ---- buckets ---------------------------------------------------------------- */
 
+/* Such a name comes into a bucket with a moved directory. */
+static bool
+is_keyless(struct view name)
+{
+    return view_begins(name, "%") && !object_is_escaped(name);
+}
+
+static bool
+shows_keyless(struct view part)
+{
+    return view_begins(part, KEYLESS) && is_keyless(view_after(part, strlen(KEYLESS)));
+}
+
 static enum outcome
 add_object_part(struct building *self, struct view part, struct report *report)
 {
@@ -303,6 +317,8 @@ add_object_part(struct building *self, struct view part, struct report *report)
     plain = uri_unescape(part);
     if (object_is_escaped(view_of(plain)))
         bytes_add_text(&name, plain);
+    else if (shows_keyless(view_of(plain)))
+        bytes_add_text(&name, plain + strlen(KEYLESS));
     else
         object_add_name(&name, view_of(plain));
     outcome = name.length > NAME_BYTES_MAX
@@ -340,8 +356,9 @@ show_name(struct bytes *shown, struct view name)
     struct bytes part = { NULL, 0, 0 };
     const bool is_plain = view_begins(name, "%%") && object_add_part(&part, name) &&
         !view_is(bytes_view(&part), ".") && !view_is(bytes_view(&part), "..") &&
-        !object_is_escaped(bytes_view(&part));
+        !object_is_escaped(bytes_view(&part)) && !shows_keyless(bytes_view(&part));
 
+    bytes_add_text(shown, is_keyless(name) ? KEYLESS : "");
     bytes_add(shown, is_plain ? bytes_view(&part) : name);
     bytes_free(&part);
 }
@@ -360,11 +377,10 @@ object_to_uri(struct view rest, char uri[URI_BYTES_MAX + 1])
         bytes_add(&shown, name);
     }
     while (path_next(&rest, &name)) {
-        has_uri = has_uri && (name.at[0] != '%' || object_is_escaped(name));
         bytes_add_text(&shown, "/");
         show_name(&shown, name);
     }
-    escaped = uri_escape(bytes_view(&shown), ESCAPE_PERCENT);
+    escaped = uri_escape(bytes_view(&shown), ESCAPE_TO_READ);
     has_uri = has_uri && strlen(URI_S3) + strlen(escaped) <= URI_BYTES_MAX;
     if (has_uri)
         strcpy(stpcpy(uri, URI_S3), escaped);

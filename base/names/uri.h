@@ -22,7 +22,8 @@
  *
  * s3://photos/2024/a.jpg is /default/buckets/photos/2024/a.jpg. Such a URI has the six escapes, but
  * no variables, and no part is shortened. A part is either a part of a key or an escaped name of
- * base/names/object.h: s3://photos/2024/% is the object "2024/".
+ * base/names/object.h: s3://photos/2024/% is the object "2024/". A name that no key has, such as
+ * "%a", is written "%!%a".
  */
 
 #include "base/names/path.h"

@@ -9,6 +9,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/uri.h"
 #include "gateway/gateway.h"
 #include "gateway/server/presence.h"
 
@@ -164,6 +165,8 @@ staging_begin(struct request *request, struct staging *self, const char *target,
     struct knarr_result *result)
 {
     const int parent = (int) (strrchr(target, '/') - target);
+    /* The name of a bucket cannot begin with a dot. */
+    const char *dot = view_is((struct view){ target, (size_t) parent + 1 }, URI_S3) ? "" : ".";
     uint64_t number = 0;
 
     if (getrandom(&number, sizeof number, 0) != sizeof number)
@@ -171,8 +174,8 @@ staging_begin(struct request *request, struct staging *self, const char *target,
     *self = (struct staging){ .target = target, .is_partial = !source, .fd = -1 };
     snprintf(self->note, sizeof self->note, NOTE_PREFIX "%016" PRIx64, number);
     self->source = source ? memory_copy(source, strlen(source))
-                          : memory_print("%.*s/.partial-%016" PRIx64, parent, target, number);
-    self->replaced = memory_print("%.*s/.replaced-%016" PRIx64, parent, target, number);
+                          : memory_print("%.*s/%spartial-%016" PRIx64, parent, target, dot, number);
+    self->replaced = memory_print("%.*s/%sreplaced-%016" PRIx64, parent, target, dot, number);
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (write_note(request, self))
         return KNARR_DONE;
