@@ -9,6 +9,7 @@
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { SECRET_BYTES_MAX = 1024 };
 
@@ -97,4 +98,30 @@ conf_s3_mapping(const struct conf_s3 *self, const char *bucket)
         if (strcmp(self->buckets[i].name, bucket) == 0)
             return self->buckets[i].uri;
     return NULL;
+}
+
+char *
+conf_s3_url(const struct conf_s3 *self)
+{
+    const char *scheme = self->tls_key_file ? "https" : "http";
+    const bool is_any = strcmp(self->host, "0.0.0.0") == 0 || strcmp(self->host, "::") == 0;
+    char machine[256] = "";
+
+    if (self->public_url) {
+        const size_t length = strlen(self->public_url);
+
+        return memory_copy(self->public_url, length - (self->public_url[length - 1] == '/'));
+    }
+    if (self->port == 0)
+        return NULL;
+    if (is_any && gethostname(machine, sizeof machine - 1) == 0)
+        return memory_print("%s://%s:%u", scheme, machine, (unsigned) self->port);
+    return memory_print("%s://%s", scheme, self->listen);
+}
+
+bool
+conf_s3_is_loopback(const struct conf_s3 *self)
+{
+    return view_begins(view_of(self->host), "127.") || strcmp(self->host, "::1") == 0 ||
+        strcmp(self->host, "localhost") == 0;
 }

@@ -50,6 +50,14 @@ bool conf_s3_key_allows(const struct conf_s3_key *, const char *bucket);
 /* The directory for which a bucket stands, or NULL for an ordinary bucket. */
 const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
 
+/*
+ * The address for clients, on the heap and without a final slash: public_url, else from `listen`.
+ * The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
+ */
+char *conf_s3_url(const struct conf_s3 *);
+
+bool conf_s3_is_loopback(const struct conf_s3 *); /* only this machine can connect */
+
 /* A variable that is not set stays in the text as $NAME, and anybody can guess that secret. */
 bool conf_is_unset_variable(const char *secret);
 

@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <time.h>
@@ -96,4 +97,35 @@ sigv4_add_encoded(struct bytes *into, struct view text, const char *kept)
         }
     }
     into->length = (size_t) (end - into->at);
+}
+
+void
+sigv4_add_link(struct bytes *into, const struct sigv4_link *link)
+{
+    const struct view region = view_of("us-east-1");
+    struct bytes path = { NULL, 0, 0 }, name = { NULL, 0, 0 }, string = { NULL, 0, 0 };
+    char time[SIGV4_TIME_BYTES], signature[SIGV4_HEX_BYTES], *query, *text;
+    uint8_t key[SIGV4_KEY_BYTES];
+
+    sigv4_time(link->time_s, time);
+    sigv4_add_encoded(&path, link->object, "/");
+    sigv4_add_encoded(&name, view_of(link->access_key), "");
+    query = memory_print("X-Amz-Algorithm=" SIGV4_ALGORITHM
+                         "&X-Amz-Credential=%s%%2F%.8s%%2F%.*s%%2Fs3%%2Faws4_request"
+                         "&X-Amz-Date=%s&X-Amz-Expires=%" PRIu64 "&X-Amz-SignedHeaders=host",
+        bytes_text(&name), time, VIEW(region), time, link->seconds);
+    text = memory_print("GET\n%s\n%s\nhost:%.*s\n\nhost\n" SIGV4_UNSIGNED, bytes_text(&path), query,
+        VIEW(link->host));
+    sigv4_add_string(&string, time, region, view_of(text));
+    sigv4_key(link->secret, time, region, key);
+    sigv4_sign(key, bytes_view(&string), signature);
+    OPENSSL_cleanse(key, sizeof key);
+    free(text);
+    text = memory_print("%s?%s&X-Amz-Signature=%s", bytes_text(&path), query, signature);
+    bytes_add_text(into, text);
+    free(text);
+    free(query);
+    bytes_free(&string);
+    bytes_free(&name);
+    bytes_free(&path);
 }

@@ -40,4 +40,15 @@ void sigv4_add_string(struct bytes *, const char *time, struct view region, stru
 /* Append the text, with %HH for all bytes except letters, digits, "-._~" and the signs in `kept`. */
 void sigv4_add_encoded(struct bytes *, struct view text, const char *kept);
 
+/* A presigned GET in path style, for the region us-east-1. */
+struct sigv4_link {
+    const char *access_key, *secret;
+    struct view host;   /* as in the Host header */
+    struct view object; /* "/BUCKET/KEY", not encoded */
+    uint64_t time_s, seconds;
+};
+
+/* Append the path and the query of the link. */
+void sigv4_add_link(struct bytes *, const struct sigv4_link *);
+
 #endif

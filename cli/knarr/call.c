@@ -1,6 +1,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarr/commands/keys.h"
+#include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/text.h"
 #include "conf/conf.h"
@@ -66,8 +67,8 @@ call_refused(const struct knarr_result *result)
     return EXIT_FAILED;
 }
 
-static void
-print_problems(const struct conf_problems *problems)
+void
+call_print_problems(const struct conf_problems *problems)
 {
     for (size_t i = 0; i < problems->count; i++) {
         char *line = conf_problem_line(&problems->at[i], problems->file);
@@ -106,7 +107,7 @@ configured_endpoint(void)
         if (!options.user)
             options.user = strdup(conf->default_user);
     } else {
-        print_problems(&problems);
+        call_print_problems(&problems);
     }
     conf_problems_free(&problems);
     conf_free(&conf);
@@ -120,7 +121,7 @@ watch_delay(struct call *call, const struct knarr_identity *identity)
     if (!options.wait && !options.acks && !call->is_wait)
         return;
     for (int i = 0; i < call->count && !call->is_wait && !options.has_several; i++)
-        if (strncmp(call->arguments[i], "viking://", strlen("viking://")) == 0)
+        if (arguments_has_scheme(call->arguments[i]))
             call->delay.uri = call->arguments[i];
     delay_watch(&call->delay, options.endpoint, identity);
 }

@@ -22,6 +22,7 @@ enum exit_code { EXIT_DONE, EXIT_FAILED, EXIT_USAGE };
 enum { MANY = INT_MAX }; /* `most` of a row with "URI..." */
 
 struct call;
+struct conf_problems;
 
 struct command {
     const char *name;      /* "sync status" */
@@ -44,7 +45,7 @@ struct call {
 };
 
 /* The last row of a table has no name. */
-extern const struct command copy_commands[];
+extern const struct command copy_commands[], share_commands[];
 extern const struct command file_commands[], transfer_commands[], list_commands[], tree_commands[],
     search_commands[], sync_commands[], prune_commands[], policy_commands[], server_commands[];
 
@@ -66,5 +67,7 @@ enum exit_code call_failed(const char *format, ...) __attribute__((format(printf
 
 /* Prints the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
+
+void call_print_problems(const struct conf_problems *);
 
 #endif

@@ -25,6 +25,7 @@ const struct section sections[] = {
     { "What there is", list_commands },
     { "Names", tree_commands },
     { "Copies", copy_commands },
+    { "Links", share_commands },
     { "Searching", search_commands },
     { "Replication", sync_commands },
     { "Backups", prune_commands },

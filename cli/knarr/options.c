@@ -84,6 +84,7 @@ unit_seconds(char unit)
     case 's': return 1;
     case 'm': return 60;
     case 'h': return 3600;
+    case 'd': return 86400;
     default: return 0; /* unknown: the caller refuses 0 seconds */
     }
 }

@@ -33,7 +33,7 @@ extern const struct poptOption global_options[], change_options[], need_options[
 /* The number in `text`, or `otherwise` if `text` is NULL.  False: the mistake is printed. */
 bool option_number(const struct call *, const char *name, const char *text, uint64_t otherwise,
     uint64_t *value);
-/* Seconds as milliseconds; 0 if `text` is NULL.  Accepts fractions and units: 1.5, 60s, 5m, 1h. */
+/* Seconds as milliseconds; 0 if `text` is NULL.  Accepts fractions and units: 1.5, 60s, 5m, 1d. */
 bool option_seconds(const struct call *, const char *name, const char *text, uint64_t *value_ms);
 bool option_mode(const struct call *, const char *text, uint32_t *mode);
 

@@ -6,6 +6,7 @@
 #include "base/outcome.h"
 #include "cli/knarr/commands/check.h"
 #include "cli/knarr/limits/limits.h"
+#include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
@@ -146,7 +147,7 @@ run_wait(struct call *call)
         return EXIT_USAGE;
     if (is_seq && seq == 0)
         return call_usage(call, "no change has the number 0");
-    if (what && !is_seq && strncmp(what, "viking://", strlen("viking://")) != 0)
+    if (what && !is_seq && !arguments_has_scheme(what))
         return call_usage(call, "'%s' is neither the number of a change nor a URI", what);
     call->is_wait = true;
     call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };

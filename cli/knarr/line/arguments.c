@@ -44,9 +44,35 @@ arguments_writable(const char *uri)
     return escaped;
 }
 
+bool
+arguments_has_scheme(const char *word)
+{
+    return view_begins(view_of(word), "viking://") || view_begins(view_of(word), URI_S3);
+}
+
+/* A configured bucket may stand for another directory. The server knows only that directory. */
+static char *
+resolve_bucket(const char *uri)
+{
+    const char *name = uri + strlen(URI_S3), *rest = name + strcspn(name, "/"), *mapping = NULL;
+    char *bucket = memory_copy(name, (size_t) (rest - name)), *resolved;
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+
+    if (conf_load(&conf, options.config, &problems) == DONE)
+        mapping = conf_s3_mapping(&conf->s3, bucket);
+    resolved = mapping ? memory_print("%s%s", mapping, rest) : memory_print("%s", uri);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    free(bucket);
+    return resolved;
+}
+
 char *
 arguments_uri(const char *word)
 {
+    if (view_begins(view_of(word), URI_S3) && (options.config || !options.endpoint))
+        return resolve_bucket(word);
     if (!*word || *word == '/' || strstr(word, ":/"))
         return memory_print("%s", word);
     if (strncmp(word, "./", 2) == 0)

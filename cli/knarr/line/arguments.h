@@ -31,4 +31,7 @@ enum exit_code arguments_pass_on(struct call *);
 /* Calls `found` with the name of each backup in the configuration.  Prints no errors. */
 void arguments_backups(void (*found)(void *context, const char *name), void *context);
 
+/* True if the word begins with viking:// or s3://. */
+bool arguments_has_scheme(const char *word);
+
 #endif

@@ -1,6 +1,7 @@
 #include "cli/knarr/line/complete.h"
 
 #include "base/memory.h"
+#include "base/names/uri.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/table.h"
 #include "cli/knarr/line/usage.h"
@@ -205,6 +206,8 @@ offer_paths(struct completion *self)
 
     if (strlen(self->value) >= SCHEME_LEAST && strlen(self->value) < strlen(SCHEME))
         offer(self, SCHEME, NULL);
+    if (strlen(self->value) >= SCHEME_LEAST && strlen(self->value) < strlen(URI_S3))
+        offer(self, URI_S3, NULL);
     if (call_connect(&call)) {
         knarr_list(call.knarr, uri, 1, self->value[length] == '.', offer_entry, self, &result);
         knarr_result_clear(&result);
@@ -288,7 +291,7 @@ offer_argument(struct completion *self, const struct usage *usage, int index)
     const char *target = usage_slot(usage, index, index + 1);
     enum exit_code code;
 
-    if (usage_role(source) == ROLE_URI && begins_with(self->value, SCHEME))
+    if (usage_role(source) == ROLE_URI && arguments_has_scheme(self->value))
         return offer_values(self, source);
     code = offer_values(self, target);
     return self->count == 0 && *self->value && usage_role(source) == ROLE_LOCAL ? EXIT_FAILED

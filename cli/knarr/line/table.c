@@ -84,6 +84,7 @@ table_print_all(void)
             print_row(command);
     }
     puts("\nA URI may be a short path: photos/a.jpg means viking://resources/photos/a.jpg.\n"
+         "s3://BUCKET/KEY is an object, and 'knarr ls s3://' lists the buckets.\n"
          "'knarr COMMAND --help' lists the options of a command.  The manual is knarr(1).");
 }
 

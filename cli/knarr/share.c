@@ -1,0 +1,222 @@
+/*
+ * share: prints a presigned link to a file.
+ *
+ * The command signs the link itself, with a key of s3_api in the configuration. The server only
+ * confirms that the file exists, and keeps no record of the link.
+ */
+
+#include "base/bucket/sigv4.h"
+#include "base/clock.h"
+#include "base/names/object.h"
+#include "base/names/uri.h"
+#include "cli/knarr/options.h"
+#include "conf/conf.h"
+
+#include <ctype.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+static char *duration, *access_key; /* the options */
+
+struct sharing {
+    const struct conf *conf;
+    const char *account;
+    char path[PATH_BYTES_MAX + 1];
+    bool has_bucket;
+    const struct conf_s3_key *key; /* the best key so far, or NULL */
+    struct bytes object;           /* "/BUCKET/KEY", for that key */
+};
+
+static bool
+find_path(const struct sharing *self, const char *uri, char path[PATH_BYTES_MAX + 1])
+{
+    struct report report;
+
+    return uri_to_path(view_of(uri), view_of(self->account), view_of(""), path, &report) == DONE;
+}
+
+/* A link shows the name of its key, so a read-only key is better. `key` begins with a slash. */
+static void
+try_bucket(struct sharing *self, const char *bucket, struct view key)
+{
+    const struct conf_s3 *s3 = &self->conf->s3;
+
+    self->has_bucket = true;
+    for (const struct conf_s3_key *at = s3->keys; at < s3->keys + s3->key_count; at++) {
+        if (strcmp(at->account, self->account) != 0 || !conf_s3_key_allows(at, bucket) ||
+            (access_key && strcmp(at->access_key, access_key) != 0) ||
+            (self->key && (self->key->is_read_only || !at->is_read_only)))
+            continue;
+        self->key = at;
+        self->object.length = 0;
+        bytes_add_text(&self->object, "/");
+        bytes_add_text(&self->object, bucket);
+        bytes_add(&self->object, key);
+    }
+}
+
+static void
+try_own_bucket(struct sharing *self)
+{
+    struct view rest = view_of(self->path), name;
+    struct bytes key = { NULL, 0, 0 };
+    bool has_key;
+    char *bucket;
+
+    for (int i = 0; i < 3; i++) /* account, scope, bucket */
+        path_next(&rest, &name);
+    bucket = view_dup(name);
+    has_key = !bucket_name_flaw(name) && !conf_s3_mapping(&self->conf->s3, bucket);
+    while (has_key && path_next(&rest, &name)) {
+        bytes_add_text(&key, "/");
+        has_key = object_add_part(&key, name);
+    }
+    if (has_key)
+        try_bucket(self, bucket, bytes_view(&key));
+    bytes_free(&key);
+    free(bucket);
+}
+
+static void
+try_mapped_buckets(struct sharing *self)
+{
+    const struct conf_s3 *s3 = &self->conf->s3;
+    char directory[PATH_BYTES_MAX + 1];
+
+    for (size_t i = 0; i < s3->bucket_count; i++)
+        if (find_path(self, s3->buckets[i].uri, directory) &&
+            path_is_under(view_of(self->path), view_of(directory)))
+            try_bucket(self, s3->buckets[i].name, view_of(self->path + strlen(directory)));
+}
+
+/* The Host header that a browser sends for the URL: small letters, and no default port. */
+static char *
+host_of(const char *url)
+{
+    const char *begin = strstr(url, "://") + strlen("://");
+    char *host = memory_copy(begin, strcspn(begin, "/")), *port = strrchr(host, ':');
+
+    if (port && strcmp(port, view_begins(view_of(url), "https") ? ":443" : ":80") == 0)
+        *port = '\0';
+    for (char *at = host; *at; at++)
+        *at = (char) tolower((unsigned char) *at);
+    return host;
+}
+
+static enum exit_code
+print_link(const struct sharing *self, const char *url, uint64_t seconds)
+{
+    struct report report;
+    struct bytes link = { NULL, 0, 0 };
+    char *secret = conf_s3_secret(self->key, &report), *host;
+
+    if (!secret)
+        return call_failed("%s", report.text);
+    host = host_of(url);
+    sigv4_add_link(&link,
+        &(struct sigv4_link){ self->key->access_key, secret, view_of(host),
+            bytes_view(&self->object), clock_wall_ns() / 1000000000, seconds });
+    printf("%.*s%s%s%s\n", (int) (strstr(url, "://") + strlen("://") - url), url, host,
+        strchrnul(strstr(url, "://") + strlen("://"), '/'), bytes_text(&link));
+    if (!self->conf->s3.public_url && conf_s3_is_loopback(&self->conf->s3))
+        call_failed("the link works only on this machine; see listen and public_url in s3_api");
+    OPENSSL_cleanse(secret, strlen(secret));
+    free(secret);
+    free(host);
+    bytes_free(&link);
+    return EXIT_DONE;
+}
+
+static enum exit_code
+share_file(struct sharing *self, const char *uri, uint64_t seconds)
+{
+    const bool is_object = path_is_in_buckets(view_of(self->path));
+    enum exit_code code;
+    char *url;
+
+    (is_object ? try_own_bucket : try_mapped_buckets)(self);
+    if (!self->has_bucket && is_object)
+        return call_failed("%s is not an object that S3 clients can read", uri);
+    if (!self->has_bucket)
+        return call_failed("%s is in no bucket. Add a bucket for its directory to s3_api in %s: "
+                           "\"buckets\": {\"shared\": \"%.*s\"}; then run: knarr reload",
+            uri, self->conf->file, (int) (strrchr(uri, '/') - uri), uri);
+    if (!self->key)
+        return call_failed("s3_api.keys has no key%s%s of the account '%s' for the bucket of %s",
+            access_key ? " " : "", access_key ? access_key : "", self->account, uri);
+    url = conf_s3_url(&self->conf->s3);
+    code = url ? print_link(self, url, seconds)
+               : call_failed("s3_api.listen has the port 0; set a port, or s3_api.public_url");
+    free(url);
+    return code;
+}
+
+static bool
+keep_file(void *uri, const struct knarr_entry *entry)
+{
+    *(char **) uri = entry->is_directory ? NULL : memory_print("%s", entry->uri);
+    return false;
+}
+
+static enum exit_code
+share(struct call *call, const struct conf *conf, uint64_t seconds)
+{
+    struct sharing self = { .conf = conf };
+    struct knarr_result result;
+    enum exit_code code;
+    char *uri = NULL; /* in the server's spelling */
+
+    if (!conf->s3.is_on)
+        return call_failed("a link needs the S3 API. Add to %s: \"s3_api\": {\"keys\": "
+                           "[{\"access_key\": \"links\", \"secret_key_file\": \"FILE\", "
+                           "\"buckets\": [\"*\"], \"read_only\": true}]}; then run: knarr reload",
+            conf->file);
+    if (!call_connect(call))
+        return call->status;
+    self.account = options.account ? options.account : conf->default_account;
+    if (knarr_stat(call->knarr, call->arguments[0], keep_file, &uri, &result) != KNARR_DONE)
+        code = call_refused(&result);
+    else if (!uri || !find_path(&self, uri, self.path))
+        code = call_failed("%s is a directory; a link leads to one file", call->arguments[0]);
+    else
+        code = share_file(&self, uri, seconds);
+    knarr_result_clear(&result);
+    bytes_free(&self.object);
+    free(uri);
+    return code;
+}
+
+static enum exit_code
+run_share(struct call *call)
+{
+    struct conf_problems problems = { 0 };
+    enum exit_code code = EXIT_USAGE;
+    struct conf *conf = NULL;
+    uint64_t ms;
+
+    if (!option_seconds(call, "--for", duration ? duration : "1d", &ms))
+        return EXIT_USAGE;
+    if (ms > UINT64_C(1000) * SIGV4_LINK_SECONDS_MAX)
+        return call_usage(call, "--for: '%s' is too long; S3 allows at most 7d", duration);
+    if (conf_load(&conf, options.config, &problems) == DONE)
+        code = share(call, conf, (ms + 999) / 1000);
+    else
+        call_print_problems(&problems);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    return code;
+}
+
+static const struct poptOption share_options[] = {
+    { "for", 0, POPT_ARG_STRING, &duration, 0, "such as 30m or 12h; default 1d, at most 7d",
+        "DURATION" },
+    { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
+        "the key of s3_api that signs; else a read-only key first", "ID" },
+    POPT_TABLEEND,
+};
+
+const struct command share_commands[] = {
+    { "share", "URI", "Print a link that lets anybody download a file for a limited time.",
+        share_options, 1, 1, run_share },
+    { NULL, NULL, NULL, NULL, 0, 0, NULL },
+};
