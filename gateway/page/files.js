@@ -3,27 +3,31 @@
 import { ask, fetchRaw, headers, key, reason, Refused } from "./server.js";
 import { at, bytes, icon, make, say, when } from "./words.js";
 
-const top = "viking://", first = "viking://resources", most = 1000;
+const top = "viking://", buckets = "s3://", first = "viking://resources", most = 1000;
 let listed = new Set(); /* the URIs of the shown files */
+let shownBuckets; /* unchanged rows stay, and keep the focus */
 let uploads = Promise.resolve(); /* one after the other, because they share a dialog */
 
 function here() {
     const uri = decodeURIComponent(location.hash.slice(1));
 
-    return uri.startsWith(top) ? uri : first;
+    return uri.startsWith(top) || uri.startsWith(buckets) ? uri : first;
 }
 
 const nameOf = (uri) => uri.slice(uri.lastIndexOf("/") + 1);
 const addressOf = (uri) => `#${encodeURI(uri).replaceAll("#", "%23")}`;
-const inside = (folder, name) => (folder === top ? top + name : `${folder}/${name}`);
+const rootOf = (uri) => (uri.startsWith(buckets) ? buckets : top);
+const inside = (folder, name) => (folder === rootOf(folder) ? folder + name : `${folder}/${name}`);
 
 /* ---- the folder ------------------------------------------------------------------------------ */
 
 function showTrail(uri) {
-    const names = uri.slice(top.length).split("/").filter(Boolean);
+    const names = uri.slice(rootOf(uri).length).split("/").filter(Boolean);
     const parts = [make("a", { href: addressOf(top) }, "All")];
-    let above = top;
+    let above = rootOf(uri);
 
+    if (above === buckets)
+        parts.push(make("span", { "aria-hidden": true }, "/"), make("a", { href: addressOf(buckets) }, "Buckets"));
     for (const [i, name] of names.entries()) {
         above = inside(above, name);
         parts.push(make("span", { "aria-hidden": true }, "/"), i === names.length - 1
@@ -50,7 +54,7 @@ function note(entries, error) {
     if (error)
         return error.status === 403 ? "This key shows the backups only. To see files, use the key of a user." : error.message;
     if (entries.length === 0)
-        return "This folder is empty. Drop files here, or choose Upload.";
+        return at("upload").hidden ? "This folder is empty." : "This folder is empty. Drop files here, or choose Upload.";
     return entries.length === most ? `Only the first ${most} are shown.` : "";
 }
 
@@ -68,11 +72,31 @@ export async function show() {
     listed = new Set(entries.filter((entry) => !entry.isDir).map((entry) => entry.uri));
     showTrail(uri);
     at("files").hidden = false;
-    at("upload").hidden = uri === top || error?.status === 403;
+    at("upload").hidden = uri === top || rootOf(uri) === buckets || error?.status === 403;
     at("file-rows").replaceChildren(...entries.map(row));
     at("file-table").hidden = entries.length === 0;
     at("files-note").textContent = note(entries, error);
     at("files-note").hidden = at("files-note").textContent === "";
+}
+
+/* ---- buckets --------------------------------------------------------------------------------- */
+
+function bucketRow({ name, uri }) {
+    return make("tr", { role: "row" },
+        make("td", { role: "cell" }, make("strong", {}, name)),
+        make("td", { role: "cell" }, rootOf(uri) === buckets ? "" : "stands for ", make("a", { href: addressOf(uri) }, uri)));
+}
+
+export async function showBuckets() {
+    const found = await ask("GET", "api/v1/observer/buckets").catch(() => ({ buckets: [] }));
+
+    at("buckets").hidden = document.body.dataset.state === "closed" || (!found.endpoint && found.buckets.length === 0);
+    if (JSON.stringify(found) === shownBuckets)
+        return;
+    shownBuckets = JSON.stringify(found);
+    at("buckets-note").textContent = found.endpoint ? `S3 endpoint: ${found.endpoint}` : "";
+    at("bucket-table").hidden = found.buckets.length === 0;
+    at("bucket-rows").replaceChildren(...found.buckets.map(bucketRow));
 }
 
 /* ---- download, delete, upload -------------------------------------------------------------------- */

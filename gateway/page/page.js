@@ -17,7 +17,7 @@ function close(title, detail) {
     document.title = "knarr";
     at("verdict").textContent = title;
     at("detail").textContent = detail;
-    for (const id of ["hour", "hand", "backups", "files", "forget"])
+    for (const id of ["hour", "hand", "backups", "buckets", "files", "forget"])
         at(id).hidden = true;
 }
 
@@ -62,6 +62,8 @@ async function look() {
     at("forget").hidden = !key.get();
     if (!isOpen)
         files.show();
+    if (!isOpen || isDue)
+        files.showBuckets();
     isOpen = true;
 }
 
