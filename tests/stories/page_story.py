@@ -15,7 +15,8 @@ try:
 except ImportError:
     webdriver = None
 
-from http_support import serve
+from buckets_story import with_s3
+from http_support import addresses, found_at, serve
 from monitoring_story import metrics
 from support import backup, content_of, flaky, has, main, same, tree, until
 
@@ -117,6 +118,22 @@ def files(place):
         until(lambda: tab.title == "Everything is everywhere · knarr", "the title has the next status")
 
 
+def buckets(place):
+    serve(place)
+    with_s3(place, public_url="https://s3.example.com", buckets={"docs": "viking://resources"})
+    same(place.stop(), 0)
+    told = len(addresses(place))
+    place.start()
+    until(lambda: len(addresses(place)) > told, "the gateway is ready")
+    found_at(place)
+    place.write("s3://pics/a.jpg", "a")
+    with browser(place) as tab:
+        shows(tab, "#buckets", "https://s3.example.com", "stands for viking://resources", "s3://pics")
+        click(tab, "#bucket-rows tr:nth-child(2) a")
+        shows(tab, "#files", "Buckets", "pics", "a.jpg")
+        names(tab)
+
+
 def key(place):
     serve(place, server={"root_api_key": "a root key"})
     mine = place.knarr("key", "ann", name="knarr-gateway").strip()
@@ -174,6 +191,7 @@ def replaces(place):
 stories = [
     ("the page shows a backup that is down, and when it is back", down),
     ("files are uploaded, downloaded and deleted", files),
+    ("the page shows the buckets and their files", buckets),
     ("a key opens the page in one tab", key),
     ("the page says why it is closed", refused),
     ("page and metrics say that the server does not answer", hangs),
