@@ -45,7 +45,9 @@ endfunction()
 
 story(commands quick)
 story(manners quick)
-story(s3_api quick)
+if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
+  story(s3_api quick)
+endif()
 busy_story(soak long ${stories}/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
   return() # the others would say nothing more in a build with sanitizers

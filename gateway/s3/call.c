@@ -86,6 +86,13 @@ root_exists(struct call *self, const struct root *root)
 
 /* ---- the reply ------------------------------------------------------------------------------ */
 
+void
+replace_controls(char *text)
+{
+    for (; *text; text++)
+        *text = (unsigned char) *text < ' ' ? ' ' : *text;
+}
+
 /* libmicrohttpd drops a header with an empty value or a tab.  Clients ignore a blank at the end. */
 void
 reply_header(struct call *self, const char *name, struct view value)
@@ -96,9 +103,8 @@ reply_header(struct call *self, const char *name, struct view value)
     bytes_add(headers, (struct view){ name, strlen(name) + 1 });
     from = headers->length;
     bytes_add(headers, value.length > 0 ? value : view_of(" "));
-    for (char *at = headers->at + from; at < headers->at + headers->length; at++)
-        *at = (unsigned char) *at < ' ' ? ' ' : *at;
     bytes_add(headers, (struct view){ "", 1 });
+    replace_controls(headers->at + from);
 }
 
 void

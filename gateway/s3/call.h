@@ -100,6 +100,7 @@ bool root_exists(struct call *, const struct root *); /* false: a refusal */
 
 /* ---- call.c: the reply --------------------------------------------------------------------- */
 
+void replace_controls(char *text); /* with spaces */
 void reply_header(struct call *, const char *name, struct view value);
 void reply_number(struct call *, const char *name, uint64_t);
 void reply_etag(struct call *, const char *etag);

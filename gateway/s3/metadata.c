@@ -165,11 +165,8 @@ metadata_checksum(const char *attributes, struct view *value)
 static void
 set_type(struct call *call, struct view type)
 {
-    char *text = view_dup(type.length > 0 ? type : view_of(name_type(call->key)));
-
-    for (char *at = text; *at; at++)
-        *at = (unsigned char) *at < ' ' ? ' ' : *at;
-    call->reply.type = text;
+    call->reply.type = view_dup(type.length > 0 ? type : view_of(name_type(call->key)));
+    replace_controls(call->reply.type);
 }
 
 void

@@ -186,17 +186,15 @@ object_find(struct call *call, const struct root *root, const char *key, struct 
 }
 
 static bool
-refuse_missing(struct call *call, const char *key)
+refuse_missing(struct call *call)
 {
-    refuse(&call->refusal, S3_NO_SUCH_KEY, "The key does not exist.");
-    document_text(&call->refusal.details, "Key", key);
-    return false;
+    return refuse(&call->refusal, S3_NO_SUCH_KEY, "The key does not exist.");
 }
 
 bool
 object_need(struct call *call, const struct root *root, const char *key, struct object *self)
 {
-    return object_find(call, root, key, self) && (self->exists || refuse_missing(call, key));
+    return object_find(call, root, key, self) && (self->exists || refuse_missing(call));
 }
 
 /* ---- conditions ------------------------------------------------------------------------------- */
@@ -230,7 +228,7 @@ object_may_change(struct call *call, const struct object *self)
     const char *match = call_header(call, "if-match"), *none = call_header(call, "if-none-match");
 
     if (match && !self->exists)
-        return refuse_missing(call, call->key);
+        return refuse_missing(call);
     if (match && !etag_matches(match, self->etag))
         return refuse_condition(call, "If-Match");
     if (none && self->exists && etag_matches(none, self->etag))

@@ -17,6 +17,17 @@ enum { SILENCE_SECONDS = 5 };
 
 static const char type_xml[] = "application/xml";
 
+/* A client could not parse an error with a control character. */
+static void
+add_printable(struct bytes *into, const char *name, const char *text)
+{
+    char *copy = view_dup(view_of(text));
+
+    replace_controls(copy);
+    document_text(into, name, copy);
+    free(copy);
+}
+
 static void
 add_error(struct bytes *into, const struct call *self)
 {
@@ -25,9 +36,9 @@ add_error(struct bytes *into, const struct call *self)
     snprintf(id, sizeof id, "%" PRIX64, self->request->exchange->began_ns);
     document_open(into, "Error");
     document_text(into, "Code", s3_error_code(self->refusal.error));
-    document_text(into, "Message", self->refusal.message);
+    add_printable(into, "Message", self->refusal.message);
     bytes_add(into, bytes_view(&self->refusal.details));
-    document_text(into, "Resource", self->request->path);
+    add_printable(into, "Resource", self->request->path);
     document_text(into, "RequestId", id);
     document_close(into, "Error");
 }

@@ -29,7 +29,7 @@ def document(name):
 
 def new_machine(place, more=()):
     """A shell of ann.  The programs are copies, because ann may have no right to enter the build."""
-    http, workers = free_ports(2)
+    http, workers, s3 = free_ports(3)
     if os.geteuid() == 0:
         place.nobody()
     for directory in "bin", "home/ann", "mnt":
@@ -38,7 +38,7 @@ def new_machine(place, more=()):
     for name in PROGRAMS:
         shutil.copy(os.path.join(place.programs, name), place.path("bin"))
     stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "knarr init ": "knarr init --port %d " % http,
-                 "127.0.0.1:1933": "127.0.0.1:%d" % http, "*:1935": "*:%d" % workers,
+                 "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
                  "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
     environment = {"HOME": place.path("home/ann"), "PATH": place.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
                    **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
@@ -99,6 +99,7 @@ def comparison(_):
 beginning, *recipes = document("docs/RECIPES.md").split("\n## ")
 stories = [("the comparison ignores only the parts that vary", comparison),
            ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
+           ("the start of the S3 API", told(document("docs/S3.md").split("\n## Settings")[0])),
            ("a newcomer's day", told(document("docs/DAY.md")))]
 stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes]
 

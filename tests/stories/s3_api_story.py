@@ -222,7 +222,8 @@ def copies_keep_or_replace_metadata(place):
     s3.ask("PUT", "/other/b", headers={**source, "x-amz-copy-source-if-match": '"x"'}).fails(412, "PreconditionFailed")
     itself, path = {"x-amz-copy-source": "other/b"}, place.path("data/viking/default/buckets/other/b")
     s3.ask("PUT", "/other/b", headers=itself).fails(400, "InvalidRequest")
-    place.in_sync()
+    place.stop()  # until a checkpoint, the journal has a hard link to the file
+    s3 = after(place, place.start)
     inode = os.stat(path).st_ino
     s3.do("PUT", "/other/b", headers={**itself, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-b": "2"})
     headers = s3.do("HEAD", "/other/b").headers
