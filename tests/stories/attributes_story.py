@@ -24,7 +24,7 @@ from repair_story import ask, rot
 from restore_story import lose
 from s3_story import store
 from services import Ceph, Swift
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, same
+from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_root, same, until
 from versions_story import moment
 
 ROOT = "viking://resources/"
@@ -33,6 +33,7 @@ CONFIGURED = 2 ** 64 - 1
 LARGE = bytes(range(256)) * 1000
 FILES = {"empty": b"", "small": b"small", "d/large": LARGE}
 APPEND, ONLY_ATTRIBUTES = 1, 5
+RETRY = 1
 
 
 def of(name):
@@ -54,8 +55,8 @@ def fill(place, **more):
         same(write(place, name, content, of(name), **more), "none")
 
 
-def page(place, *request):
-    """The ENTRYs as (name, version, attributes)."""
+def final_answer(place, request):
+    """The frames; None if the answer is to retry, as from a backup that is not open yet."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
         socket.linger, socket.rcvtimeo = 0, 1000 * PATIENCE_SECONDS
         socket.connect(place.endpoint())
@@ -63,6 +64,13 @@ def page(place, *request):
         socket.recv()
         socket.send(msgpack.packb([request[0], 1, *request[1:]]))
         frames = socket.recv_multipart()
+    answer = msgpack.unpackb(frames[0])
+    return None if (answer[0], answer[2]) == ("ANSWER", RETRY) else frames
+
+
+def page(place, *request):
+    """The ENTRYs as (name, version, attributes)."""
+    frames = until(lambda: final_answer(place, request), request)
     same(msgpack.unpackb(frames[0])[0], "PAGE", frames[0])
     entries = msgpack.Unpacker()
     entries.feed(b"".join(frames[1:]))
@@ -90,11 +98,14 @@ def at(place, where, name):
     return place.path(where, "default/resources", name)
 
 
-def restart(place):
-    """Afterwards no journal record and no stage refers to a file."""
+def restart(place, *copies):
+    """Afterwards no journal record and no stage refers to a file, and these backups are open."""
     place.in_sync()
     same(place.stop(), 0)
     place.start()
+    place.in_sync()
+    for copy in copies:
+        page(place, "LIST_COPY", "/default", copy, "", 0, 1)
 
 
 def life(place, *copies):
@@ -210,11 +221,11 @@ def restored(place):
     place.knarr("rm", "-r", ROOT + "d", "--wait")
     place.knarr("restore", "b", "--at", before)
     all_have(place, "b")
-    restart(place)
+    restart(place, "b")
     os.remove(at(place, PRIMARY, "empty"))
     place.knarr("restore", "b", "--missing")
     all_have(place, "b")
-    restart(place)
+    restart(place, "b")
     os.remove(at(place, PRIMARY, "small"))
     rot(at(place, PRIMARY, "d/large"))
     has(place.knarr("verify", "--repair"), "2 mended")
