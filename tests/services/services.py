@@ -87,10 +87,9 @@ class Service:
             file.write(text)
         return path
 
-    def ask(self, method, path, query="", body=b"", **headers):
-        """One signed request: status, headers, body."""
+    def signed(self, method, path, query="", digest="UNSIGNED-PAYLOAD", **headers):
+        """The headers of a request, with the signature. `digest` is the SHA-256 of the body."""
         now = datetime.datetime.utcnow().strftime("%Y%m%dT%H%M%SZ")
-        digest = hashlib.sha256(body).hexdigest()
         told = {name.replace("_", "-"): value for name, value in headers.items()}
         told.update({"host": "127.0.0.1:%d" % self.port, "x-amz-content-sha256": digest, "x-amz-date": now})
         names = ";".join(sorted(told))
@@ -102,6 +101,11 @@ class Service:
             key = hmac.new(key, part.encode(), hashlib.sha256).digest()
         told["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%s" % (
             self.key, scope, names, key.hex())
+        return told
+
+    def ask(self, method, path, query="", body=b"", **headers):
+        """One signed request: status, headers, body."""
+        told = self.signed(method, path, query, hashlib.sha256(body).hexdigest(), **headers)
         request = urllib.request.Request(self.url + path + ("?" + query if query else ""), method=method, headers=told,
                                          data=body if method in ("PUT", "POST") else None)
         try:
