@@ -25,11 +25,12 @@ packages_test="
 "
 
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
-# to kill, a clock to turn, promtool, a browser, clients of WebDAV, shells.
+# to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, shells.
 packages_long="
     g++ clang llvm libclang-rt-14-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
+    s3cmd awscli python3-boto3 restic s3fs
     zsh fish
 "
 

@@ -1,7 +1,8 @@
-"""registries - OpenViking's own clients, from where their users have them; for stories that need them.
+"""registries - clients that Debian does not have, from where their users have them; for stories that need them.
 
     command_line(directory)     "ov" of npm
     sdk(directory)              a directory for PYTHONPATH with openviking_sdk of PyPI
+    boto3(directory)            a directory for PYTHONPATH with the newest boto3 of PyPI
 
 None, and a word on standard output, where a registry cannot be reached.
 """
@@ -37,7 +38,15 @@ def command_line(directory):
     return os.path.join(directory, "package/bin/ov")
 
 
+def from_pypi(name, directory):
+    target = os.path.join(directory, name)
+    command = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-compile", "--target", target, name]
+    return target if fetched(name, command, directory) else None
+
+
 def sdk(directory):
-    target = os.path.join(directory, "sdk")
-    command = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--target", target, SDK]
-    return target if fetched(SDK, command, directory) else None
+    return from_pypi(SDK, directory)
+
+
+def boto3(directory):
+    return from_pypi("boto3", directory)
