@@ -3,6 +3,10 @@
 --     wrk ... -s bench/http.lua URL get
 --     wrk ... -s bench/http.lua URL put DIRECTORY/PREFIX    new files of 1 KiB, over WebDAV
 --     wrk ... -s bench/http.lua URL write URI/PREFIX        the same, with JSON
+--     wrk ... -s bench/http.lua URL signed-put FILE         the same, over S3
+--     wrk ... -s bench/http.lua URL signed-get FILE         one signed request, again and again
+--
+-- Thread N reads FILE.N.  A line is the head of one request, with tabs for its line ends.
 --
 -- Prints requests, bytes, microseconds, and errors.
 
@@ -30,6 +34,17 @@ function init(arguments)
             count = count + 1
             return wrk.format("POST", "/api/v1/content/write", headers,
                 '{"uri":"' .. prefix .. number .. "-" .. count .. content)
+        end
+    elseif method == "signed-put" then
+        local heads = assert(io.open(prefix .. "." .. number))
+        request = function()
+            local head = assert(heads:read(), "too few signed requests")
+            return head:gsub("\t", "\r\n") .. body
+        end
+    elseif method == "signed-get" then
+        local head = assert(io.open(prefix .. "." .. number)):read():gsub("\t", "\r\n")
+        request = function()
+            return head
         end
     end
 end

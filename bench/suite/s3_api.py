@@ -1,0 +1,154 @@
+"""G4: the S3 API. Small writes against Ceph's gateway, small reads against nginx, and a large
+object against a copy with a hash. Every request has a signature."""
+
+import hashlib
+import os
+import re
+import shlex
+import time
+
+from suite.gateway import MIB, Nginx, children, wrk
+from suite.objects import Ceph
+from suite.pairs import interleave, number, row
+from suite.place import call
+from suite.server import Server
+from services import Service  # suite.objects has added its directory
+
+BODY = b'0123456789abcde\n' * 64  # as in http.lua
+THREADS = 2  # of wrk
+MOST_PUTS = 30_000  # of one thread in a second
+
+
+class S3Api(Server, Service):
+    """A server with the S3 API on a free port, and one bucket."""
+
+    key, secret = 'bench', 'the-secret-of-the-bench'
+
+    def __init__(self, programs, place, **options):
+        super().__init__(programs, place, **options)
+        self.configuration['s3_api'] = {'listen': '127.0.0.1:0', 'keys': [
+            {'access_key': self.key, 'secret_key': self.secret, 'buckets': ['*']}]}
+
+    def __enter__(self):
+        super().__enter__()
+        until = time.monotonic() + 60
+        while not (found := re.search(r's3_ready url=\S+:(\d+)', open(self.log).read())):
+            if time.monotonic() > until:
+                self.__exit__()
+                raise RuntimeError('there is no S3 API: ' + open(self.log).read()[-2000:])
+            time.sleep(0.005)
+        self.port = int(found[1])
+        self.gateway = children(self.process.pid)[0]
+        self.ask('PUT', '/' + self.bucket)
+        return self
+
+
+def head(store, method, path, body=b''):
+    """One line for http.lua."""
+    headers = store.signed(method, path, digest=hashlib.sha256(body).hexdigest())
+    if body:
+        headers['content-length'] = len(body)
+    lines = [f'{method} {path} HTTP/1.1', *(f'{name}: {value}' for name, value in headers.items())]
+    return '\t'.join(lines) + '\t\t\n'
+
+
+def requests(bench, heads):
+    """The files for http.lua; `heads` gives the lines for a thread."""
+    name = os.path.join(bench.image.directory('requests'), 'heads')
+    for thread in range(THREADS):
+        with open(f'{name}.{thread}', 'w') as out:
+            out.writelines(heads(thread))
+    return name
+
+
+def g4(bench):
+    with S3Api(bench.programs, bench.image.directory(bench.unique('s3-api'))) as server:
+        yield from small_reads(bench, server)
+        with Ceph() as ceph:
+            yield small_writes(bench, server, ceph)
+    place = bench.image.directory(bench.unique('s3-large'))
+    with S3Api(bench.programs, place, backups=0) as server:
+        yield from large(bench, server, place)
+
+
+def small_reads(bench, server):
+    """nginx gets the same requests, and does not check the signature."""
+    path = f'/{server.bucket}/small'
+    server.ask('PUT', path, body=BODY)
+    server.drain()
+    root = os.path.join(server.workspace, 'viking/default/buckets')
+    with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
+        def get(url, pids, clients):
+            return lambda _: wrk(
+                url, 'signed-get', requests(bench, lambda _: [head(server, 'GET', path)]),
+                clients=clients, seconds=bench.seconds, pids=pids)
+
+        for clients, told in (16, '16 clients'), (1, '1 client'):
+            results = interleave(bench.pairs, lambda: None,
+                                 get(server.url, [server.gateway], clients),
+                                 get(nginx.url, nginx.workers, clients))
+            yield row('G4', f'GetObject of 1 KiB, {told}, rate ÷ nginx', results, number('rate'),
+                      0.8)
+
+
+def small_writes(bench, server, ceph):
+    """New keys. knarr writes to a disk and has a backup; Ceph keeps one copy in memory."""
+    count = MOST_PUTS * max(1, round(bench.seconds))
+
+    def put(store):
+        def side(i):
+            heads = requests(bench, lambda thread: (
+                head(store, 'PUT', f'/{store.bucket}/new/{i}-{thread}-{n}', BODY)
+                for n in range(count)))
+            server.drain()
+            bench.image.settle()
+            return wrk(store.url, 'signed-put', heads, clients=16, seconds=bench.seconds)
+        return side
+
+    return row('G4', "PutObject of 1 KiB, 16 clients, rate ÷ Ceph's gateway",
+               interleave(bench.pairs, lambda: None, put(server), put(ceph)), number('rate'), 3)
+
+
+def large(bench, server, place):
+    """The hash is MD5, as in the ETag. The copy and its hash run at the same time. An upload is
+    durable, so its baseline ends with an fsync."""
+    mebibytes = bench.many(1024)
+    source, copy = os.path.join(place, 'source'), os.path.join(place, 'copy')
+    call('dd', 'if=/dev/urandom', 'of=' + source, 'bs=1M', f'count={mebibytes}', 'status=none')
+    md5 = call('md5sum', source, capture_output=True).stdout.split()[0]
+    path = f'/{server.bucket}/large'
+    hashed = f'tee {shlex.quote(copy)} | md5sum'
+
+    def curl(method, *words):
+        headers = [f'-H{name}: {value}' for name, value in server.signed(method, path).items()]
+        return shlex.join(['curl', '-sSf', *headers, *words, server.url + path])
+
+    def timed(command):
+        began = time.monotonic()
+        said = call('sh', '-c', command, capture_output=True).stdout
+        seconds = time.monotonic() - began
+        if md5 not in said:
+            raise RuntimeError(f'{command}: the MD5 is wrong: {said}')
+        return {'bytes_rate': mebibytes * MIB / seconds}
+
+    def settle():
+        call('rm', '-f', copy)
+        bench.image.settle()
+
+    def settle_without_object():
+        server.ask('DELETE', path)
+        settle()
+
+    def upload(_):
+        return timed(curl('PUT', '-i', '-T', source))
+
+    local = f'< {shlex.quote(source)} {hashed}'
+    results = interleave(bench.rounds(5), settle_without_object, upload,
+                         lambda _: timed(f'{local} && sync {shlex.quote(copy)}'))
+    yield row('G4', f'PutObject of {mebibytes:,} MiB, bytes/s ÷ a copy with MD5 and fsync', results,
+              number('bytes_rate'), 0.8)
+    upload(0)
+    results = interleave(bench.rounds(5), settle, lambda _: timed(f'{curl("GET")} | {hashed}'),
+                         lambda _: timed(local))
+    yield row('G4', f'GetObject of {mebibytes:,} MiB into a file, with MD5, bytes/s ÷ a copy with MD5',
+              results, number('bytes_rate'), 0.8)
