@@ -36,6 +36,10 @@
  *     STUB         path is a stub: a file with this size, mode and time whose content
  *                  is stored elsewhere. Only some kinds support STUB (backends/tiered/tiered.h).
  *
+ * With `whole`, the content of a PUT or LINK is only the tail of the file, and the head stays. The
+ * result is NOT_FOUND if the file lacks the head. A crash may leave a part of the tail. An error
+ * leaves the old file, except for DAMAGED: then the handle is lost, and the change must be repeated.
+ *
  *     begin(PUT) ──▶ write* ──▶ ended     after `size` bytes were written, or
  *            │                            after finish() if size is SIZE_UNKNOWN
  *            └────────▶ cancel            no file appears, ended is not called
@@ -67,6 +71,8 @@
 
 #define BACKEND_TEMPORARY ".knarr~" /* followed by hexadecimal digits */
 
+#define STAGE_DIRECTORY "/.knarr-stage" /* see actors/store/staging.h */
+
 #define SIZE_UNKNOWN UINT64_MAX
 
 struct backend; /* an open handle; each kind defines its own */
@@ -91,10 +97,11 @@ struct change {
      * this content id. 0: remove the file.
      */
     uint64_t kept;
-    bool clear;    /* MKDIR: first remove anything at path */
-    bool has_left; /* result of STUB, or RENAME of a stub: the file below could not be removed */
-    bool yields;   /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
-    bool is_aside; /* PUT: do not create the directory again if it was removed meanwhile */
+    uint64_t whole; /* PUT, LINK, if the kind EXTENDS: the file's size with this tail; else 0 */
+    bool clear;     /* MKDIR: first remove anything at path */
+    bool has_left;  /* result of STUB, or RENAME of a stub: the file below could not be removed */
+    bool yields;    /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
+    bool is_aside;  /* PUT: do not create the directory again if it was removed meanwhile */
     /* PUT with encryption: see backends/sealed/sealed.h. */
     bool is_sealed;    /* the bytes are encrypted, and `size` is the encrypted size */
     const char *owner; /* the file belongs to the account of this path instead; or NULL */
@@ -212,6 +219,7 @@ enum backend_trait {
     KEEPS_MODE = 1 << 1,         /* modes and directories are stored */
     KEEPS_OVER_RESTART = 1 << 2, /* flushed changes survive a restart */
     ENDS_AT_ONCE = 1 << 3,       /* every `ended` comes before the starting call returns */
+    EXTENDS = 1 << 4,            /* see change.whole */
 };
 
 /* How a place encrypts files, see backends/sealed/sealed.h. */

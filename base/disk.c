@@ -133,7 +133,17 @@ real_linkat(int from_dir, const char *from, int to_dir, const char *to)
 static int
 real_lock(int fd, int how)
 {
+    if (how == DISK_MARK)
+        return fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK });
     return flock(fd, how | LOCK_NB);
+}
+
+bool
+disk_is_marked(int fd)
+{
+    struct flock mark = { .l_type = F_RDLCK };
+
+    return fcntl(fd, F_OFD_GETLK, &mark) == 0 && mark.l_type != F_UNLCK;
 }
 
 static void

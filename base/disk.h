@@ -48,7 +48,8 @@ struct disk {
     ssize_t (*getxattr)(int fd, const char *name, void *into, size_t room);
     int (*setxattr)(int fd, const char *name, const void *from, size_t bytes);
     int (*space)(int fd, struct statvfs *);
-    int (*lock)(int fd, int how); /* flock() without waiting: LOCK_EX, LOCK_SH, LOCK_UN */
+    int (
+        *lock)(int fd, int how); /* flock() without waiting: LOCK_EX, LOCK_SH, LOCK_UN; DISK_MARK */
     /*
      * List the names in an open directory, unsorted, without "." and "..". Returns 1 and the next
      * name, 0 at the end, -1 with errno. Start with *stream NULL. The end of the list or list_end()
@@ -57,6 +58,13 @@ struct disk {
     int (*list)(int dir, void **stream, const char **name, unsigned char *type);
     void (*list_end)(void **stream);
 };
+
+/*
+ * A mark tells other processes that a file is being changed. Unlike a flock(), a mark can be tested
+ * without being taken, so a reader never disturbs the writer. The mark ends when the fd is closed.
+ */
+enum { DISK_MARK = 1 << 10 };
+bool disk_is_marked(int fd);
 
 extern const struct disk *disk;
 extern const struct disk disk_real;

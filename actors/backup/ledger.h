@@ -75,6 +75,7 @@ struct promise {
     uint32_t mode;
     uint64_t size, mtime_ns;
     const struct body *body; /* the whole file; NULL: fetch the content when sending */
+    bool is_append;          /* a PUT that has only added bytes */
     struct view attributes;
     uint64_t was_ns;  /* as in APPLY */
     bool is_excluded; /* ledger_compare: a policy may exclude the new content */
@@ -91,6 +92,8 @@ struct order {
     bool removes;            /* a recorded removal: remove files that the primary does not have */
     bool compares;           /* no change is pending: an equal copy stays unchanged */
     bool sets_aside;         /* see ledger_newer() */
+    bool grows;              /* a PUT whose newest change is an append */
+    bool may_extend;         /* no pending change has failed, or needs a whole copy */
     bool is_awaited;         /* a client still waits for this change */
     const struct body *body; /* of a PUT; NULL: the content is fetched, or empty */
     struct view attributes;  /* of a PUT */

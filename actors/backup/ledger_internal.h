@@ -61,17 +61,18 @@ struct mark {
     struct wait_link *links;
     uint32_t detached_at; /* index of the first later rename in backup.renames */
     uint32_t mode;
-    uint16_t rounds; /* failed rounds */
-    uint16_t tries;  /* in the current round */
-    uint8_t kind;    /* enum change_kind, or LAG_... */
-    uint8_t state;   /* enum mark_state */
-    uint8_t cause;   /* enum cause: of the last failure */
-    bool is_barrier; /* the replaced mark is in flight */
-    bool removes;    /* see REMOVES */
-    bool compares;   /* see COMPARES */
-    bool sets_aside; /* see ledger_newer() */
-    bool is_exact;   /* covers exactly the changes of the path up to seq */
-    bool is_newest;  /* is in backup.marks */
+    uint16_t rounds;        /* failed rounds */
+    uint16_t tries;         /* in the current round */
+    uint8_t kind;           /* enum change_kind, or LAG_... */
+    uint8_t state;          /* enum mark_state */
+    uint8_t cause;          /* enum cause: of the last failure */
+    bool is_barrier;        /* the replaced mark is in flight */
+    bool removes;           /* see REMOVES */
+    bool compares;          /* see COMPARES */
+    bool sets_aside;        /* see ledger_newer() */
+    bool grows, may_extend; /* see struct order */
+    bool is_exact;          /* covers exactly the changes of the path up to seq */
+    bool is_newest;         /* is in backup.marks */
     /*
      * The mark has replaced a tree mark that is in flight, so after a restart both are pending.
      * RENAME: the target had a pending tree mark, which is pending again if the RENAME fails.

@@ -12,10 +12,14 @@ promise_change(struct ledger *ledger, struct backup *b, const struct promise *p,
 {
     struct mark *old = ledger_known(ledger, b, p->path);
     bool was_exact = !old || old->state == SENT || old->is_exact;
+    bool may_extend = !old || old->state == SENT || (old->kind == PUT && old->may_extend);
     struct mark *mark = ledger_mark(ledger, b, p, kind);
 
-    if (mark)
+    if (mark) {
         mark->is_exact = was_exact;
+        mark->grows = p->is_append;
+        mark->may_extend = p->is_append && may_extend;
+    }
     ledger_hold(ledger, b, mark, wait);
 }
 

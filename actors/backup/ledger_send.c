@@ -66,6 +66,8 @@ order_mark(struct ledger *ledger, struct backup *b, struct mark *mark, struct or
         .removes = mark->removes,
         .compares = mark->compares,
         .sets_aside = mark->sets_aside,
+        .grows = mark->kind == PUT && mark->grows,
+        .may_extend = mark->may_extend,
         .is_awaited = mark->links != NULL,
         .body = mark->body,
         .attributes = { mark->attributes, mark->attribute_bytes },
@@ -341,7 +343,10 @@ fail(struct ledger *ledger, struct backup *b, struct sent *sent, enum outcome ou
         ledger_note_failure(ledger, b, sent, outcome, cause, reason);
     bool is_single = mark->kind == PUT || mark->kind == MKDIR || mark->kind == LAG_PATH ||
         mark->kind == LAG_PRUNE || (mark->kind == CHMOD && cause != CAUSE_NOT_FOUND);
+    struct mark *newest = ledger_find(b, mark->path);
 
+    if (newest) /* after a failed flush, a copy may look right although the disk lacks the bytes */
+        newest->may_extend = false;
     wait_blame(mark->links, ledger_index(ledger, b), cause, reason);
     ledger_set_reason(&mark->reason, reason);
     mark->is_dirty = true;

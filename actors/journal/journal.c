@@ -66,7 +66,7 @@ journal_find_receiver(struct journal *self, uint64_t request, struct view name, 
 uint64_t
 journal_kind(const struct op *op)
 {
-    return op->kind | (op->is_sealed ? BODY_IS_SEALED : 0);
+    return op->kind | (op->is_sealed ? BODY_IS_SEALED : 0) | (op->is_tail ? IS_TAIL : 0);
 }
 
 void
@@ -78,7 +78,7 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
         .apply = {
             .attempt = attempt,
             .seq = op->seq,
-            .kind = publishes ? LINK : journal_kind(op),
+            .kind = publishes ? LINK | (journal_kind(op) & IS_TAIL) : journal_kind(op),
             .path = view_of(publishes ? op->stage : op->path),
             .to = view_of(publishes ? op->path : op->to ? op->to : ""),
             .size = op->size,
@@ -254,6 +254,8 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
         body_share(&body, order->body);
     else if (order->kind == LAG_PRUNE)
         message.apply.removes = order->removes && extras_tell(self, backup, order->path, &body);
+    else if (order->grows && version_tell_exact(self, order->path, order->seq, &body))
+        message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
     else if (!message.apply.inlined)
         version_tell_hash(self, order->path, order->size, &body);
     store_name(name, backup + 1);

@@ -64,6 +64,7 @@ struct op {
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
+    bool is_tail;             /* the stage has only the new bytes of an append */
     bool is_anew;             /* RECALL: the field `anew` */
     struct body body;         /* of a STUB: the keepers */
     char *attributes;         /* as in COMMIT; or NULL */
@@ -306,6 +307,8 @@ struct view version_hash(const struct catalog_version *); /* empty: unknown */
  * body stays empty if the file is small or the hash is unknown.
  */
 void version_tell_hash(struct journal *, const char *path, uint64_t size, struct body *);
+/* Like version_tell_hash, for any size. False: `seq` is not the newest change of the path. */
+bool version_tell_exact(struct journal *, const char *path, uint64_t seq, struct body *);
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */

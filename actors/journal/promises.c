@@ -59,7 +59,8 @@ op_of(const struct message_commit *m, struct body *take_body)
     struct op *op = memory_new(sizeof *op);
 
     op->request = m->request;
-    op->kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
+    op->is_tail = m->kind & IS_TAIL;
     op->is_sealed = m->kind & BODY_IS_SEALED;
     op->path = view_dup(m->path);
     op->to = dup_or_null(m->to);
@@ -372,6 +373,7 @@ promise_of(const struct op *op)
         .mtime_ns = op->mtime_ns,
         .body = op->kind == PUT && !op->stage ? &op->body : NULL,
         .attributes = op_attributes(op),
+        .is_append = op->is_tail,
     };
 }
 
@@ -479,6 +481,12 @@ primary_refused(struct journal *self, struct op *op, const struct message_applie
     op->outcome = m->outcome;
     op->report.cause = m->cause;
     snprintf(op->report.text, sizeof op->report.text, "%.*s", VIEW(m->reason));
+    if (op->is_tail && m->cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
+        journal_break(self, &op->report);
+        tell_refused(self, op, RETRY, &op->report);
+        op_free(&op);
+        return;
+    }
     journal_append_note(self, RECORD_ABORT,
         &(struct message){ .tag = ABORT, .abort = { .seq = op->seq } });
     DL_APPEND(self->aborted, op);

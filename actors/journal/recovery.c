@@ -18,6 +18,9 @@
  *     PUT                         write its bytes or its stage   enqueue again; copy the
  *                                   again; if a restore lost       current file
  *                                   the stage: nothing
+ *     PUT of a tail               write the tail again, unless   as for a PUT
+ *                                   a later record takes the
+ *                                   file from the path
  *     RENAME of a file            write its bytes or its stage   enqueue: compare both
  *                                   to the new name, remove        paths
  *                                   the old name
@@ -43,8 +46,6 @@
 /* A flag in an attempt number: a later record may have removed the file of this change. */
 #define MAY_FIND_NOTHING (UINT64_C(1) << 62)
 
-#define STAGE_DIRECTORY "/.knarr-stage"
-
 struct again {         /* a change found in the journal */
     UT_hash_handle hh; /* by seq */
     uint64_t seq;
@@ -54,6 +55,7 @@ struct again {         /* a change found in the journal */
     char *compared_ids;
     size_t compared_ids_length;
     bool is_aborted, is_owed;
+    bool is_void;              /* an append to a file that has left the path */
     struct again *prev, *next; /* in redo->owed */
 };
 
@@ -70,7 +72,8 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     struct op *op = memory_new(sizeof *op);
 
     op->seq = seq;
-    op->kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
+    op->is_tail = m->kind & IS_TAIL;
     op->is_sealed = m->kind & BODY_IS_SEALED;
     op->path = view_dup(m->path);
     op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
@@ -120,7 +123,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     struct redo *redo = self->redo;
     struct again *again;
 
-    if ((m->promise.kind & ~BODY_IS_SEALED) >= CHANGE_KINDS || path_flaw(m->promise.path) ||
+    if ((m->promise.kind & ~KIND_FLAGS) >= CHANGE_KINDS || path_flaw(m->promise.path) ||
         (m->promise.to.length > 0 && path_flaw(m->promise.to)))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
@@ -351,7 +354,8 @@ apply_again(struct journal *self, struct op *op)
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
     self->redo->left++;
-    if (op->kind == CHMOD || op->kind == RENAME || (op->stage && self->redo->is_restored))
+    if (op->kind == CHMOD || op->kind == RENAME || op->is_tail ||
+        (op->stage && self->redo->is_restored))
         attempt |= MAY_FIND_NOTHING;
     if (self->redo->is_restored)
         op->was_ns = 0; /* the restored file may have older content than the attributes describe */
@@ -368,14 +372,69 @@ apply_again(struct journal *self, struct op *op)
     journal_apply(self, op, attempt);
 }
 
+/* The paths that later records have replaced, moved or removed. */
+struct taken {
+    UT_hash_handle hh;
+};
+
+static void
+take(struct taken **all, const char *path)
+{
+    struct taken *taken = memory_new(sizeof *taken);
+
+    HASH_ADD_KEYPTR(hh, *all, path, strlen(path), taken);
+}
+
+static bool
+is_taken(struct taken *all, struct view path)
+{
+    struct taken *taken = NULL;
+
+    for (; path.length > 1 && !taken; path = path_parent(path))
+        HASH_FIND(hh, all, path.at, path.length, taken);
+    return taken != NULL;
+}
+
+/*
+ * The path may have the later file already, and that file may be a stage, too. A RENAME loses no
+ * append: the record or its durable stage has the whole content.
+ */
+static void
+find_void_appends(struct redo *redo)
+{
+    struct again *again = redo->found, *last = NULL;
+    struct taken *all = NULL, *taken, *next;
+
+    for (; again; again = again->hh.next)
+        last = again;
+    for (again = last; again; again = again->hh.prev) {
+        const struct op *op = again->op;
+
+        if (op->is_tail)
+            again->is_void = is_taken(all, view_of(op->path));
+        if (op->is_tail || again->is_aborted || op->kind == CHMOD || op->kind == MKDIR)
+            continue;
+        if (!is_taken(all, view_of(op->path)))
+            take(&all, op->path);
+        if (op->to && !is_taken(all, view_of(op->to)))
+            take(&all, op->to);
+    }
+    HASH_ITER(hh, all, taken, next)
+    {
+        HASH_DEL(all, taken);
+        free(taken);
+    }
+}
+
 static void
 apply_all_again(struct journal *self)
 {
     struct redo *redo = self->redo;
     struct again *again, *next;
 
+    find_void_appends(redo);
     for (again = redo->found; again; again = again->hh.next)
-        if (again->seq >= redo->begin_seq && !again->is_aborted)
+        if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
             apply_again(self, again->op);
     redo->redone = redo->left;
     HASH_ITER(hh, redo->found, again, next)

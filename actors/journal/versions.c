@@ -89,6 +89,17 @@ version_note(struct journal *self, const struct op *op)
         note(self, op->path, op, hash);
 }
 
+bool
+version_tell_exact(struct journal *self, const char *path, uint64_t seq, struct body *body)
+{
+    struct catalog_version version;
+
+    if (!catalog_version_get(self->catalog, path, &version) || version.seq != seq)
+        return false;
+    body_copy(body, version_hash(&version));
+    return true;
+}
+
 void
 version_tell_hash(struct journal *self, const char *path, uint64_t size, struct body *body)
 {

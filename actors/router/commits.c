@@ -107,7 +107,7 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
 void
 change_plan(struct request *r, struct message_commit *m)
 {
-    const enum change_kind kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED);
+    const enum change_kind kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
     const struct plan plan = plan_of(r, kind);
 
     m->targets = plan.targets;
@@ -135,7 +135,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
         .tag = COMMIT,
         .commit = {
             .request = r->number,
-            .kind = kind | (r->is_sealed ? BODY_IS_SEALED : 0),
+            .kind = kind | (r->is_sealed ? BODY_IS_SEALED : 0) | (r->is_tail ? IS_TAIL : 0),
             .path = view_of(r->path),
             .to = view_of(r->to ? r->to : ""),
             .stage = view_of(r->is_staged ? r->stage : ""),

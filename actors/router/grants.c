@@ -4,12 +4,13 @@
  * A resulting file of up to journal_body_bytes goes into the journal with its content, even after
  * an append, a truncate or a rename. A larger file is staged. If the change needs no old content,
  * staging comes before the claim, so a slow client blocks no other client. Otherwise, staging comes
- * after the claim.
+ * after the claim. An append to a large file stages only the new bytes, if possible.
  */
 
 #include "actors/router/router_internal.h"
 
 #include "actors/policy/plan.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/path.h"
@@ -17,6 +18,8 @@
 
 #include <inttypes.h>
 #include <string.h>
+
+enum { TAIL_BYTES_MAX = 64 << 20 }; /* the primary's store copies a tail in one step */
 
 bool
 is_small(const struct request *r, uint64_t size)
@@ -67,6 +70,34 @@ answer_too_large(struct request *r, uint64_t size)
     request_answer(r, REFUSED, &report);
 }
 
+/* An append drops the attributes, so only a file without attributes can stay. */
+static bool
+is_bare(struct request *r)
+{
+    struct attributes attributes;
+    struct report report;
+    struct entry entry;
+
+    return backend_describe(r->router->primary_kind, r->router->primary, r->path, &entry,
+               &attributes, &report) == DONE &&
+        attributes.length == 0;
+}
+
+/*
+ * Recovery repeats such an append, so the journal must lead to the head of the file. A recall has no
+ * record, and a careless journal may lose the record that replaced the file.
+ */
+static bool
+appends_in_place(struct request *r, uint64_t head)
+{
+    const struct router *self = r->router;
+    const struct backend_args *primary = &self->args->primary;
+
+    return head == r->old.size && !is_small(r, head) && r->size > 0 && r->size <= TAIL_BYTES_MAX &&
+        r->mode == r->old.mode && primary->wraps && (primary->wraps->traits & EXTENDS) &&
+        !primary->is_careless && !self->conf->redirects && !self->has_recalled && is_bare(r);
+}
+
 /* Write new bytes at offset `head` of the old file. `tail`: keep the old bytes that follow. */
 static void
 patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
@@ -81,6 +112,10 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
         answer_too_large(r, size);
         return;
     }
+    r->is_tail = appends_in_place(r, head);
+    tail = tail && !r->is_tail;
+    if (r->is_tail && r->mtime_ns == 0)
+        r->mtime_ns = clock_wall_ns();
     if (r->is_upload || r->pieces) {
         upload_begin(r, base, head, r->size, tail);
         return;

@@ -101,6 +101,7 @@ struct request {
     bool is_staging;   /* the store was sent a STAGE */
     bool takes_pieces; /* the store has written the bytes before the pieces */
     bool is_staged;
+    bool is_tail;          /* the stage has only the new bytes of an append */
     uint64_t heard, taken; /* bytes of the body */
     uint64_t heard_ms;
     uint64_t credit_owed; /* bytes not yet granted in a GO */
@@ -184,6 +185,7 @@ struct router {
     uint64_t targets;
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
+    bool has_recalled; /* since the start, content has come back from a backup */
     struct checksum *checksums[CHECKSUMS_REMEMBERED];
     struct request *consulting;                   /* the request with the earliest deadline first */
     struct request *naming;                       /* likewise, for requests that name a backup */

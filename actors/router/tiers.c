@@ -114,6 +114,7 @@ on_recalled(void *arg, struct envelope *envelope)
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
+    ((struct router *) arg)->has_recalled = true;
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));

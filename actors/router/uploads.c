@@ -62,7 +62,7 @@ whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tai
 void
 upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, bool keeps_tail)
 {
-    snprintf(r->stage, sizeof r->stage, "/.knarr-stage/%016" PRIx64, r->number);
+    snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->number);
     r->is_staging = true;
     r->heard_ms = clock_ms();
     host_post(r->router->host, "store/0",
@@ -77,7 +77,8 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
                 .mode = r->mode,
                 .owner = view_of(r->to ? r->to : r->path),
                 .whole = whole_size(r, head, size, keeps_tail),
-                .mtime_ns = r->mtime_ns },
+                .mtime_ns = r->mtime_ns,
+                .is_tail = r->is_tail },
         },
         NULL);
     if (head == 0)

@@ -24,6 +24,7 @@ struct staging {
     uint64_t head;     /* number of leading bytes from base, or zeros */
     uint64_t fresh_in; /* new bytes received */
     bool keeps_tail, is_last;
+    bool skips_head; /* the head is hashed, but not written */
     uint64_t copied; /* position in base */
     bool is_copied;  /* base is copied to its end */
     bool is_reading; /* the next slice of base is being read */
@@ -52,17 +53,20 @@ struct stagings {
     struct host *host;
     const struct backend_kind *kind;
     struct backend *backend;
+    struct prefixes *prefixes;
     struct staging *by_request;
     struct slice *slices;
     struct removal *removals;
 };
 
 struct stagings *
-stagings_new(struct host *host, const struct backend_kind *kind, struct backend *backend)
+stagings_new(struct host *host, const struct backend_kind *kind, struct backend *backend,
+    struct prefixes *prefixes)
 {
     struct stagings *all = memory_new(sizeof *all);
 
-    *all = (struct stagings){ .host = host, .kind = kind, .backend = backend };
+    *all =
+        (struct stagings){ .host = host, .kind = kind, .backend = backend, .prefixes = prefixes };
     return all;
 }
 
@@ -132,6 +136,8 @@ tell_staged(struct staging *s, enum outcome outcome, const struct report *report
 {
     uint8_t hash[CONTENT_HASH_BYTES];
 
+    if (outcome == DONE && s->skips_head)
+        prefixes_put(s->all->prefixes, s->base, s->size, s->change.mtime_ns, s->hash);
     content_hash_write(hash, XXH3_128bits_digest(s->hash));
     host_post(s->all->host, "router",
         &(struct message){
@@ -218,6 +224,11 @@ take_slice(struct staging *s, struct slice *slice)
     if (s->phase == HEAD)
         reading->got = reading->length;
     s->copied += reading->got;
+    if (s->skips_head) {
+        XXH3_128bits_update(s->hash, reading->into, reading->got);
+        s->size += reading->got;
+        return;
+    }
     body_init(&body);
     if (reading->got > 0) {
         body_wrap(&body, reading->into, reading->got);
@@ -331,6 +342,16 @@ step(struct staging *s)
     return false;
 }
 
+static bool
+recall_head(struct staging *s)
+{
+    struct report report;
+    struct entry base;
+
+    return backend_look(s->all->kind, s->all->backend, s->base, &base, &report) == DONE &&
+        base.size == s->head && prefixes_get(s->all->prefixes, s->base, &base, s->hash);
+}
+
 void
 stagings_begin(struct stagings *all, const struct message_stage *m)
 {
@@ -346,6 +367,9 @@ stagings_begin(struct stagings *all, const struct message_stage *m)
     s->keeps_tail = m->tail;
     s->is_last = m->size == 0;
     s->hash = content_hash_new();
+    s->skips_head = m->is_tail;
+    if (s->skips_head && recall_head(s))
+        s->copied = s->size = s->head;
     s->change = (struct change){
         .kind = links ? LINK : PUT,
         .path = links ? s->base : s->path,

@@ -11,14 +11,18 @@
  * be complete before the change is recorded. In both cases, the content is written to a stage and
  * made durable. A LINK publishes the stage and may be repeated after a crash. The checkpoint that
  * makes the stage unnecessary removes its name. A stage that is not committed is removed at once.
+ *
+ * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
  */
 
 #include "actors/runtime/actor.h"
+#include "actors/store/append/prefixes.h"
 #include "backends/backend.h"
 
 struct stagings; /* all stages of one store */
 
-struct stagings *stagings_new(struct host *, const struct backend_kind *, struct backend *);
+struct stagings *stagings_new(struct host *, const struct backend_kind *, struct backend *,
+    struct prefixes *);
 void stagings_stop(struct stagings *); /* while the backend is still open */
 void stagings_free(struct stagings **);
 

@@ -129,6 +129,7 @@ on_flush_ended(struct flush *flush, enum outcome outcome, const struct report *r
         report = outcome == DONE ? report : &not_emptied;
     }
     self->is_flushing = false;
+    self->doubts_copies = outcome != DONE;
     if (outcome != DONE && self->number > 0) {
         self->is_lost = true;
         self->down = *report;
@@ -312,6 +313,7 @@ store_close(void *arg)
         apply_free(apply);
     }
     stagings_free(&self->stagings);
+    prefixes_forget(&self->prefixes, NULL);
     claims_free(&self->turns);
     backend_args_drop(&self->opened);
     free(self->places);
@@ -353,7 +355,7 @@ store_open(void *arg, struct host *host, const void *args, struct report *report
         store_close(self);
         return outcome;
     }
-    self->stagings = stagings_new(host, self->kind, self->backend);
+    self->stagings = stagings_new(host, self->kind, self->backend, &self->prefixes);
     if (self->loan && !self->turns) /* the borrower needs requests that end at once */
         lend(self);
     return DONE;

@@ -17,6 +17,7 @@ apply_free(struct apply *apply)
     prune_free(&apply->prune);
     absence_free(&apply->absence);
     aside_free(&apply->newer);
+    grow_free(&apply->growth);
     body_clear(&apply->body);
     free(apply->attributes);
     free(apply->found);
@@ -149,10 +150,12 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->compares = m->compares;
     apply->sets_aside = m->sets_aside;
     apply->was_ns = m->was_ns;
+    apply->grows = m->kind & IS_GROWING;
+    apply->may_extend = m->kind & IS_TAIL;
     apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){
-        .kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED),
+        .kind = (enum change_kind)(m->kind & ~KIND_FLAGS),
         .path = apply->path,
         .to = apply->to,
         .seq = m->attempt,
@@ -161,6 +164,7 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
         .mode = (uint32_t) m->mode,
         .mtime_ns = m->mtime_ns,
         .kept = m->kept,
+        .whole = apply->may_extend && !apply->grows ? m->size : 0,
         .as_of = m->seq,
         .hash = hash_of(apply),
         .sets_attributes = m->kind == CHMOD && m->was_ns != 0,
@@ -203,6 +207,17 @@ apply_give(struct apply *apply, struct body *take)
 }
 
 static void
+forget_prefixes(const struct apply *apply)
+{
+    struct prefixes *prefixes = &apply->store->prefixes;
+
+    if (apply->change.kind == RENAME)
+        prefixes_forget(prefixes, NULL); /* may move a directory */
+    else if (!apply->grows && !apply->may_extend)
+        prefixes_forget(prefixes, apply->to ? apply->to : apply->path);
+}
+
+static void
 start(struct apply *apply)
 {
     struct store *self = apply->store;
@@ -213,6 +228,7 @@ start(struct apply *apply)
     self->running++;
     self->unlogged_running += !apply->is_logged;
     self->barrier_runs = apply->is_barrier;
+    forget_prefixes(apply);
     if (!handle_is_open(self))
         apply_end(apply, RETRY, &self->down);
     else if ((unsigned) kind == APPLY_KEEP)

@@ -49,7 +49,7 @@ send_fetch(struct apply *apply, const char *path, uint64_t length)
                 .attempt = apply->change.seq,
                 .path = view_of(path),
                 .offset = apply->fetched,
-                .length = length,
+                .length = apply->growth && length > 0 ? grow_left(apply) : length,
                 .version = apply->version,
                 .plain = apply->newer != NULL,
             },
@@ -181,6 +181,9 @@ fetch_start(struct apply *apply)
         tell_fetch(apply, apply->path, 0); /* only size, time and mode are needed */
     else if (apply->was_ns)
         compare_for_attributes(apply);
+    else if (apply->grows && apply->change.hash &&
+        !apply_is_excluded(apply, apply->path, apply->change.size))
+        grow_start(apply);
     else
         tell_fetch(apply, apply->path, UINT64_MAX);
 }
@@ -190,6 +193,8 @@ fetch_start(struct apply *apply)
 void
 fetch_anew(struct apply *apply)
 {
+    grow_free(&apply->growth);
+    apply->change.whole = 0;
     apply->fetched = 0;
     apply->version = 0;
     apply->is_sated = false;
@@ -288,6 +293,19 @@ fetch_begins(struct apply *apply, const struct message_chunk *m)
     return apply_begin(apply);
 }
 
+void
+fetch_give(struct apply *apply, struct body *take, uint64_t end)
+{
+    apply->fetched += body_view(take).length;
+    if (apply->fetched >= end)
+        fetch_stop(apply);
+    else if (apply->held)
+        apply->is_sated = true;
+    else
+        tell_fetch(apply, apply->path, UINT64_MAX); /* read ahead during the write */
+    apply_give(apply, take);
+}
+
 static void
 take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body)
 {
@@ -313,14 +331,7 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         fetch_again(apply, &report);
         return;
     }
-    apply->fetched += length;
-    if (apply->fetched >= size_of(m))
-        fetch_stop(apply);
-    else if (apply->held)
-        apply->is_sated = true;
-    else
-        tell_fetch(apply, apply->path, UINT64_MAX); /* read ahead during the write */
-    apply_give(apply, body);
+    fetch_give(apply, body, size_of(m));
 }
 
 /* An excluded file counts as missing, but a comparison leaves an existing copy in place. */
@@ -355,6 +366,8 @@ fetch_heard(struct store *self, struct envelope *envelope)
         absence_heard(apply->absence, m->outcome, &report, (uint32_t) m->mode);
     else if (apply->prune)
         hear_for_prune(apply, m, &report);
+    else if (apply->growth)
+        grow_heard(apply, m, envelope_body(envelope));
     else if (m->outcome != DONE)
         fetch_failed(apply, m, &report);
     else

@@ -8,6 +8,7 @@
  *     store_turns.c   orders the changes of a slow primary
  *     store_apply.c   one change: waiting, running, ended
  *     store_fetch.c   fetches the current content from the primary
+ *     append/grow.c   fetches only the new bytes of a file that grows
  *     store_pace.c    limits the rate of fetches
  *     store_compare.c checks whether a copy is already equal
  *     store_aside.c   gives a newer version on the backup a second name
@@ -20,6 +21,7 @@
 
 #include "actors/runtime/held.h"
 #include "actors/store/absence.h"
+#include "actors/store/append/prefixes.h"
 #include "actors/store/intake.h"
 #include "actors/store/prune.h"
 #include "actors/store/staging.h"
@@ -55,6 +57,8 @@ struct apply {
     struct lookup lookup;     /* APPLY_KEEP, APPLY_NOTE */
     struct attributes *found; /* for the lookup; or NULL */
     struct change link;       /* links content that is already kept here */
+    bool grows, may_extend;   /* IS_GROWING, IS_TAIL */
+    struct growth *growth;    /* append/grow.c, else NULL */
     char kept[KEPT_PATH_BYTES];
     bool has_none_kept;
     struct held *held;
@@ -100,6 +104,9 @@ struct store {
     uint64_t watch_ms; /* the time to check the path of a backup's place again; 0: now */
     bool is_ahead;     /* the primary was set back: only clients that name the backup may read */
     bool is_lost;      /* a flush failed: changes through this handle are uncertain */
+
+    bool doubts_copies; /* since a failed flush: the cache may show bytes that the disk lacks */
+    struct prefixes prefixes;
 
     struct intake *intake;   /* the backup's log, if any, while open; else NULL */
     size_t unlogged_running; /* running changes that are not logged */
@@ -168,12 +175,20 @@ void send_fetch(struct apply *, const char *path, uint64_t length); /* at once *
 void fetch_anew(struct apply *);                                    /* from the first byte */
 /* Like fetch_anew, after the backend has found a wrong hash. false: the content was incomplete. */
 bool fetch_unnamed(struct apply *);
+/* Give fetched bytes to the backend, and fetch more up to the offset `end`. */
+void fetch_give(struct apply *, struct body *take, uint64_t end);
 void fetch_more(struct apply *); /* all fetched bytes are consumed */
 bool fetch_has_room(const struct store *, const struct apply *); /* for one more change */
 void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
 
 /* A policy excludes the file from this backup. */
 bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
+
+/* append/grow.c */
+void grow_start(struct apply *);
+uint64_t grow_left(const struct apply *); /* bytes to fetch */
+void grow_heard(struct apply *, const struct message_chunk *, struct body *take);
+void grow_free(struct growth **);
 
 /* store_pace.c */
 void on_pace(void *, struct envelope *);

@@ -70,8 +70,8 @@ local_not_made(struct backend *self, int error, const char *act, const char *pat
     return outcome != DONE ? outcome : local_failed(self, error, act, path, report);
 }
 
-static enum outcome
-lose(struct backend *self, const struct report *report)
+enum outcome
+local_lose(struct backend *self, const struct report *report)
 {
     self->is_lost = true;
     self->loss = *report;
@@ -85,7 +85,7 @@ local_explain(struct backend *self, const char *path, struct report *report)
         report_set(report, RETRY, CAUSE_IO,
             "%s: cannot write in %.150s: the directory was removed, or its disk is gone",
             self->name, self->place);
-        return lose(self, report);
+        return local_lose(self, report);
     }
     if (!names_are_possible(self, path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
@@ -219,7 +219,7 @@ local_flush(struct backend *self, struct flush *flush)
         report_set(&report, RETRY, CAUSE_IO,
             "%s: what changed since the last flush may not be on the disk of %.150s: %s",
             self->name, self->place, strerror(errno));
-        lose(self, &report);
+        local_lose(self, &report);
         flush->ended(flush, RETRY, &self->loss);
         return;
     }
@@ -256,7 +256,7 @@ local_directory(struct backend *self)
 
 const struct backend_kind backend_local = {
     .name = "local",
-    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE,
+    .traits = RENAMES_WHOLE | KEEPS_MODE | KEEPS_OVER_RESTART | ENDS_AT_ONCE | EXTENDS,
     .open = local_open,
     .close = local_close,
     .begin = local_begin,

@@ -8,6 +8,7 @@
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, place
  *     local_put.c        PUT
+ *     local_extend.c     appends to a file
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
  *     local_tree.c       removes a file or a tree
@@ -116,6 +117,9 @@ enum outcome local_not_made(struct backend *, int error, const char *act, const 
  */
 enum outcome local_explain(struct backend *, const char *path, struct report *);
 
+/* No later flush of this handle succeeds. Returns RETRY. */
+enum outcome local_lose(struct backend *, const struct report *);
+
 /* Does the path lead to a file with another name? `other`, unless NULL, receives that path. */
 bool names_differ(struct backend *, const char *path, char *other);
 /* Check that a file may get this path. `from` is the file's current path, or NULL. */
@@ -214,6 +218,12 @@ int attributes_read(int fd, struct attributes *into);
 int attributes_write(const struct backend *, int fd, struct view, uint32_t mode);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
 enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
+
+/* Make a change with `whole`. The tail is the file `name` in `dir`. */
+enum outcome local_extend(struct backend *, int dir, const char *name, const struct change *,
+    struct report *);
+/* Like fstat, or like fstatat with a name. A file looks unchanged until local_extend has ended. */
+int local_stat(int fd, const char *name, struct stat *);
 
 struct entry entry_of(const struct backend *, const struct stat *);
 void local_lookup(struct backend *, struct lookup *);

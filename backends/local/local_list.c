@@ -232,7 +232,7 @@ tell(const struct backend *backend, int dir, struct page *page)
         struct entry entry;
 
         memcpy(page->reached, name_at(self, i), strlen(name_at(self, i)) + 1);
-        if (disk->statat(dir, name_at(self, i), &found) != 0) {
+        if (local_stat(dir, name_at(self, i), &found) != 0) {
             if (errno == ENOENT)
                 continue;
             return -1;

@@ -189,7 +189,9 @@ local_link(struct backend *self, struct change *change, struct report *report)
         outcome = local_failed(self, ELOOP, "link", change->path, report);
     else if (change->attributes.length > 0)
         outcome = attributes_replace(self, from->fd, change, report);
-    if (outcome == DONE)
+    if (outcome == DONE && change->whole > 0)
+        outcome = local_extend(self, from->fd, name_of(change->path), change, report);
+    else if (outcome == DONE)
         outcome = link_to(self, from, &source, change, report);
     parent_release(&from);
     return outcome;

@@ -72,7 +72,10 @@ complete(struct backend *self, struct change *change)
     const bool has_attributes = change->attributes.length > 0;
     enum outcome outcome = names_allow(self, change->path, NULL, &report); /* check again */
 
-    if (outcome != DONE) {
+    if (outcome == DONE && change->whole > 0)
+        outcome = local_extend(self, upload->temporary.parent->fd, upload->temporary.name, change,
+            &report);
+    if (outcome != DONE || change->whole > 0) {
         abandon(self, change, outcome, &report);
         return;
     }

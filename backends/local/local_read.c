@@ -96,7 +96,7 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
     }
     if (outcome != DONE)
         return outcome;
-    result = disk->stat(fd, &found) == 0 ? attributes_read(fd, attributes) : -1;
+    result = local_stat(fd, NULL, &found) == 0 ? attributes_read(fd, attributes) : -1;
     if (result != 0)
         local_failed(self, errno, "look at", lookup->path, report);
     disk->close(fd);
@@ -124,7 +124,7 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     struct stat found;
     ssize_t got;
 
-    if (disk->stat(fd, &found) != 0)
+    if (local_stat(fd, NULL, &found) != 0)
         return local_failed(self, errno, "read", reading->path, report);
     reading->entry = entry_of(self, &found);
     if (S_ISDIR(found.st_mode))

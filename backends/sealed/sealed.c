@@ -321,7 +321,7 @@ sealed_kind(const struct backend_kind *inner)
     if (!wrapped[i]) {
         wrappers[i] = (struct backend_kind){
             .name = inner->name,
-            .traits = inner->traits,
+            .traits = inner->traits & ~(unsigned) EXTENDS,
             .open = sealed_open,
             .close = sealed_close,
             .begin = sealed_begin,

@@ -44,6 +44,16 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
         uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) == DONE;
 }
 
+/* During an append, the size may include a part of the new bytes. Only the server knows. */
+static bool
+is_settled(int fd, const struct stat *stat)
+{
+    struct stat again;
+
+    return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && again.st_size == stat->st_size &&
+        memcmp(&again.st_mtim, &stat->st_mtim, sizeof again.st_mtim) == 0;
+}
+
 int
 plain_open(const struct request *request, const char *uri, struct stat *stat)
 {
@@ -53,7 +63,8 @@ plain_open(const struct request *request, const char *uri, struct stat *stat)
     if (!find_path(request, uri, path))
         return -1;
     fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd >= 0 && (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode))) {
+    if (fd >= 0 &&
+        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_settled(fd, stat))) {
         disk->close(fd);
         fd = -1;
     }

@@ -139,3 +139,21 @@ value_is(const struct value *self, const struct found *found)
         return false;
     return self->is_opaque || strcmp(value_hash(self), found->hash) == 0;
 }
+
+bool
+value_is_begun(const struct value *self, const struct found *found, bool is_after_cut)
+{
+    char hash[33], *bytes;
+
+    if (!found || found->is_directory || !self->by || !self->base || self->base->size == 0 ||
+        self->by->kind == OP_TRUNCATE || value_start(self) != self->base->size ||
+        found->size <= self->base->size || found->size > self->size)
+        return false;
+    if (is_after_cut || self->is_opaque)
+        return true;
+    bytes = memory_new(found->size);
+    value_bytes(self, 0, found->size, bytes);
+    hash_print(bytes, found->size, hash);
+    free(bytes);
+    return strcmp(hash, found->hash) == 0;
+}

@@ -41,4 +41,10 @@ struct value *value_seen(struct values *, const struct found *);
 /* `found` may be NULL: the path is absent. */
 bool value_is(const struct value *, const struct found *);
 
+/*
+ * True if `found` is the base of this value with a part of the appended bytes. After a power cut
+ * these bytes may be wrong, so only the size can be checked.
+ */
+bool value_is_begun(const struct value *, const struct found *, bool is_after_cut);
+
 #endif

@@ -16,8 +16,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
-#define STAGE_DIRECTORY ".knarr-stage"
-
 enum { DEPTH_MAX = 200, LOOK_MS = 3000 };
 
 struct leftovers {
@@ -49,7 +47,7 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
         below = disk->openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
         if (below < 0)
             continue; /* removed in the meantime, or reported by the probe */
-        count_below(self, below, depth == 0 && strcmp(name, STAGE_DIRECTORY) == 0, depth + 1);
+        count_below(self, below, depth == 0 && strcmp(name, &STAGE_DIRECTORY[1]) == 0, depth + 1);
         disk->close(below);
     }
     disk->list_end(&stream);

@@ -26,6 +26,17 @@ version_find(const struct node *node, const struct found *found, int64_t begin, 
     return -1;
 }
 
+/* A backup appends in place. Returns the version before an unfinished append, or -1. */
+static int64_t
+see_begun(const struct node *node, const struct found *found, bool is_after_cut)
+{
+    for (int64_t i = (int64_t) node->version_count - 1; i > 0; i--)
+        if (!version_is_denied(&node->versions[i]) &&
+            value_is_begun(node->versions[i].value, found, is_after_cut))
+            return i - 1;
+    return -1;
+}
+
 const char *
 found_kind(const struct found *found)
 {
@@ -66,6 +77,8 @@ see_copy(struct replay *self, struct node *node, const char *name, const struct 
 
     if (backup == BACKUPS_MAX || node->now.is_anything)
         return last;
+    if (newest < 0 && see_begun(node, found, false) >= 0)
+        return see_begun(node, found, false);
     if (newest < 0) {
         verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there is %s (%llu bytes)",
             node->path, name, found_kind(found), (unsigned long long) (found ? found->size : 0));
@@ -116,8 +129,13 @@ see_remains(const struct node *node, const struct found *found)
 {
     const int64_t last = (int64_t) node->version_count - 1;
     const int64_t newest = node->now.is_anything ? last : version_find(node, found, last, 0);
+    int64_t torn, begun;
 
-    return newest < 0 ? see_torn(node, found) : newest;
+    if (newest >= 0)
+        return newest;
+    torn = see_torn(node, found);
+    begun = see_begun(node, found, true);
+    return torn > begun ? torn : begun;
 }
 
 /* If the version's operation did not happen, use the earlier version with the same value. */
@@ -213,7 +231,9 @@ replay_see_busy(struct replay *self, const char *backup, const struct snapshot *
         const struct found *found = &copy->at[i];
         const struct node *node = world_find(&self->world, found->path);
 
-        if (!node || version_find(node, found, (int64_t) node->version_count - 1, 0) < 0)
+        if (!node ||
+            (version_find(node, found, (int64_t) node->version_count - 1, 0) < 0 &&
+                see_begun(node, found, false) < 0))
             verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: there was %s (%llu bytes)",
                 found->path, backup, found_kind(found), (unsigned long long) found->size);
     }

@@ -67,6 +67,42 @@ a_backup_never_holds_what_the_primary_never_had(void)
     check(trial.verdict.counts[RULE_NEVER_THERE] == 2);
 }
 
+/* 20 bytes, and 12 appended bytes, of which the backup has `length` - 20. `wrong` may name a byte. */
+static size_t
+begun_append(const char *end, size_t length, size_t wrong, bool is_after_cut)
+{
+    char bytes[40] = { 0 };
+
+    trial_begin();
+    says("b 10 1 0 put 20 /a -");
+    says("e 11 1 done 1 1 1 none");
+    says("b 20 2 0 append 12 /a -");
+    says(end);
+    trial_replay();
+    payload_fill(1, 0, bytes, 20);
+    payload_fill(2, 0, bytes + 20, 12);
+    bytes[wrong] ^= 1;
+    hold(COPY(0), "/a", bytes, length);
+    trial_see_copies(100, 1, is_after_cut);
+    trial_end();
+    return trial.verdict.total;
+}
+
+static void
+a_backup_may_hold_the_start_of_an_append_that_it_has_not_acknowledged(void)
+{
+    const char *pending = "e 21 2 done 2 0 0 none", *acknowledged = "e 21 2 done 2 1 1 none";
+
+    check(begun_append(pending, 25, 39, false) == 0);
+    check(begun_append(pending, 25, 22, true) == 0);
+    check(begun_append(pending, 25, 22, false) > 0);
+    check(begun_append(pending, 25, 3, false) > 0);
+    check(begun_append(pending, 19, 39, true) > 0);
+    check(begun_append(pending, 33, 39, true) > 0);
+    check(begun_append(acknowledged, 25, 39, false) > 0);
+    check(begun_append(acknowledged, 32, 22, true) > 0);
+}
+
 static void
 a_busy_backup_holds_what_was_there_at_some_time(void)
 {
@@ -457,6 +493,8 @@ static const struct test tests[] = {
     { "a backup may be behind and catch up", a_backup_may_be_behind_and_catch_up },
     { "a backup never goes back", a_backup_never_goes_back },
     { "a backup never loses what it had", a_backup_never_loses_what_it_had },
+    { "a backup may hold the start of an append that it has not acknowledged",
+        a_backup_may_hold_the_start_of_an_append_that_it_has_not_acknowledged },
     { "a backup never holds what the primary never had",
         a_backup_never_holds_what_the_primary_never_had },
     { "a busy backup holds what was there at some time",

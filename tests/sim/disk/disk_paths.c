@@ -210,6 +210,8 @@ sim_lock(int fd, int how)
 {
     const struct node *node = disk_node(fd);
 
+    if (how == DISK_MARK)
+        return 0; /* only the gateway looks for marks */
     fds[fd - FD_FIRST].lock = 0;
     for (int i = 0; i < FDS && how != LOCK_UN; i++)
         if (fds[i].node == node && (fds[i].lock == LOCK_EX || (fds[i].lock && how == LOCK_EX)))
