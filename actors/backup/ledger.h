@@ -215,7 +215,6 @@ bool ledger_passed(struct ledger *, unsigned backup, uint64_t attempt, const cha
 void ledger_primary_is_at(struct ledger *, uint64_t promised_seq, uint64_t answered_seq);
 
 /* The time of the next timed work, in clock_ms(). UINT64_MAX: never. */
-uint64_t ledger_due_ms(const struct ledger *);
 uint64_t ledger_due_ms_of(const struct ledger *, unsigned backup);
 
 /* Retry the failed paths at and below `path` now. Returns their number. */

@@ -518,16 +518,3 @@ ledger_due_ms_of(const struct ledger *ledger, unsigned backup)
 {
     return due_of(ledger, &ledger->backups[backup]);
 }
-
-uint64_t
-ledger_due_ms(const struct ledger *ledger)
-{
-    uint64_t due = UINT64_MAX;
-
-    for (unsigned i = 0; i < ledger->backup_count; i++) {
-        uint64_t one = due_of(ledger, &ledger->backups[i]);
-
-        due = one < due ? one : due;
-    }
-    return due;
-}

@@ -182,3 +182,18 @@ call_connect(struct call *call)
     keys_forget(&keys);
     return call->knarr;
 }
+
+bool
+call_connect_for(struct call *call, const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    const struct view account = { path + 1, strcspn(path + 1, "/") };
+
+    if (!path_to_uri(view_of(path), uri))
+        return false;
+    if (call->knarr && options.account && view_is(account, options.account))
+        return true;
+    knarr_close(&call->knarr);
+    free(options.account);
+    options.account = view_dup(account);
+    return call_connect(call);
+}

@@ -11,6 +11,7 @@
  * The placeholders in `arguments` have a meaning: see cli/knarr/line/usage.h.
  */
 
+#include "base/names/uri.h"
 #include "cli/knarr/output/delay.h"
 #include "client/knarr.h"
 
@@ -51,6 +52,12 @@ extern const struct command file_commands[], transfer_commands[], list_commands[
 
 /* Connects, unless connected.  False: the reason is printed, and call->status is set. */
 bool call_connect(struct call *);
+
+/*
+ * Finds the URI of a path in the places, and connects for the path's account. A connection belongs
+ * to one account. False: no URI leads to the path; or as call_connect, with call->status.
+ */
+bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 1]);
 
 /*
  * True if a server runs with this configuration, or if --endpoint names a server.  Does not

@@ -31,8 +31,8 @@
 #include <string.h>
 #include <utlist.h>
 
-static void
-note_doubt(void *context, const struct catalog_away *away)
+void
+away_note_id(void *context, const struct catalog_away *away)
 {
     *(uint64_t *) context = away->kept;
 }
@@ -45,7 +45,7 @@ away_open(struct journal *self)
     self->moves.due_ms = self->moves.are_used ? 0 : UINT64_MAX;
     self->moves.tidy_after = self->is_successor ? UINT64_MAX : 0;
     self->moves.doubted = self->next_seq - 1;
-    catalog_aways(self->catalog, true, self->moves.doubted, INT32_MAX, note_doubt,
+    catalog_aways(self->catalog, true, self->moves.doubted, INT32_MAX, away_note_id,
         &self->moves.doubted);
     maps_open(self);
 }

@@ -170,19 +170,13 @@ sweep(struct journal *self, unsigned backup)
         &body);
 }
 
-static void
-note_open(void *context, const struct catalog_away *away)
-{
-    *(uint64_t *) context = away->kept;
-}
-
 /* True if all files in doubt are closed or changed. */
 static bool
 is_settled(struct journal *self)
 {
     uint64_t first = UINT64_MAX;
 
-    catalog_aways(self->catalog, true, 0, 1, note_open, &first);
+    catalog_aways(self->catalog, true, 0, 1, away_note_id, &first);
     return first > self->moves.doubted;
 }
 

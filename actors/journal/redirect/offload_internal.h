@@ -64,4 +64,7 @@ void arrange_redirect(struct journal *, const char *path, uint64_t size, uint64_
     uint32_t mode);
 void arrange_checked(struct journal *, const struct errand *, const struct message_applied *);
 
+/* A callback for catalog_aways: store the content id in the uint64_t at `context`. */
+void away_note_id(void *context, const struct catalog_away *);
+
 #endif

@@ -76,25 +76,6 @@ tell_failed(struct restoring *all, const struct knarr_result *result)
     call_refused(result);
 }
 
-/*
- * Finds the URI of `path`, and connects for its account, because a connection belongs to one
- * account.  False: the error is printed, or no URI leads to the path.
- */
-static bool
-act_for(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
-{
-    const struct view account = { path + 1, strcspn(path + 1, "/") };
-
-    if (!path_to_uri(view_of(path), uri))
-        return false;
-    if (all->writer->knarr && options.account && view_is(account, options.account))
-        return true;
-    knarr_close(&all->writer->knarr);
-    free(options.account);
-    options.account = view_dup(account);
-    return call_connect(all->writer);
-}
-
 /* ---- the server's records of a file that the primary lacks ----------------------------------- */
 
 static bool
@@ -198,7 +179,7 @@ put_back(struct restoring *all, const struct file *file, struct knarr_result *re
 
     knarr_describe_copy(all->reader->knarr, all->backup, file->path, described_take, &found,
         result);
-    if (result->outcome != KNARR_DONE || !act_for(all, file->path, uri))
+    if (result->outcome != KNARR_DONE || !call_connect_for(all->writer, file->path, uri))
         return;
     wish.mode = found.entry.mode;
     wish.mtime_ns = found.entry.mtime_ns;
@@ -218,7 +199,7 @@ restore_one(struct restoring *all, const struct file *file)
     struct knarr_result result;
     char uri[URI_BYTES_MAX + 1];
 
-    if (!all->takes_newer && act_for(all, file->path, uri) &&
+    if (!all->takes_newer && call_connect_for(all->writer, file->path, uri) &&
         !may_come_back(all, file->path, uri)) {
         all->left_out++; /* a client changed the path after the comparison */
         progress_add_file(&all->progress);
@@ -337,7 +318,7 @@ compare(void *context, const struct knarr_entry *there)
             tell_foreign(there->uri);
         return true;
     }
-    if (!act_for(all, there->uri, uri))
+    if (!call_connect_for(all->writer, there->uri, uri))
         return all->writer->knarr;
     knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
     is_missing = result.outcome != KNARR_DONE && strcmp(result.cause, "not_found") == 0;

@@ -73,23 +73,14 @@ is_missing(const struct knarr_result *result)
     return result->outcome != KNARR_DONE && strcmp(result->cause, "not_found") == 0;
 }
 
-/* A connection belongs to one account. False: no URI leads to the path, or the server is gone. */
+/* After a failed connection, the server is gone. */
 static bool
-act_for(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
+find_uri(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
 {
-    const struct view account = { path + 1, strcspn(path + 1, "/") };
-
-    if (!path_to_uri(view_of(path), uri))
-        return false;
-    if (all->writer->knarr && options.account && view_is(account, options.account))
+    if (call_connect_for(all->writer, path, uri))
         return true;
-    knarr_close(&all->writer->knarr);
-    free(options.account);
-    options.account = view_dup(account);
-    if (call_connect(all->writer))
-        return true;
-    all->failed++;
-    all->is_over = true;
+    all->failed += all->writer->status != EXIT_DONE;
+    all->is_over |= all->writer->status != EXIT_DONE;
     return false;
 }
 
@@ -169,7 +160,7 @@ compare_file(struct restoring *all, const struct knarr_entry *then)
     struct knarr_result result;
     char uri[URI_BYTES_MAX + 1];
 
-    if (!act_for(all, plain(then->uri), uri))
+    if (!find_uri(all, plain(then->uri), uri))
         return;
     knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
     if (is_missing(&result)) {
@@ -304,7 +295,7 @@ restore_one(struct restoring *all, const struct file *file)
     struct knarr_result result;
     char uri[URI_BYTES_MAX + 1];
 
-    if (!act_for(all, plain(file->path), uri) ||
+    if (!find_uri(all, plain(file->path), uri) ||
         (file->how == KNARR_REPLACE && !may_replace(all, plain(file->path), uri)))
         return;
     if (all->is_dry) {

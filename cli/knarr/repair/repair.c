@@ -7,6 +7,7 @@
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarr/repair/file.h"
+#include "conf/text/plain_json.h"
 
 #include <jansson.h>
 #include <signal.h>
@@ -73,23 +74,6 @@ is_answered(struct repair *self, struct knarr_result *result)
 
 /* ---- output ------------------------------------------------------------------------------ */
 
-/* jansson refuses text that is not UTF-8. */
-static json_t *
-text_json(const char *text)
-{
-    json_t *value = json_string(text);
-    char *plain;
-
-    if (value)
-        return value;
-    plain = memory_copy(text, strlen(text));
-    for (char *at = plain; *at; at++)
-        *at = *at & 0x80 ? '?' : *at;
-    value = json_string(plain);
-    free(plain);
-    return value;
-}
-
 /* `count` is the counter of the result.  `detail` may be NULL. */
 static void
 tell(struct repair *self, const struct order *order, uint64_t *count, const char *detail)
@@ -102,8 +86,8 @@ tell(struct repair *self, const struct order *order, uint64_t *count, const char
     if (self->findings) {
         json_array_append_new(self->findings,
             json_pack("{s:s, s:s, s:o, s:s?, s:s, s:o}", "problem", order->problem, "place",
-                name_of(self, order->backup), "path", text_json(order->path), "right", order->right,
-                "result", result, "detail", text_json(detail ? detail : "")));
+                name_of(self, order->backup), "path", plain_json(order->path), "right",
+                order->right, "result", result, "detail", plain_json(detail ? detail : "")));
         return;
     }
     progress_end(&self->progress);
@@ -240,7 +224,6 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
     return file->record.seq != 0 || file->record.kept != 0 || is_primary_unchanged(self);
 }
 
-/* A connection belongs to one account. */
 static enum knarr_outcome
 write_again(struct repair *self, struct knarr_result *result)
 {
@@ -248,12 +231,7 @@ write_again(struct repair *self, struct knarr_result *result)
     char uri[URI_BYTES_MAX + 1];
 
     *result = (struct knarr_result){ .reason = "no client can write this path" };
-    if (!path_to_uri(view_of(file->path), uri))
-        return KNARR_REFUSED;
-    knarr_close(&self->writer.knarr);
-    free(options.account);
-    options.account = view_dup((struct view){ file->path + 1, strcspn(file->path + 1, "/") });
-    if (!call_connect(&self->writer))
+    if (!call_connect_for(&self->writer, file->path, uri))
         return KNARR_REFUSED;
     return order_write(self->call->knarr, self->writer.knarr, file, uri,
         name_of(self, file->right->backup), result);

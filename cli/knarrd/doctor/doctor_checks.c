@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "cli/knarr/output/colour.h"
+#include "conf/text/plain_json.h"
 
 #include <jansson.h>
 #include <stdarg.h>
@@ -38,24 +39,6 @@ print_check(const char *label, const char *status, const char *detail, const cha
     if (fix)
         printf("      Fix: %s\n", fix);
     fflush(stdout);
-}
-
-/* A name may contain any bytes, but JSON is UTF-8. */
-static json_t *
-text_of(const char *text)
-{
-    json_t *value = json_string(text);
-    char *plain;
-
-    if (value)
-        return value;
-    plain = memory_copy(text, strlen(text));
-    for (char *at = plain; *at; at++)
-        if (*at & 0x80)
-            *at = '?';
-    value = json_string(plain);
-    free(plain);
-    return value;
 }
 
 static void
@@ -93,10 +76,10 @@ add(struct checks *self, const char *label, enum check_status status, const char
 
     if (vasprintf(&detail, format, arguments) < 0)
         memory_exhausted();
-    json_object_set_new(check, "label", text_of(label));
+    json_object_set_new(check, "label", plain_json(label));
     json_object_set_new(check, "status", json_string(status_names[status]));
-    json_object_set_new(check, "detail", text_of(detail));
-    json_object_set_new(check, "fix", fix && *fix ? text_of(fix) : json_null());
+    json_object_set_new(check, "detail", plain_json(detail));
+    json_object_set_new(check, "fix", fix && *fix ? plain_json(fix) : json_null());
     if (self->is_child) {
         json_dumpf(check, stdout, JSON_COMPACT);
         putchar('\n');

@@ -101,14 +101,14 @@ new_files_do_not_hurry_a_backup_that_is_down(void)
     end_order(RETRY);
     then = clock_ms();
     promise(3, PUT, "/c", NULL);
-    check(!ledger_next(ledger, 0, &ledger_order) && ledger_due_ms(ledger) > clock_ms());
+    check(!ledger_next(ledger, 0, &ledger_order) && ledger_due_ms_of(ledger, 0) > clock_ms());
     await_order();
     check(clock_ms() - then > BREAKER_MAX_MS / 2);
     end_order(DONE);
     end_ledger();
 }
 
-/* Otherwise, the caller of ledger_due_ms would not sleep until the walk ends. */
+/* Otherwise, the caller of ledger_due_ms_of would not sleep until the walk ends. */
 static void
 nothing_is_due_while_a_tree_waits_for_another_one(void)
 {
@@ -124,7 +124,7 @@ nothing_is_due_while_a_tree_waits_for_another_one(void)
     ledger_resync(ledger, 0, "/b", 3);
     still_clock_pass_ms(2 * BREAKER_MAX_MS);
     check(!ledger_next(ledger, 0, &ledger_order));
-    check(ledger_due_ms(ledger) > clock_ms());
+    check(ledger_due_ms_of(ledger, 0) > clock_ms());
     end_ledger();
 }
 

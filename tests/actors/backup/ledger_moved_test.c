@@ -47,7 +47,7 @@ new_arrives_and_old_goes(const char *from, const char *to)
     ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
     check(ledger_next(ledger, 0, &ledger_order) && strcmp(ledger_order.path, from) == 0);
     ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
-    check(!ledger_next(ledger, 0, &ledger_order) && ledger_due_ms(ledger) == UINT64_MAX);
+    check(!ledger_next(ledger, 0, &ledger_order) && ledger_due_ms_of(ledger, 0) == UINT64_MAX);
 }
 
 static void

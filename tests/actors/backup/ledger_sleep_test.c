@@ -32,7 +32,7 @@ refuse_all(void)
             end_order(REFUSED);
         }
         check(++idle < IDLE_MAX);
-    } while (ledger_due_ms(ledger) <= clock_ms());
+    } while (ledger_due_ms_of(ledger, 0) <= clock_ms());
     return refused;
 }
 
@@ -92,12 +92,12 @@ they_are_tried_again_when_their_time_has_come(void)
 
     begin_with_dead_paths();
     for (int round = 0; round < 3; round++) {
-        check(ledger_due_ms(ledger) > clock_ms());
+        check(ledger_due_ms_of(ledger, 0) > clock_ms());
         still_clock_pass_ms(QUARANTINE_MS / 2);
         tried = refuse_all(); /* probes for the cause, and paths parked at a different time */
         check(tried < DEAD / 2);
         still_clock_pass_ms(QUARANTINE_MS / 2 + 1);
-        check(ledger_due_ms(ledger) <= clock_ms());
+        check(ledger_due_ms_of(ledger, 0) <= clock_ms());
         check(tried + refuse_all() >= DEAD && lacks_so_many(DEAD));
     }
     still_clock_pass_ms(QUARANTINE_MS + 1);
@@ -173,7 +173,7 @@ a_start_does_not_wait_for_them(void)
         promise(MANY + 1, PUT, "/alive", NULL);
         follow_ledger(windows[i]);
         while (!ledger_next(ledger, 0, &ledger_order))
-            check(ledger_due_ms(ledger) <= clock_ms() && ++idle < MANY);
+            check(ledger_due_ms_of(ledger, 0) <= clock_ms() && ++idle < MANY);
         check(strcmp(ledger_order.path, "/alive") == 0);
         end_ledger();
     }

@@ -66,7 +66,7 @@ two_versions_of_a_path_come_one_after_the_other(void)
     end_ledger();
 }
 
-/* Otherwise, the caller of ledger_due_ms would not sleep until the backup answers. */
+/* Otherwise, the caller of ledger_due_ms_of would not sleep until the backup answers. */
 static void
 nothing_is_due_while_a_probe_is_under_way(void)
 {
@@ -77,10 +77,10 @@ nothing_is_due_while_a_probe_is_under_way(void)
         check(ledger_next(ledger, 0, &order));
         ledger_ended(ledger, 0, order.attempt, RETRY, CAUSE_IO, view_of("it is down"));
     }
-    check(ledger_due_ms(ledger) < UINT64_MAX);
+    check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
     while (!ledger_next(ledger, 0, &order))
-        check(ledger_due_ms(ledger) < UINT64_MAX);
-    check(ledger_due_ms(ledger) == UINT64_MAX);
+        check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
+    check(ledger_due_ms_of(ledger, 0) == UINT64_MAX);
     end_ledger();
 }
 
@@ -170,7 +170,7 @@ a_tree_that_cannot_be_read_stays_owed(void)
     check(!ledger_walk(ledger, 0, &path, &after) && !ledger_next(ledger, 0, &order));
     ledger_state(ledger, 0, &state);
     check(state.pending == 1 && strcmp(state.reason, "/d: not readable") == 0);
-    check(ledger_due_ms(ledger) < UINT64_MAX);
+    check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
     end_ledger();
 }
 
@@ -192,7 +192,7 @@ a_tree_that_cannot_be_read_is_tried_ever_more_seldom(void)
             ledger_ended(ledger, 0, order.attempt, reads_it ? DONE : REFUSED,
                 CAUSE_PERMISSION_DENIED, view_of("no"));
         }
-        check(ledger_due_ms(ledger) > clock_ms() + 1500);
+        check(ledger_due_ms_of(ledger, 0) > clock_ms() + 1500);
         end_ledger();
     }
 }
