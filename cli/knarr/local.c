@@ -57,3 +57,14 @@ local_set_mode(const char *path, uint32_t mode)
     return stat(path, &found) == 0 &&
         ((found.st_mode & 0777) == mode || chmod(path, (found.st_mode & 07000) | mode) == 0);
 }
+
+bool
+local_is_near(uint64_t stored_ns, uint64_t mtime_ns)
+{
+    static const uint64_t steps_ns[] = { 2000000000, 1000000000, 10000000, 1000, 100, 1 };
+    size_t i = 0;
+
+    while (stored_ns % steps_ns[i] != 0)
+        i++;
+    return (stored_ns > mtime_ns ? stored_ns - mtime_ns : mtime_ns - stored_ns) < steps_ns[i];
+}

@@ -248,16 +248,11 @@ is_excluded(const struct copy_plan *self, const struct item *item)
 
 /* ---- the comparison -------------------------------------------------------------------------- */
 
-/* The target's file system may cut a time to 100 ns (NTFS), 1 µs, 10 ms (exFAT) or 1 s. */
+/* Linux rounds down, so a later time in the target is another time. */
 static bool
 is_same_time(uint64_t source_ns, uint64_t target_ns)
 {
-    static const uint64_t steps_ns[] = { 1, 100, 1000, 10000000, 1000000000 };
-
-    for (size_t i = 0; i < sizeof steps_ns / sizeof *steps_ns; i++)
-        if (source_ns - source_ns % steps_ns[i] == target_ns)
-            return true;
-    return false;
+    return target_ns <= source_ns && local_is_near(target_ns, source_ns);
 }
 
 bool

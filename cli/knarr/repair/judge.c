@@ -14,6 +14,8 @@
 
 #include "cli/knarr/repair/file.h"
 
+#include "cli/knarr/local.h"
+
 #include <string.h>
 
 static bool
@@ -29,17 +31,10 @@ is_wanted(const struct file *file, const struct copy *copy)
     return copy->backup == ON_PRIMARY || copy->is_kept || is_in(file->record.wanted, copy);
 }
 
-/* FAT rounds times to 2 s, exFAT to 10 ms, and NTFS to 100 ns. */
 static bool
 has_time(const struct copy *copy, uint64_t mtime_ns)
 {
-    static const uint64_t steps_ns[] = { 2000000000, 1000000000, 10000000, 100, 1 };
-    const uint64_t own = copy->mtime_ns;
-    size_t i = 0;
-
-    while (own % steps_ns[i] != 0)
-        i++;
-    return own == 0 || (own > mtime_ns ? own - mtime_ns : mtime_ns - own) < steps_ns[i];
+    return copy->mtime_ns == 0 || local_is_near(copy->mtime_ns, mtime_ns);
 }
 
 static const struct copy *
