@@ -134,4 +134,8 @@ compare_own_settings(struct conf_changes *changes, const struct conf *was, const
 {
     compare_object(changes, "storage.agfs.knarr", &staleness, was, is);
     compare_object(changes, "storage.agfs.knarr", &own, was, is);
+    /* A server without a socket for workers can open one at any time. */
+    for (size_t i = 0; i < changes->count && !was->worker_endpoint; i++)
+        if (strstr(changes->at[i].path, "storage.agfs.knarr.worker_") == changes->at[i].path)
+            changes->at[i].needs_restart = false;
 }

@@ -4,6 +4,7 @@
 import json
 import os
 import shlex
+import socket
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -167,6 +168,21 @@ def mistakes(place):
     join(place, line)
 
 
+def first_worker(place):
+    place.configure()
+    place.start()
+    port = configure(place)
+    line = invite(place)
+    with socket.create_server(("127.0.0.1", port)):
+        has(place.refused("reload"), "cannot listen for workers")
+    place.knarr("reload")
+    start_worker(place, join(place, line))
+    place.write("viking://resources/a", "hello", "--acks", "1")
+    same(content_of(place.path("one/files/default/resources/a")), b"hello")
+    place.configure(BACKUPS, knarr={"worker_endpoint": "tcp://*:1", "worker_curve_dir": place.path("keys")})
+    has(place.knarr("reload", code=1), "worker_endpoint")
+
+
 def without_keys(place):
     place.configure(BACKUPS[:1])
     place.start()
@@ -183,5 +199,6 @@ main([
     ("a used, replaced, revoked or expired line is refused", worthless_lines),
     ("a line allows a single new key for its backup, and nothing else", thief_with_a_program),
     ("mistakes are explained, and keep the line valid", mistakes),
+    ("the first worker needs only a reload, also after a busy port", first_worker),
     ("the list shows workers without keys", without_keys),
 ])

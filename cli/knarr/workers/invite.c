@@ -159,7 +159,7 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     puts(line);
     fflush(stdout);
     fprintf(stderr,
-        "\nIf ov.conf has changed, restart the server now. Then, on the other machine:\n"
+        "\nIf ov.conf has changed, run knarr reload now. Then, on the other machine:\n"
         "    sudo knarr-worker join LINE\n"
         "That machine must reach %s; --host sets a different address.\n"
         "Keep the line secret: the first machine that uses the line gets the backup '%s'.\n"

@@ -171,6 +171,8 @@ replace(struct server *s, struct conf *next, struct report *refused, struct repo
     outcome = hear_heirs(s, report);
     if (outcome == DONE && start_as(s, next, refused) != DONE && !s->is_stopping) {
         replication_stop(s, clock_ms() + HANG_MS);
+        if (!old->worker_endpoint)
+            workers_leave(&s->workers); /* the next reload may name another endpoint */
         outcome = start_as(s, old, report);
     }
     caches_release(&s->caches);
