@@ -9,7 +9,7 @@
  * the temporary file.  "-" is standard output.
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
- * version.  Long runs of zeros become holes.
+ * version.  Long runs of zeros become holes.  A whole file is checked (cli/knarr/repair/checked.h).
  */
 
 #include "cli/knarr/output/progress.h"

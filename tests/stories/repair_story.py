@@ -241,6 +241,42 @@ def scheduled(place):
     same(place.stop(signal.SIGTERM), 0)
 
 
+def downloads_checked(place):
+    begin(place)
+    files = {"d/small": b"good", "d/large": LARGE}
+    for name, content in {**files, "edited": b"ours", "lost": b"lost"}.items():
+        put(place, name, content)
+    settle(place)
+    for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
+        rot(at(place, where, name))
+    edit(at(place, PRIMARY, "edited"), b"mine")
+    for name, content in ("d/small", b"good"), ("edited", b"mine"), ("lost", b"most"):
+        done = place.run("cat", ROOT + name)
+        same((done.returncode, done.stdout), (0, content))
+        has(done.stderr.decode(), "warning", "verify --repair")
+    done = place.run("cat", ROOT + "d/large")
+    same((done.returncode, len(done.stdout) < len(LARGE)), (1, True))
+    has(done.stderr.decode(), "is damaged on 'primary'")
+    place.knarr("get", "-r", ROOT + "d", "d")
+    same({name: content_of(place.path(name)) for name in files} == files, True)
+    for name in files:
+        has(place.refused("cp", ROOT + name, ROOT + "copy"), "is damaged")
+    same(os.path.exists(at(place, PRIMARY, "copy")), False)
+
+
+def redirected_download(place):
+    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))],
+                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["(pdf)"], "target": ["b1", "b2"]}]})
+    place.start()
+    put(place, "a.pdf", LARGE)
+    until(lambda: not os.path.exists(at(place, PRIMARY, "a.pdf")), "the file leaves the primary")
+    for damaged in "b1", "b2":
+        rot(at(place, damaged, "a.pdf"))
+        place.knarr("get", ROOT + "a.pdf", "a.pdf")
+        same(content_of(place.path("a.pdf")) == LARGE, True)
+        rot(at(place, damaged, "a.pdf"))
+
+
 stories = [
     ("damaged and missing copies are mended, and unknown files stay", backups_mended),
     ("the primary is mended from the backup with the recorded hash", primary_mended),
@@ -250,6 +286,8 @@ stories = [
     ("encrypted files are mended", encrypted),
     ("redirected files are mended", redirected),
     ("a damaged copy on a backup is not served", not_served),
+    ("a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
+    ("a download of a large redirected file takes the right copy", redirected_download),
     ("a repair beside writing clients finds no damage and breaks no promise", beside_clients),
     ("the server starts a repair by its schedule", scheduled),
 ]

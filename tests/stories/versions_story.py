@@ -10,6 +10,7 @@ from disk_story import Mounted
 from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
 from remote_story import FAR, Worker
+from repair_story import rot
 from support import backup, content_of, has, main, needs_root, same, tree, until
 
 ROOT = "viking://resources/"
@@ -175,6 +176,16 @@ def mistakes(place):
         has(place.refused("restore", "b", "--at", wrong, code=2), "is not a time")
 
 
+def damaged_version(place):
+    place.configure([keeping(place), backup("c", place.path("c"), keep_days=7)])
+    place.start()
+    place.write(ROOT + "a", "good")
+    before = moment(place)
+    rot(place.path("b/default/resources/a"))
+    place.knarr("rm", ROOT + "a", "--wait")
+    has(place.refused("restore", "b", "--at", before), "may be damaged: 'c' has other bytes")
+
+
 stories = [
     ("files come back from a disk, and no other command minds the versions", on_a_disk),
     ("versions of encrypted files are encrypted, and come back", encrypted),
@@ -182,6 +193,7 @@ stories = [
     ("so does a disk without hard links", on_exfat),
     ("a redirected file comes back", redirected),
     ("--overwrite leaves a version that the backup cannot keep", only_copy),
+    ("a version that differs between two backups is named", damaged_version),
     ("a full disk gives up no version", full_disk),
     ("wrong settings and wrong times are refused", mistakes),
 ]

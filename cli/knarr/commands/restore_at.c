@@ -8,6 +8,8 @@
  *     another version                 named, and stays        replaced, if the backup has the
  *                                                             primary's version to keep
  *
+ * A version has no recorded hash. So it is compared with the same version on the other backups.
+ *
  * No file is removed. A restored file keeps its time, so an interrupted restore can start again.
  */
 
@@ -22,6 +24,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/repair/checked.h"
 
 #include <stdlib.h>
 
@@ -37,6 +40,7 @@ struct file {
 struct restoring {
     struct call *writer, reader;
     const char *backup, *uri, *time;
+    char **backups; /* the names of all backups */
     uint64_t at_ns;
     bool overwrites, is_dry;
     struct file *files;
@@ -237,6 +241,7 @@ struct piece {
     struct restoring *all;
     const struct file *file;
     uint64_t offset, version;
+    XXH3_state_t *hash;
     char *into;
     size_t got;
     struct knarr_result result; /* of the last read */
@@ -248,6 +253,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     struct piece *piece = context;
 
     memcpy(piece->into + piece->got, bytes, length);
+    XXH3_128bits_update(piece->hash, bytes, length);
     piece->got += length;
     return size == piece->file->then.size;
 }
@@ -282,6 +288,39 @@ may_replace(struct restoring *all, const char *path, const char *uri)
     return false;
 }
 
+/* True if the backup has this version with other bytes. */
+static bool
+disagrees(struct restoring *all, const struct file *file, char *backup, XXH128_hash_t hash)
+{
+    struct knarr_entry there = { .is_directory = true };
+    struct knarr_result result;
+    XXH128_hash_t other;
+
+    knarr_list_copy(all->reader.knarr, backup, file->path, true, take_entry, &there, &result);
+    if (strcmp(result.cause, "timeout") == 0)
+        *backup = '\0'; /* do not wait again for every file */
+    knarr_result_clear(&result);
+    return !there.is_directory && there.mtime_ns == file->then.mtime_ns &&
+        hash_file(all->reader.knarr, file->path, &(struct knarr_need){ .backup = backup },
+            &other) &&
+        !XXH128_isEqual(hash, other);
+}
+
+/* The right copy is unknown, so the restored file stays. */
+static void
+compare_backups(struct restoring *all, const struct piece *piece, const char *uri)
+{
+    for (char **name = all->backups; *name; name++) {
+        if (**name == '\0' || strcmp(*name, all->backup) == 0 ||
+            !disagrees(all, piece->file, *name, XXH3_128bits_digest(piece->hash)))
+            continue;
+        all->failed++;
+        progress_end(&all->progress);
+        call_failed("%s is restored, but may be damaged: '%s' has other bytes for the same version",
+            uri, *name);
+    }
+}
+
 static void
 restore_one(struct restoring *all, const struct file *file)
 {
@@ -306,9 +345,14 @@ restore_one(struct restoring *all, const struct file *file)
     knarr_describe_copy(all->reader.knarr, all->backup, file->path, described_take, &then, &result);
     if (!is_done(all, &result))
         return;
+    piece.hash = content_hash_new();
     knarr_put(all->writer->knarr, uri, file->then.size, read_more, &piece, &wish, &result);
-    if (is_done(all, &piece.result)) /* a failed read is the cause of the failed write */
-        all->restored += is_done(all, &result);
+    /* A failed read is the cause of the failed write. */
+    if (is_done(all, &piece.result) && is_done(all, &result)) {
+        all->restored++;
+        compare_backups(all, &piece, uri);
+    }
+    XXH3_freeState(piece.hash);
     knarr_result_clear(&result);
 }
 
@@ -397,11 +441,15 @@ restore_at(struct call *call)
         code = call_failed("%s", report.text);
     } else {
         find_files(&all, path);
+        all.backups = checked_backups(all.reader.knarr);
         code = restore_all(&all);
     }
     for (uint64_t i = 0; i < all.count; i++)
         free(all.files[i].path);
     free(all.files);
+    for (char **name = all.backups; name && *name; name++)
+        free(*name);
+    free(all.backups);
     knarr_close(&all.reader.knarr);
     return code;
 }

@@ -16,6 +16,7 @@
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/receipt.h"
+#include "cli/knarr/repair/checked.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -35,6 +36,7 @@ struct stream {
     struct knarr_need need;
     struct knarr_result result; /* of the last read */
     struct progress progress;
+    XXH3_state_t *hash;
     uint64_t offset;
     char *into;
 };
@@ -45,6 +47,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     struct stream *self = context;
 
     (void) size;
+    XXH3_128bits_update(self->hash, bytes, length);
     memcpy(self->into, bytes, length);
     self->into += length;
     return true;
@@ -58,7 +61,7 @@ read_more(void *context, void *into, size_t room)
 
     self->into = into;
     if (self->result.version != 0 && self->offset == self->result.size)
-        return 0;
+        return checked_is_damaged(self->reader, self->uri, self->hash, &self->result) ? -1 : 0;
     if (knarr_get(self->reader, self->uri, self->offset, room, take, self, &self->need,
             &self->result) != KNARR_DONE)
         return -1;
@@ -76,6 +79,7 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
 {
     struct stream stream = { .reader = self->reader,
         .uri = entry->uri,
+        .hash = content_hash_new(),
         .need = { .consistency = KNARR_FRESH } };
     struct described source = { .attributes = "" };
     struct knarr_wish wish = self->wish;
@@ -88,6 +92,7 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     progress_begin(&stream.progress, local_name(entry->uri), entry->size);
     knarr_put(self->writer, to, KNARR_SIZE_UNKNOWN, read_more, &stream, &wish, result);
     progress_end(&stream.progress);
+    XXH3_freeState(stream.hash);
     if (stream.result.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = stream.result;

@@ -1,0 +1,250 @@
+#include "cli/knarr/repair/checked.h"
+
+#include "base/names/uri.h"
+#include "cli/knarr/call.h"
+#include "cli/knarr/local.h"
+#include "cli/knarr/options.h"
+#include "cli/knarr/repair/file.h"
+#include "client/result.h"
+
+#include <stdlib.h>
+
+/* ---- the record -------------------------------------------------------------------------- */
+
+struct names {
+    char **at;
+    size_t count;
+};
+
+static bool
+add_name(void *context, const struct knarr_lag *lag)
+{
+    struct names *names = context;
+
+    names->at = memory_resize(names->at, (names->count + 2) * sizeof *names->at);
+    names->at[names->count++] = view_dup(view_of(lag->backup));
+    names->at[names->count] = NULL;
+    return true;
+}
+
+char **
+checked_backups(struct knarr *knarr)
+{
+    struct names names = { memory_new(sizeof *names.at), 0 };
+    struct knarr_result result;
+
+    knarr_status(knarr, NULL, NULL, add_name, NULL, &names, &result);
+    knarr_result_clear(&result);
+    return names.at;
+}
+
+static bool
+keep_record(void *context, const char *path, const struct record *record)
+{
+    (void) path;
+    *(struct record *) context = *record;
+    return true;
+}
+
+static bool
+find_record(struct knarr *knarr, const char *uri, char *path, struct record *record)
+{
+    struct knarr_result result;
+    struct report report;
+
+    *record = (struct record){ .seq = 0 };
+    if (uri_to_path(view_of(uri), view_of(options.account ? options.account : "default"),
+            view_of(options.user ? options.user : "default"), path, &report) != DONE)
+        return false;
+    inspect_records(knarr, path, 0, false, keep_record, record, &result);
+    knarr_result_clear(&result);
+    return record->has_hash && !record->is_changing;
+}
+
+bool
+checked_hash(struct knarr *knarr, const char *uri, uint64_t *size, uint8_t hash[CONTENT_HASH_BYTES])
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct record record;
+    const bool is_found = find_record(knarr, uri, path, &record);
+
+    *size = record.size;
+    memcpy(hash, record.hash, sizeof record.hash);
+    return is_found;
+}
+
+bool
+checked_is_recorded(struct knarr *knarr, const char *uri, const void *bytes, size_t length)
+{
+    uint8_t hash[CONTENT_HASH_BYTES], recorded[CONTENT_HASH_BYTES];
+    uint64_t size;
+
+    content_hash_write(hash, XXH3_128bits(bytes, length));
+    return !checked_hash(knarr, uri, &size, recorded) || memcmp(hash, recorded, sizeof hash) == 0;
+}
+
+/* ---- the verdict ------------------------------------------------------------------------- */
+
+struct suspect {
+    char path[PATH_BYTES_MAX + 1];
+    struct record record;
+    struct knarr_entry entry;
+    char *right; /* the name of a backup with the recorded content, or NULL */
+};
+
+static bool
+keep_entry(void *context, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) context = *entry;
+    return true;
+}
+
+/* The record belongs to the bytes only if the file still has the version that was read. */
+static bool
+is_current(struct knarr *knarr, const char *uri, uint64_t version, struct knarr_entry *entry)
+{
+    const struct knarr_need need = { .consistency = KNARR_FRESH, .version = version };
+    struct knarr_result result;
+    bool is_so = knarr_stat(knarr, uri, keep_entry, entry, &result) == KNARR_DONE;
+
+    knarr_result_clear(&result);
+    is_so = is_so && knarr_get(knarr, uri, 0, 0, NULL, NULL, &need, &result) == KNARR_DONE;
+    knarr_result_clear(&result);
+    return is_so;
+}
+
+/* As in judge.c: damage changes no time, and adds no bytes. */
+static bool
+is_right(struct knarr *knarr, const struct suspect *self, const char *backup)
+{
+    struct copy copy = { .is_kept = false };
+
+    inspect_copy(knarr, self->path, backup, 0, &copy);
+    return copy.state == COPY_FILE && !memcmp(copy.hash, self->record.hash, sizeof copy.hash) &&
+        copy.size >= self->entry.size &&
+        (local_is_near(copy.mtime_ns, self->entry.mtime_ns) ||
+            local_is_near(self->entry.mtime_ns, copy.mtime_ns));
+}
+
+/* Sets self->right if the bytes are damaged. */
+static void
+judge(struct suspect *self, struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
+    const struct knarr_result *read)
+{
+    char **backups;
+
+    if (read->stale_ms != 0 || !find_record(knarr, uri, self->path, &self->record) ||
+        content_hash_is(hash, self->record.hash) ||
+        !is_current(knarr, uri, read->version, &self->entry))
+        return;
+    backups = checked_backups(knarr);
+    for (char **name = backups; *name; name++)
+        if (!self->right && is_right(knarr, self, *name))
+            self->right = *name;
+        else
+            free(*name);
+    free(backups);
+    if (!self->right)
+        call_failed("warning: %s is not what was written: the file is damaged, or another program "
+                    "has changed the file. Run knarr verify --repair",
+            uri);
+}
+
+static enum knarr_outcome
+refuse(const char *uri, struct knarr_result *read)
+{
+    struct report report;
+
+    report_set(&report, REFUSED, CAUSE_DAMAGED,
+        "%.250s is damaged on '%.128s', and a backup has a right copy. Run knarr verify --repair",
+        uri, read->source);
+    return result_report(read, REFUSED, &report);
+}
+
+bool
+checked_is_damaged(struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
+    struct knarr_result *read)
+{
+    struct suspect suspect = { .right = NULL };
+
+    judge(&suspect, knarr, uri, hash, read);
+    if (!suspect.right)
+        return false;
+    free(suspect.right);
+    refuse(uri, read);
+    return true;
+}
+
+/* ---- a download -------------------------------------------------------------------------- */
+
+struct download {
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
+    void *context;
+    XXH3_state_t *hash;
+    uint64_t given; /* bytes before the last piece */
+    char *last;
+    size_t last_bytes;
+};
+
+static bool
+take_piece(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    struct download *self = context;
+
+    XXH3_128bits_update(self->hash, bytes, length);
+    if (self->given + length < size) {
+        self->given += length;
+        return self->take(self->context, bytes, length, size);
+    }
+    self->last = memory_copy(bytes, length);
+    self->last_bytes = length;
+    return true;
+}
+
+static bool
+download(struct download *self, struct knarr *knarr, const char *name,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    free(self->last);
+    *self = (struct download){ .take = self->take, .context = self->context, .hash = self->hash };
+    XXH3_128bits_reset(self->hash);
+    return knarr_get(knarr, name, 0, UINT64_MAX, take_piece, self, need, result) == KNARR_DONE;
+}
+
+static void
+download_right(struct download *self, struct knarr *knarr, const char *uri,
+    const struct suspect *suspect, struct knarr_result *result)
+{
+    call_failed("warning: %s is damaged on '%s', and is read from '%s'. Run knarr verify --repair",
+        uri, result->source, suspect->right);
+    knarr_result_clear(result);
+    if (download(self, knarr, suspect->path, &(struct knarr_need){ .backup = suspect->right },
+            result) &&
+        !content_hash_is(self->hash, suspect->record.hash))
+        result_report(result, RETRY, &(struct report){ CAUSE_CONFLICT, "the file was replaced" });
+}
+
+enum knarr_outcome
+checked_get(struct knarr *knarr, const char *uri,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
+    bool (*rewind)(void *context), void *context, const struct knarr_need *need,
+    struct knarr_result *result)
+{
+    struct download self = { .take = take, .context = context, .hash = content_hash_new() };
+    struct suspect suspect = { .right = NULL };
+
+    if (download(&self, knarr, uri, need, result) && !(need && need->backup))
+        judge(&suspect, knarr, uri, self.hash, result);
+    if (suspect.right && (self.given == 0 || (rewind && rewind(context))))
+        download_right(&self, knarr, uri, &suspect, result);
+    else if (suspect.right)
+        refuse(uri, result);
+    if (result->outcome == KNARR_DONE && self.last &&
+        !take(context, self.last, self.last_bytes, result->size))
+        result_report(result, REFUSED,
+            &(struct report){ CAUSE_INVALID_OPERATION, "the taker of the bytes gave up" });
+    free(suspect.right);
+    free(self.last);
+    XXH3_freeState(self.hash);
+    return result->outcome;
+}
