@@ -1,7 +1,9 @@
 #include "cli/knarr/source.h"
 
+#include "base/hex.h"
 #include "base/memory.h"
 #include "cli/knarr/local.h"
+#include "cli/knarr/repair/checked.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -54,6 +56,8 @@ more(void *context, void *into, size_t room)
         self->error = errno;
     else
         progress_add(&self->progress, (uint64_t) got);
+    if (got > 0 && self->hash)
+        XXH3_128bits_update(self->hash, into, (size_t) got);
     return got;
 }
 
@@ -81,4 +85,63 @@ source_put(struct source *self, struct knarr *knarr, const char *uri, const stru
     if (self->error)
         return local_failed(result, self->name, "read", self->error);
     return outcome;
+}
+
+/* Reads the first `size` bytes. */
+static bool
+starts_with(struct source *self, uint64_t size, const uint8_t *hash)
+{
+    char bytes[1 << 16];
+
+    for (ssize_t got; size > 0; size -= (uint64_t) got) {
+        got = read(self->fd, bytes, size < sizeof bytes ? (size_t) size : sizeof bytes);
+        if (got <= 0)
+            return false;
+        XXH3_128bits_update(self->hash, bytes, (size_t) got);
+    }
+    return content_hash_is(self->hash, hash);
+}
+
+/* Another client may have changed the file since the record, so the receipt must have our hash. */
+static bool
+put_tail(struct source *self, uint64_t head, struct knarr *knarr, const char *uri,
+    const struct knarr_wish *wish, struct knarr_result *result)
+{
+    struct knarr_wish append = *wish;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char text[sizeof result->hash];
+
+    append.how = KNARR_APPEND;
+    self->size -= head;
+    source_put(self, knarr, uri, &append, result);
+    self->size += head;
+    content_hash_write(hash, XXH3_128bits_digest(self->hash));
+    hex_write(text, hash, sizeof hash);
+    if (result->seq > 0 && strcmp(text, result->hash) == 0)
+        return true;
+    knarr_result_clear(result);
+    return false;
+}
+
+enum knarr_outcome
+source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_wish *wish, struct knarr_result *result)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+    uint64_t head;
+    bool is_sent;
+
+    if (self->size == KNARR_SIZE_UNKNOWN || !checked_hash(knarr, uri, &head, hash) ||
+        head >= self->size)
+        return source_put(self, knarr, uri, wish, result);
+    self->hash = content_hash_new();
+    is_sent = starts_with(self, head, hash) && put_tail(self, head, knarr, uri, wish, result);
+    XXH3_freeState(self->hash);
+    self->hash = NULL;
+    if (is_sent && self->whole)
+        progress_add(self->whole, head);
+    if (is_sent)
+        return result->outcome;
+    lseek(self->fd, 0, SEEK_SET); /* a regular file */
+    return source_put(self, knarr, uri, wish, result);
 }

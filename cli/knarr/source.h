@@ -8,6 +8,7 @@
  * them, not base/disk.
  */
 
+#include "base/content_hash.h"
 #include "cli/knarr/output/progress.h"
 #include "client/knarr.h"
 
@@ -21,6 +22,7 @@ struct source {
     uint64_t mtime_ns;      /* of a regular file before the first read, else 0 */
     struct progress *whole; /* the progress of many files, set by the caller; or NULL */
     struct progress progress;
+    XXH3_state_t *hash; /* of the bytes so far, during source_put_grown(); else NULL */
 };
 
 /* "-" is standard input.  False: see errno; a directory is EISDIR. */
@@ -35,6 +37,13 @@ void *source_read_small(struct source *, size_t *length);
 
 /* Sends the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct source *, struct knarr *, const char *uri,
+    const struct knarr_wish *, struct knarr_result *);
+
+/*
+ * Like source_put, but sends only the new bytes if the server's file is the start of this file, by
+ * its recorded hash.
+ */
+enum knarr_outcome source_put_grown(struct source *, struct knarr *, const char *uri,
     const struct knarr_wish *, struct knarr_result *);
 
 #endif

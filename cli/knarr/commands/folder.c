@@ -119,7 +119,7 @@ end_put(struct folder *self, const char *uri, struct knarr_result *result)
 }
 
 static void
-put_alone(struct folder *self, const char *path, const char *uri)
+put_alone(struct folder *self, const char *path, const char *uri, bool has_grown)
 {
     struct knarr_wish wish = *self->wish;
     struct knarr_result result;
@@ -133,7 +133,7 @@ put_alone(struct folder *self, const char *path, const char *uri)
     wish.mode = source.mode;
     wish.mtime_ns = source.mtime_ns;
     source.whole = &self->plan.progress;
-    source_put(&source, self->plan.knarr, uri, &wish, &result);
+    (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &wish, &result);
     source_close(&source);
     end_put(self, uri, &result);
 }
@@ -148,7 +148,7 @@ put_batch(struct folder *self)
         struct knarr_file *file = &batch->files[i];
 
         if (file->result.outcome == KNARR_RETRY && file->result.seq == 0) {
-            put_alone(self, batch->paths[i], file->uri);
+            put_alone(self, batch->paths[i], file->uri, false);
             continue;
         }
         progress_add(&self->plan.progress, file->length);
@@ -179,7 +179,7 @@ put_file(struct folder *self, const struct item *item, const char *path, const c
     if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(path, &file))
         batch_add(self, path, file);
     else
-        put_alone(self, path, uri);
+        put_alone(self, path, uri, item->has_grown);
 }
 
 /* A missing quorum is an error, but the directory exists then. */

@@ -275,6 +275,7 @@ compare(const struct copy_plan *self, struct item *item, const struct item *ther
     item->is_missing = !there || item->is_blocked ||
         (!item->is_directory &&
             (there->is_special || item->size != there->size || item->has_other_time));
+    item->has_grown = there && !item->is_blocked && there->size < item->size;
     item->has_other_mode =
         !item->is_missing && item->mode != there->mode && (item->mode != 0 || !self->is_upload);
     item->is_fixed = !item->is_missing && there->is_fixed;

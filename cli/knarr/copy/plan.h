@@ -25,6 +25,7 @@ struct item {
     bool is_special; /* a link, a device, a pipe or a socket */
     bool is_missing; /* create the directory, or copy the file */
     bool is_blocked; /* the target has a file instead of the directory, or the reverse */
+    bool has_grown;  /* the target has a shorter file */
     bool has_other_mode;
     bool has_other_time; /* a directory: now, or after the work on its entries */
     bool is_fixed;       /* a directory that keeps mode and time: an existing top, or a link */
