@@ -26,6 +26,7 @@ simulation(same_again quick ${tests}/same_again.sh $<TARGET_FILE:knarr-sim> ${pl
 if(KNARR_SANITIZE MATCHES thread)
   return() # a world has one
 endif()
+simulation(logs long knarr-sim --scenario logs --seeds 150 --from 1)
 simulation(known_seeds long knarr-sim --file ${tests}/seeds.txt)
 if(KNARR_SANITIZE)
   simulation(new_seeds long ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 0 60)

@@ -30,6 +30,7 @@ static const struct scenario scenarios[] = {
     { "guests", ANYTHING, .guests_per_mille = 1000 },
     { "workers", .faults = ~0U, .has_stores = true, .workers_per_mille = 1000,
         .large_per_mille = 400 },
+    { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true },
 };
 
 const struct scenario *
@@ -202,6 +203,21 @@ add_large(struct script *self, uint64_t seed)
     }
 }
 
+static void
+add_appends(struct script *self, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'a');
+    self->settings.body_bytes = PICK(&random, 0, 0, 1000);
+    self->settings.seals = self->settings.has_redirected = false;
+    self->settings.redirects = self->settings.plain = 0;
+    for (struct deed *deed = self->deeds; deed < self->deeds + self->count; deed++)
+        if (deed->kind == DEED_ASK && deed->step.kind == OP_PUT && !deed->step.is_chmod &&
+            random_chance(&random, 750))
+            deed->step.kind = OP_APPEND;
+}
+
 /* In some worlds, the server is killed at the start of a reload. */
 static void
 add_interruptions(struct script *self, uint64_t seed, const struct scenario *scenario)
@@ -271,6 +287,8 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
         add_extension(deed->step.path);
         add_extension(deed->step.to);
     }
+    if (scenario->has_logs)
+        add_appends(self, seed);
     add_large(self, seed);
     add_rotations(self, seed, &plan);
     add_operations(self, seed, scenario);

@@ -68,6 +68,7 @@ struct scenario {
     uint64_t large_per_mille;   /* worlds with files above 1 MiB */
     uint64_t guests_per_mille;  /* worlds where OpenViking sometimes runs */
     bool replaces_keys;         /* every world is encrypted, and gets a new root key */
+    bool has_logs;              /* most writes are appends, and can be made in place */
 };
 
 /* NULL: no scenario has this name. */
