@@ -3,16 +3,20 @@
 
 An ordinary user runs the commands in a temporary directory, which stands for /home/ann and /mnt.  Free ports stand for the
 usual ports, and a local Swift stands for s3.example.com.
+
+The commands of the reference stand alone, and often need a broken disk.  So the test runs them against one healthy server, and
+accepts a refusal, but no mistake in the arguments.
 """
 
 import contextlib
 import json
 import os
 import re
+import shlex
 import shutil
 import sys
 
-from support import has, main, same
+from support import backup, has, main, same
 from transcript import Shell, is_equal
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -90,6 +94,56 @@ def unplugged(place):
         shell.compare(document("README.md"))
 
 
+REFERENCE = "README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md"
+COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
+SHORT = "plan", "restore", "restore --missing"  # knarrd only prints its usage
+STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
+             "DIR": "photos", "SEQ": "1", "TIME": "1s", "N": "1", "BYTES": "1", "SECONDS": "60", "KEY": "eu-west",
+             "tcp://server:1934": "tcp://127.0.0.1:1"}
+
+
+def commands_in(text):
+    """The commands in blocks and in sentences, with every optional part, and the first of two alternatives."""
+    parts = re.split(r"^ *```.*$", text, flags=re.M)
+    prose = "\n".join(parts[0::2])
+    lines = "\n".join(parts[1::2]).splitlines() + re.findall(r"^ {4,}(\S.*)$", prose, re.M)
+    lines += [" ".join(span.split()) for span in re.findall(r"`([^`]*)`", prose)]
+    for line in lines:
+        for part in re.split(r"   | # | <", line.strip().removeprefix("$ "))[0].split(" && "):
+            if found := re.fullmatch(COMMAND, part.strip()):
+                words = shlex.split(re.sub(r"[][]|\|\w+", "", found[1]))
+                yield tuple(STAND_INS.get(word, re.sub(r"^(~|/etc/knarr)?/", "./", word)) for word in words)
+
+
+def mistake_in(place, name, *words):
+    """A sentence may name a command without its arguments."""
+    done = place.run(*words, name=name)
+    said = done.stderr.decode()
+    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|unexpected", said)):
+        return None
+    is_short = re.search(r"missing argument|takes the name|must say what", said) or " ".join(words) in SHORT
+    return None if is_short else said
+
+
+def reference(place):
+    commands = list(dict.fromkeys(command for name in REFERENCE for command in commands_in(document(name))))
+    assert len(commands) > 100, commands
+    place.configure([backup("b", place.path("b"), keep_days=1), backup("c", place.path("c"))])
+    place.start()
+    for directory in "photos", "keys":
+        os.mkdir(place.path(directory))
+    for name in "file", "*.jpg":
+        open(place.path(name), "w").close()
+    mistakes = {}
+    for command in commands:
+        mistakes[" ".join(command)] = mistake_in(place, *command)
+        if "pause" in command or "limit" in command:  # a later command may wait for the backup
+            place.knarr("sync", "resume", "b")
+    same({command: said for command, said in mistakes.items() if said}, {})
+    for wrong in "sync stats", "verify --mend", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
+        assert mistake_in(place, "knarr", *wrong.split()), wrong
+
+
 def comparison(_):
     assert is_equal("a  0.5 s\n...\nz\n", "a 12.0 s\nb\nc\nz\n")
     for found in "idle 1\n", "down 2\n", "down 1\nmore\n", "down 1\n[exit status 1]\n", "":
@@ -100,6 +154,7 @@ beginning, *recipes = document("docs/RECIPES.md").split("\n## ")
 stories = [("the comparison ignores only the parts that vary", comparison),
            ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
            ("the start of the S3 API", told(document("docs/S3.md").split("\n## Settings")[0])),
+           ("the programs understand every command of the reference", reference),
            ("a newcomer's day", told(document("docs/DAY.md")))]
 stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes]
 
