@@ -14,6 +14,11 @@ form(settings ${CMAKE_SOURCE_DIR}/tests/form/settings.sh)
 form(operations ${CMAKE_SOURCE_DIR}/tests/form/operations.sh)
 form(plain_english ${CMAKE_SOURCE_DIR}/tests/form/plain_english.py)
 form(protocol_is_current ${CMAKE_SOURCE_DIR}/tests/form/protocol_is_current.sh $<TARGET_FILE:protocol>)
+set(shared $<TARGET_FILE:knarr_conf> $<TARGET_FILE:knarr_transport> $<TARGET_FILE:knarr_base>)
+form(symbols_of_gateway ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
+     $<TARGET_FILE:knarr_gateway> $<TARGET_FILE:knarr_client>)
+form(symbols_of_server ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
+     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends>)
 if(CLANG_FORMAT)
   form(clang_format ${CMAKE_SOURCE_DIR}/tests/form/clang_format.sh ${CLANG_FORMAT})
 endif()
