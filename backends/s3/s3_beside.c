@@ -11,7 +11,7 @@
  * The first read of an object waits for the hashes, which then stay cached for a while. Written
  * hashes are cached, too: a staged file is soon renamed, and has no hash object until then.
  */
-#include "backends/s3/s3_internal.h"
+#include "backends/s3/s3_upload.h"
 
 #include "base/clock.h"
 #include "base/names/path.h"
@@ -25,30 +25,21 @@ enum {
 };
 
 struct beside {
-    struct ask ask; /* must be first */
     struct beside *prev, *next;
     char *key; /* of the large object */
     uint64_t version;
-    char *start;  /* first lines of the hash object */
     char *hashes; /* NULL: not available */
     size_t length;
     bool is_coming;
     uint64_t until_ms; /* if the hashes were missing: when to retry; else 0 */
-    /* Used during the download. */
-    char *content, *wanted; /* `content` must begin with `wanted` */
-    bool is_copy;           /* the hashes belong to a copy's source; store them for the copy, too */
 };
 
 static void
 forget(struct backend *self, struct beside *beside)
 {
     DL_DELETE(self->besides, beside);
-    ask_end(&beside->ask);
     free(beside->key);
-    free(beside->start);
     free(beside->hashes);
-    free(beside->content);
-    free(beside->wanted);
     free(beside);
 }
 
@@ -117,7 +108,6 @@ add(struct backend *self, const char *key, const char *tag, size_t length)
     make_room(self, length);
     beside->key = memory_copy(key, strlen(key));
     beside->version = version_of(tag);
-    beside->start = start_of(key, tag);
     beside->length = length;
     DL_APPEND(self->besides, beside);
     return beside;
@@ -126,14 +116,12 @@ add(struct backend *self, const char *key, const char *tag, size_t length)
 /* ---- writing -------------------------------------------------------------------------------- */
 
 static void
-put(struct backend *self, const struct beside *beside)
+put(struct backend *self, const char *key, const char *tag, const char *hashes)
 {
-    char *name = note_key(self, beside->key, BESIDE);
-    struct bytes content = { NULL, 0, 0 };
+    char *name = note_key(self, key, BESIDE), *start = start_of(key, tag);
 
-    bytes_add(&content, view_of(beside->start));
-    bytes_add(&content, view_of(beside->hashes));
-    put_aside(self, name, &content);
+    put_aside(self, name, memory_print("%s%s", start, hashes));
+    free(start);
     free(name);
 }
 
@@ -163,7 +151,7 @@ keep(struct backend *self, const char *key, const char *tag, struct view hashes)
     beside = add(self, key, tag, hashes.length);
     beside->hashes = kept;
     if (!is_stage(self, key))
-        put(self, beside);
+        put(self, key, tag, kept);
 }
 
 void
@@ -178,36 +166,6 @@ beside_write(struct backend *self, const char *key, const char *tag, struct bloc
 
 /* ---- reading -------------------------------------------------------------------------------- */
 
-static bool
-is_known(const struct beside *beside)
-{
-    const size_t got = beside->ask.http.got;
-
-    return got == beside->ask.room &&
-        memcmp(beside->content, beside->wanted, strlen(beside->wanted)) == 0 &&
-        object_is_intact(&beside->ask, (struct view){ beside->content, got });
-}
-
-static void
-on_read(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct beside *beside = (struct beside *) ask;
-
-    (void) report;
-    beside->is_coming = false;
-    if (outcome == DONE && is_known(beside)) {
-        beside->hashes = memory_copy(beside->content + strlen(beside->wanted), beside->length);
-    } else {
-        beside->length = 0;
-        beside->until_ms = clock_ms() + AGAIN_MS;
-    }
-    free(beside->content);
-    beside->content = NULL;
-    if (beside->hashes && beside->is_copy)
-        put(ask->place, beside);
-    looks_go_on(ask->place, beside->key, beside->version, beside->hashes);
-}
-
 static size_t
 length_of(uint64_t size)
 {
@@ -216,55 +174,62 @@ length_of(uint64_t size)
     return blocks <= S3_BLOCKS_MAX ? (size_t) blocks * S3_BLOCK_DIGITS : 0;
 }
 
-/* Fetch the hashes of `from`: the object itself, or the source of a copy. */
-static void
-read_from(struct beside *beside, struct backend *self, const char *from, const char *tag)
+/* Download the hashes into a new entry, which no other job evicts meanwhile. */
+static struct beside *
+fetch(struct job *job, const char *key, const char *tag, size_t length)
 {
-    beside->wanted = start_of(from, tag);
-    beside->ask.room = strlen(beside->wanted) + beside->length;
-    beside->ask.into = beside->content = memory_new(beside->ask.room);
+    struct beside *beside = add(job->place, key, tag, length);
+    char *start = start_of(key, tag), *name = note_key(job->place, key, BESIDE);
+    const size_t room = strlen(start) + length;
+    char *content = memory_new(room);
+    struct ask *ask = ask_next(job);
+
+    ask->http.into = content;
+    ask->http.room = room;
     beside->is_coming = true;
-    beside->ask.method = HTTP_GET;
-    beside->ask.key = note_key(self, from, BESIDE);
-    beside->ask.heard = on_read;
-    ask_begin(self, &beside->ask);
+    if (ask_send(job, HTTP_GET, name) == DONE && ask->http.got == room &&
+        memcmp(content, start, strlen(start)) == 0 &&
+        object_is_intact(ask, (struct view){ content, room })) {
+        beside->hashes = memory_copy(content + strlen(start), length);
+    } else {
+        beside->length = 0;
+        beside->until_ms = clock_ms() + AGAIN_MS;
+    }
+    beside->is_coming = false;
+    pool_wake_all(job->place);
+    free(content);
+    free(name);
+    free(start);
+    return beside;
 }
 
 const char *
-beside_read(const struct ask *ask, uint64_t size, bool *is_coming)
+beside_read(struct job *job, const char *key, const char *tag, uint64_t size)
 {
-    const char *tag = http_header(&ask->http, "ETag");
-    struct backend *self = ask->place;
-    struct beside *beside = find(self, ask->key, tag);
+    struct backend *self = job->place;
+    struct beside *beside;
 
-    if (!beside && length_of(size) > 0) {
-        beside = add(self, ask->key, tag, length_of(size));
-        read_from(beside, self, ask->key, tag);
-    }
-    *is_coming = beside && beside->is_coming;
-    if (!beside || beside->is_coming)
+    while ((beside = find(self, key, tag)) && beside->is_coming)
+        if (job_wait(job, NO_DEADLINE) != DONE)
+            return NULL;
+    if (!beside && length_of(size) == 0)
         return NULL;
+    if (!beside)
+        beside = fetch(job, key, tag, length_of(size));
     DL_DELETE(self->besides, beside);
     DL_APPEND(self->besides, beside);
     return beside->hashes;
 }
 
 void
-beside_copy(const struct copy *copy, const char *tag)
+beside_copy(struct job *job, const struct copy *copy, const char *tag)
 {
-    struct backend *self = copy->place;
-    const struct beside *source = find(self, copy->from, copy->tag);
-    const bool is_same =
-        strcmp(copy->from, copy->to) == 0 && version_of(copy->tag) == version_of(tag);
-    struct beside *made = is_same ? NULL : find(self, copy->to, tag);
+    const char *hashes;
 
-    if (is_same || made || length_of(copy->size) == 0)
+    if (find(job->place, copy->to, tag) ||
+        (strcmp(copy->from, copy->to) == 0 && version_of(copy->tag) == version_of(tag)))
         return;
-    if (source && source->hashes) {
-        keep(self, copy->to, tag, view_of(source->hashes));
-    } else if (!source) {
-        made = add(self, copy->to, tag, length_of(copy->size));
-        made->is_copy = true;
-        read_from(made, self, copy->from, copy->tag);
-    }
+    hashes = beside_read(job, copy->from, copy->tag, copy->size);
+    if (hashes)
+        keep(job->place, copy->to, tag, view_of(hashes));
 }

@@ -150,15 +150,6 @@ are_whole(uint64_t size, uint64_t offset, struct view bytes)
     return bytes.length > 0 && is_border(offset, size) && is_border(offset + bytes.length, size);
 }
 
-enum proof
-blocks_prove(const char *hashes, uint64_t size, uint64_t offset, struct view bytes)
-{
-    if (!are_whole(size, offset, bytes) || !are_all(hashes, size))
-        return PROOF_NONE;
-    return are_same(hashes + offset / S3_BLOCK_BYTES * S3_BLOCK_DIGITS, bytes) ? PROOF_FOR
-                                                                               : PROOF_AGAINST;
-}
-
 bool
 object_is_intact(const struct ask *ask, struct view whole)
 {
@@ -174,16 +165,25 @@ object_is_intact(const struct ask *ask, struct view whole)
 }
 
 enum proof
-object_prove(const struct ask *ask, uint64_t size, uint64_t offset, struct view bytes)
+object_prove(struct job *job, const struct ask *ask, uint64_t size, uint64_t offset,
+    struct view bytes)
 {
     const char *hashes = http_header(&ask->http, S3_BLOCKS_LABEL);
-    bool is_coming = false;
+    const bool is_whole = offset == 0 && bytes.length == size && object_part_bytes(ask) == 0;
+    enum proof proof;
 
-    if (offset == 0 && bytes.length == size && object_part_bytes(ask) == 0)
-        return object_is_intact(ask, bytes) ? PROOF_FOR : PROOF_AGAINST;
+    if (is_whole) {
+        pool_unlock(job->place);
+        proof = object_is_intact(ask, bytes) ? PROOF_FOR : PROOF_AGAINST;
+        pool_lock(job->place);
+        return proof;
+    }
     if (!are_whole(size, offset, bytes))
         return PROOF_NONE;
     if (hashes && strcmp(hashes, S3_BLOCKS_BESIDE) == 0)
-        hashes = beside_read(ask, size, &is_coming);
-    return is_coming ? PROOF_LATER : blocks_prove(hashes, size, offset, bytes);
+        hashes = beside_read(job, ask->key, http_header(&ask->http, "ETag"), size);
+    if (!are_all(hashes, size))
+        return PROOF_NONE;
+    return are_same(hashes + offset / S3_BLOCK_BYTES * S3_BLOCK_DIGITS, bytes) ? PROOF_FOR
+                                                                               : PROOF_AGAINST;
 }

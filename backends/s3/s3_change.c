@@ -1,5 +1,5 @@
 /*
- * All changes except PUT. S3 can put, copy and delete objects. A change of several objects is
+ * All changes. S3 can put, copy and delete objects. A change of several objects is
  * ordered so that a repeat after a crash at any point reaches the intended state:
  *
  *     RENAME     remove the target, copy the object, delete the source; directories: s3_move.c
@@ -8,387 +8,277 @@
  *
  * A directory must survive the removal of its last object. So a directory without a marker gets a
  * marker first.
+ *
+ * A change waits while its keys are in doubt (s3_doubt.c). For PUT, see s3_write.c.
  */
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
+#include "backends/s3/directory/s3_listed.h"
 
-#include <inttypes.h>
-
-static void
-refuse(struct task *task, enum cause cause, const char *what)
+static enum outcome
+refuse(struct task *task, enum cause cause, const char *why)
 {
-    struct report report;
-
-    task_end(task,
-        report_set(&report, REFUSED, cause, "%s: cannot %s %s: %s", task->place->name,
-            change_name(task->change->kind), path_excerpt(task->change->path).text, what),
-        &report);
-}
-
-static void
-refuse_missing(struct task *task)
-{
-    refuse(task, CAUSE_NOT_FOUND, "there is nothing");
+    return report_set(&task->job.report, REFUSED, cause, "%s: cannot %s %s: %s",
+        task->job.place->name, change_name(task->change->kind),
+        path_excerpt(task->change->path).text, why);
 }
 
 /* ---- files and markers ---------------------------------------------------------------------- */
 
-static void
-ask_of_file(struct task *task, void (*step)(struct task *))
+static enum outcome
+mark(struct job *job, const char *marker, uint32_t mode, uint64_t id)
 {
-    task->may_miss = true;
-    task_next(task);
-    task_ask(task, HTTP_HEAD, task->key, step);
-}
-
-static void
-mark(struct task *task, const char *key, uint32_t mode, uint64_t id, void (*step)(struct task *))
-{
-    char *marker = key_below(key);
-
-    folder_describe(task->place, task_next(task), mode, id);
-    task_ask(task, HTTP_PUT, marker, step);
-    free(marker);
-}
-
-/* ---- keeping the parent directory ----------------------------------------------------------- */
-
-static void
-on_above_listed(struct task *task)
-{
-    char *above = view_dup(key_parent(task->key));
-    bool is_marked;
-    size_t count;
-
-    if (!task_count_below(task, above, &count, &is_marked)) {
-        free(above);
-        return;
-    }
-    if (count > 0 && !is_marked)
-        mark(task, above, 0, 0, task->then);
-    else
-        task->then(task);
-    free(above);
+    folder_describe(job->place, ask_next(job), mode, id);
+    return ask_send(job, HTTP_PUT, marker);
 }
 
 /* Make sure that the parent survives a removal. Internal files do not make a directory exist. */
-static void
-keep_above(struct task *task, void (*then)(struct task *))
+static enum outcome
+keep_parent(struct task *task)
 {
-    const struct backend *self = task->place;
-    char *above = view_dup(key_parent(task->key));
+    const struct backend *self = task->job.place;
+    char *parent = view_dup(key_parent(task->key));
+    struct below below = { false, false };
+    enum outcome outcome = DONE;
 
-    task->then = then;
-    if (path_is_internal(view_of(task->change->path)) || self->bucket->marker == MARKER_NONE ||
-        folder_is_known(self, above) || strlen(above) <= strlen(self->bucket->prefix) + 1)
-        then(task);
-    else
-        task_look_below(task, above, on_above_listed);
-    free(above);
+    if (!path_is_internal(view_of(task->change->path)) && self->bucket->marker != MARKER_NONE &&
+        !folder_is_known(self, parent) && strlen(parent) > strlen(self->bucket->prefix) + 1)
+        outcome = listed_below(&task->job, parent, &below);
+    if (below.has_content && !below.is_marked)
+        outcome = mark(&task->job, parent, 0, 0);
+    free(parent);
+    return outcome;
+}
+
+/* Delete the task's file, whatever the version. A late attempt leaves a newer version alone. */
+static enum outcome
+delete_file(struct task *task)
+{
+    struct job *job = &task->job;
+    enum outcome outcome = keep_parent(task);
+
+    if (outcome != DONE)
+        return outcome;
+    tag_demand_same(job->place, task->key, ask_next(job));
+    tag_note(job->place, task->key, NULL);
+    outcome = ask_send(job, HTTP_DELETE, task->key);
+    if (tag_was_other(job->place, &job->ask, outcome, &job->report))
+        return ask_delete(job, task->key);
+    return is_missing(job, outcome) ? DONE : outcome;
+}
+
+/* The task's path is no file. NOT_FOUND if the path is no directory either. */
+static enum outcome
+expect_directory(struct task *task)
+{
+    struct below below;
+    const enum outcome outcome = listed_below(&task->job, task->key, &below);
+
+    if (outcome == DONE && !below.has_content && !below.is_marked)
+        return refuse(task, CAUSE_NOT_FOUND, "there is nothing");
+    return outcome;
+}
+
+/* Copy the task's file. `source` is the file's HEAD response. */
+static enum outcome
+copy_file(struct task *task, const struct ask *source, const char *to)
+{
+    const struct change *change = task->change;
+    const bool relabels =
+        change->kind == CHMOD || (change->kind == LINK && change->attributes.length > 0);
+    char *tag = tag_copy(ask_tag(source));
+    struct entry entry;
+    enum outcome outcome;
+
+    object_entry(source, &entry);
+    outcome = object_copy(&task->job,
+        &(struct copy){ .from = task->key,
+            .to = to,
+            .tag = tag,
+            .size = entry.size,
+            .change = relabels ? change : NULL,
+            .source = relabels ? source : NULL });
+    free(tag);
+    return outcome;
 }
 
 /* ---- REMOVE, REMOVE_TREE -------------------------------------------------------------------- */
 
-static void
-finish_removal(struct task *task)
+static enum outcome
+forget_if_done(struct task *task, enum outcome outcome)
 {
-    folder_forget(task->place, task->key);
-    tag_note(task->place, task->key, NULL);
-    task_finish(task);
+    if (outcome == DONE) {
+        folder_forget(task->job.place, task->key);
+        tag_note(task->job.place, task->key, NULL);
+    }
+    return outcome;
 }
 
-static void
-remove_marker(struct task *task)
+static enum outcome
+remove_one(struct task *task)
 {
-    char *marker = key_below(task->key);
+    struct job *job = &task->job;
+    struct below below = { false, false };
+    enum outcome outcome = DONE;
 
-    task_delete(task, marker, finish_removal);
-    free(marker);
+    if (folder_may_have(job->place, task->key))
+        outcome = listed_below(job, task->key, &below);
+    if (below.has_content)
+        return refuse(task, CAUSE_DIRECTORY_NOT_EMPTY, "there is something in it");
+    if (outcome == DONE)
+        outcome = delete_file(task);
+    if (outcome == DONE && folder_may_have(job->place, task->key)) {
+        char *marker = key_below(task->key);
+
+        outcome = ask_delete(job, marker);
+        free(marker);
+    }
+    return forget_if_done(task, outcome);
 }
 
-static void
-remove_file(struct task *task)
+static enum outcome
+remove_tree(struct task *task)
 {
-    task_delete_file(task,
-        folder_may_have(task->place, task->key) ? remove_marker : finish_removal);
-}
+    enum outcome outcome = keep_parent(task);
 
-static void
-on_below_listed(struct task *task)
-{
-    bool is_marked;
-    size_t count;
-
-    if (!task_count_below(task, task->key, &count, &is_marked))
-        return;
-    if (count > 0)
-        refuse(task, CAUSE_DIRECTORY_NOT_EMPTY, "there is something in it");
-    else
-        keep_above(task, remove_file);
-}
-
-static void
-begin_remove(struct task *task)
-{
-    if (folder_may_have(task->place, task->key))
-        task_look_below(task, task->key, on_below_listed);
-    else
-        keep_above(task, remove_file);
-}
-
-static void
-remove_below(struct task *task)
-{
-    task_clear(task, task->key, finish_removal);
-}
-
-static void
-remove_all(struct task *task)
-{
-    task_delete(task, task->key, remove_below);
-}
-
-static void
-begin_remove_tree(struct task *task)
-{
-    keep_above(task, remove_all);
+    if (outcome == DONE)
+        outcome = ask_delete(&task->job, task->key);
+    if (outcome == DONE)
+        outcome = sweep_clear(&task->job, task->key);
+    return forget_if_done(task, outcome);
 }
 
 /* ---- MKDIR, CHMOD --------------------------------------------------------------------------- */
 
-static void
-on_marker(struct task *task)
+static enum outcome
+set_directory_mode(struct task *task)
 {
-    const uint64_t id = task->is_missing ? 0 : folder_id(&task->ask);
+    struct job *job = &task->job;
+    enum outcome outcome;
+    char *marker;
+    uint64_t id;
+    bool exists;
 
-    if (id && folder_mode(&task->ask) == task->change->mode)
-        task_finish(task); /* the mode is already set */
-    else
-        mark(task, task->key, task->change->mode, id, task_finish);
+    if (job->place->bucket->marker == MARKER_NONE || !task->change->path[1])
+        return DONE;
+    marker = key_below(task->key);
+    outcome = ask_find(job, HTTP_HEAD, marker, &exists);
+    id = exists ? folder_id(&job->ask) : 0;
+    if (outcome == DONE && (!id || folder_mode(&job->ask) != task->change->mode))
+        outcome = mark(job, marker, task->change->mode, id);
+    free(marker);
+    return outcome;
 }
 
-static void
-set_mode(struct task *task)
+static enum outcome
+make_directory(struct task *task)
 {
-    const bool is_so = task->folder.is_new && task->change->mode == DIRECTORY_MODE;
     char *marker = key_below(task->key);
+    bool is_new;
+    enum outcome outcome = folder_make(&task->job, marker, &is_new);
 
-    if (is_so || task->place->bucket->marker == MARKER_NONE || !task->change->path[1]) {
-        task_finish(task);
-    } else {
-        task->may_miss = true;
-        task_next(task);
-        task_ask(task, HTTP_HEAD, marker, on_marker);
-    }
     free(marker);
-}
-
-static void
-clear(struct task *task)
-{
-    if (!task->change->clear) {
-        set_mode(task);
-        return;
+    if (outcome == DONE && task->change->clear) {
+        folder_forget_below(task->job.place, task->key);
+        outcome =
+            sweep_run(&task->job, &(struct sweep){ .from = task->key, .spares_marker = true });
     }
-    folder_forget_below(task->place, task->key);
-    task_haul(task)->sweep.spares_marker = true;
-    task_clear(task, task->key, set_mode);
+    if (outcome != DONE || (is_new && task->change->mode == DIRECTORY_MODE))
+        return outcome;
+    return set_directory_mode(task);
 }
 
-static void
-begin_mkdir(struct task *task)
+static enum outcome
+chmod_directory(struct task *task)
 {
-    char *marker = key_below(task->key), *inside = memory_print("%sx", marker);
+    const enum outcome outcome = expect_directory(task);
 
-    task_enter(task, inside, clear); /* as if a file were put inside */
-    free(inside);
-    free(marker);
-}
-
-static void
-on_directory_listed(struct task *task)
-{
-    bool is_marked;
-    size_t count;
-
-    if (!task_count_below(task, task->key, &count, &is_marked))
-        return;
-    if (count > 0 || is_marked)
-        set_mode(task);
-    else
-        refuse_missing(task);
-}
-
-/* Record the HEAD response of the source file. */
-static void
-note_source(struct task *task)
-{
-    object_entry(&task->ask, &task->entry);
-    task_haul(task)->copy.tag = tag_copy(http_header(&task->ask.http, "ETag"));
-}
-
-static void
-begin_copy(struct task *task, const char *to,
-    void (*ended)(struct copy *, enum outcome, const struct report *))
-{
-    struct copy *copy = &task_haul(task)->copy;
-
-    copy->from = memory_copy(task->key, strlen(task->key));
-    copy->to = memory_copy(to, strlen(to));
-    copy->size = task->entry.size;
-    copy->ended = ended;
-    copy_begin(task->place, copy);
-}
-
-static void
-on_relabelled(struct copy *copy, enum outcome outcome, const struct report *report)
-{
-    task_end(task_of_copy(copy), outcome, report);
-}
-
-/* Copy the object onto itself. */
-static void
-on_file_for_mode(struct task *task)
-{
-    struct copy *copy = &task_haul(task)->copy;
-
-    if (task->is_missing) {
-        task_look_below(task, task->key, on_directory_listed);
-        return;
-    }
-    note_source(task);
-    copy_label(copy, &task->ask);
-    copy_relabel(copy, LABEL_MODE, memory_print("%u", 0100000 | task->change->mode));
-    if (task->change->sets_attributes) {
-        attributes_fill(copy->attributes, task->change->attributes);
-        copy_relabel(copy, LABEL_TIME,
-            memory_print("%" PRIu64 ".%09" PRIu64, task->change->mtime_ns / 1000000000,
-                task->change->mtime_ns % 1000000000));
-    }
-    begin_copy(task, task->key, on_relabelled);
-}
-
-static void
-begin_chmod(struct task *task)
-{
-    if (task->change->path[1])
-        ask_of_file(task, on_file_for_mode);
-    else
-        task_finish(task);
+    return outcome == DONE ? set_directory_mode(task) : outcome;
 }
 
 /* ---- RENAME, LINK --------------------------------------------------------------------------- */
 
-static void
-delete_source(struct task *task)
+static enum outcome
+transfer_file(struct task *task, const struct ask *source)
 {
-    task_delete_file(task, task_finish);
-}
+    struct job *job = &task->job;
+    enum outcome outcome;
 
-static void
-on_copied(struct copy *copy, enum outcome outcome, const struct report *report)
-{
-    struct task *task = task_of_copy(copy);
-
-    if (outcome != DONE)
-        task_end(task, outcome, report);
-    else if (task->change->kind == RENAME)
-        keep_above(task, delete_source);
-    else
-        task_finish(task);
-}
-
-static void
-copy_file(struct task *task)
-{
-    begin_copy(task, task->to, on_copied);
-}
-
-static void
-on_target_cleared(struct task *task)
-{
-    folder_forget(task->place, task->to);
-    copy_file(task);
-}
-
-/* Remove a directory at the target. */
-static void
-clear_target(struct task *task)
-{
-    if (folder_may_have(task->place, task->to))
-        task_clear(task, task->to, on_target_cleared);
-    else
-        copy_file(task);
-}
-
-static void
-on_tree_listed(struct task *task)
-{
-    bool is_marked;
-    size_t count;
-
-    if (!task_count_below(task, task->key, &count, &is_marked))
-        return;
-    if (count == 0 && !is_marked)
-        refuse_missing(task);
-    else if (task->change->kind == LINK)
-        refuse(task, CAUSE_IS_A_DIRECTORY, "it is a directory");
-    else if (strcmp(task->key, task->to) == 0)
-        task_finish(task);
-    else
-        keep_above(task, tree_move);
-}
-
-static void
-on_source_looked(struct task *task)
-{
-    if (task->is_missing) {
-        task_look_below(task, task->key, on_tree_listed);
-        return;
-    }
-    note_source(task);
-    if (task->change->kind == LINK && task->change->attributes.length > 0) {
-        copy_label(&task->haul->copy, &task->ask);
-        attributes_fill(task->haul->copy.attributes, task->change->attributes);
-    }
     if (strcmp(task->key, task->to) == 0)
-        task_finish(task);
-    else
-        task_enter(task, task->to, clear_target);
+        return DONE;
+    outcome = folder_make_parent(job, task->to);
+    if (outcome == DONE && folder_may_have(job->place, task->to)) {
+        outcome = sweep_clear(job, task->to);
+        if (outcome == DONE)
+            folder_forget(job->place, task->to);
+    }
+    if (outcome == DONE)
+        outcome = copy_file(task, source, task->to);
+    return outcome == DONE && task->change->kind == RENAME ? delete_file(task) : outcome;
 }
 
-static void
-begin_copying(struct task *task)
+static enum outcome
+transfer_directory(struct task *task)
 {
-    ask_of_file(task, on_source_looked);
+    enum outcome outcome = expect_directory(task);
+
+    if (outcome == DONE && task->change->kind == LINK)
+        return refuse(task, CAUSE_IS_A_DIRECTORY, "it is a directory");
+    if (outcome != DONE || strcmp(task->key, task->to) == 0)
+        return outcome;
+    outcome = keep_parent(task);
+    return outcome == DONE ? tree_move(task) : outcome;
 }
 
 /* ---- dispatch ------------------------------------------------------------------------------- */
 
-static void
-begin(struct task *task)
+/* CHMOD, RENAME and LINK treat files and directories differently. */
+static enum outcome
+change_existing(struct task *task)
 {
-    static void (*const steps[CHANGE_KINDS])(struct task *) = {
-        [MKDIR] = begin_mkdir,
-        [REMOVE] = begin_remove,
-        [REMOVE_TREE] = begin_remove_tree,
-        [RENAME] = begin_copying,
-        [LINK] = begin_copying,
-        [CHMOD] = begin_chmod,
-    };
+    const bool is_chmod = task->change->kind == CHMOD;
+    struct ask source;
+    bool is_file;
+    enum outcome outcome = ask_find(&task->job, HTTP_HEAD, task->key, &is_file);
 
-    steps[task->change->kind](task);
+    if (outcome != DONE)
+        return outcome;
+    if (!is_file)
+        return is_chmod ? chmod_directory(task) : transfer_directory(task);
+    source = ask_take(&task->job);
+    outcome = is_chmod ? copy_file(task, &source, task->key) : transfer_file(task, &source);
+    ask_fini(&source);
+    return outcome;
 }
 
-static void
-begin_when_sure(struct task *task)
+/* OpenViking may have stored the file under another key, and lookups would find that object. */
+static enum outcome
+delete_theirs_if_done(struct task *task, enum outcome outcome)
 {
-    task_when_sure(task, begin);
+    char *theirs = memory_copy(task->key, strlen(task->key));
+
+    if (outcome == DONE && key_to_theirs(task->job.place, theirs))
+        outcome = ask_delete(&task->job, theirs);
+    free(theirs);
+    return outcome;
 }
 
-void
-change_begin(struct task *task)
+enum outcome
+change_run(struct task *task)
 {
-    task_claim(task, begin_when_sure);
+    const enum change_kind kind = task->change->kind;
+
+    if (kind != PUT && job_sleep(&task->job, doubt_of_task(task)) != DONE)
+        return RETRY;
+    switch (kind) {
+    case PUT: return delete_theirs_if_done(task, object_write(task));
+    case REMOVE: return delete_theirs_if_done(task, remove_one(task));
+    case REMOVE_TREE: return remove_tree(task);
+    case MKDIR: return make_directory(task);
+    case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;
+    case RENAME:
+    case LINK: return change_existing(task);
+    default: return refuse(task, CAUSE_UNSUPPORTED, "a bucket has no stubs");
+    }
 }

@@ -46,7 +46,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
     char hash[S3_HASH_TEXT_BYTES];
 
-    object_add_attributes(task->place, ask, task->key, change->attributes);
+    object_add_attributes(task->job.place, ask, task->key, change->attributes);
     ask_header(ask, METADATA "mtime", "%" PRIu64 ".%09" PRIu64, time_ns / 1000000000,
         time_ns % 1000000000);
     ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);
@@ -55,25 +55,25 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     if (part_bytes == 0) {
         s3_hash(ask->body, ask->hash);
         ask_header(ask, METADATA "sha256", "%s", ask->hash);
-        if (!task->place->is_sealed)
+        if (!task->job.place->is_sealed)
             blocks_describe(ask);
     } else { /* the ETag is computed from the ETags of the parts */
         ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
         object_hash(change, hash);
         if (*hash)
             ask_header(ask, METADATA "knarr-xxh3", "%s", hash);
-        if (!task->place->is_sealed)
+        if (!task->job.place->is_sealed)
             ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
     }
-    ask_header_own(task->place, ask);
-    if (task->place->bucket->tells_type)
+    ask_header_own(task->job.place, ask);
+    if (task->job.place->bucket->tells_type)
         ask_header(ask, "content-type", "%s", name_type(task->key));
 }
 
 bool
 object_is_made(const struct task *task, struct view body, const struct ask *head)
 {
-    struct ask ours = { .place = task->place, .body = body };
+    struct ask ours = { .place = task->job.place, .body = body };
     bool is_same = true;
 
     object_describe(task, 0, &ours);
@@ -84,7 +84,7 @@ object_is_made(const struct task *task, struct view body, const struct ask *head
         is_same = strncmp(header->name, METADATA, sizeof METADATA - 1) != 0 ||
             (there && strcmp(there, header->value) == 0);
     }
-    ask_end(&ours);
+    ask_fini(&ours);
     return is_same;
 }
 

@@ -7,7 +7,6 @@
 
 #include "base/clock.h"
 
-#include <pthread.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -25,7 +24,7 @@ struct place {
 };
 
 static struct place *places;
-static pthread_mutex_t places_guard = PTHREAD_MUTEX_INITIALIZER;
+static struct mutex places_guard = { PTHREAD_MUTEX_INITIALIZER };
 
 /* The caller holds places_guard. */
 static struct place *
@@ -63,7 +62,7 @@ add_doubt(struct backend *self, const char *key, uint64_t until_ms)
     struct doubt *doubt;
     struct place *place;
 
-    pthread_mutex_lock(&places_guard);
+    mutex_lock(&places_guard);
     place = place_of(self);
     HASH_FIND(hh, place->doubts, key, length, doubt);
     if (!doubt) {
@@ -73,7 +72,7 @@ add_doubt(struct backend *self, const char *key, uint64_t until_ms)
     }
     if (until_ms > doubt->until_ms)
         doubt->until_ms = until_ms;
-    pthread_mutex_unlock(&places_guard);
+    mutex_unlock(&places_guard);
 }
 
 void
@@ -171,13 +170,22 @@ doubt_of(struct backend *self, const char *key)
     const struct doubt *doubt;
     struct place *place;
 
-    pthread_mutex_lock(&places_guard);
+    mutex_lock(&places_guard);
     place = find(self->bucket);
     if (place && !forget_old(place))
         place = NULL;
     for (doubt = place ? place->doubts : NULL; doubt; doubt = doubt->hh.next)
         if (keys_meet(doubt->key, key) && doubt->until_ms > until_ms)
             until_ms = doubt->until_ms;
-    pthread_mutex_unlock(&places_guard);
+    mutex_unlock(&places_guard);
     return until_ms;
+}
+
+uint64_t
+doubt_of_task(const struct task *task)
+{
+    const uint64_t until_ms = doubt_of(task->job.place, task->key),
+                   to_until_ms = task->to ? doubt_of(task->job.place, task->to) : 0;
+
+    return until_ms > to_until_ms ? until_ms : to_until_ms;
 }

@@ -1,5 +1,10 @@
 /*
- * Computes the ETag of local bytes, as s3_trail.c does for downloaded bytes.
+ * Computes the ETag of bytes. An ETag is
+ *
+ *     the MD5 of all bytes                       for an object from a single PUT
+ *     the MD5 of the MD5s of the parts, "-N"     for N parts; the metadata has the part size
+ *
+ * unless the service encrypted the object with a key. Such an object cannot be verified.
  */
 #include "backends/s3/s3.h"
 
@@ -9,8 +14,9 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <stdio.h>
+#include <utlist.h>
 
-enum { MIB = 1 << 20, PARTS_EXPECTED = 9000 };
+enum { MIB = 1 << 20, PARTS_EXPECTED = 9000, TRAILS_MAX = 64 };
 
 struct s3_etag {
     uint64_t part_bytes;
@@ -61,16 +67,60 @@ s3_whole_tag(char (*tags)[S3_TAG_BYTES], unsigned count, char tag[S3_TAG_BYTES])
     return is_known;
 }
 
-struct s3_etag *
-s3_etag_new(const struct bucket *bucket, uint64_t size)
+/* ---- the ETag of a stream of bytes ---------------------------------------------------------- */
+
+static EVP_MD_CTX *
+md5_new(void)
+{
+    EVP_MD_CTX *md5 = EVP_MD_CTX_new();
+
+    if (!md5 || EVP_DigestInit_ex(md5, EVP_md5(), NULL) != 1)
+        memory_exhausted();
+    return md5;
+}
+
+static void
+md5_add(EVP_MD_CTX *md5, const void *bytes, size_t length)
+{
+    if (EVP_DigestUpdate(md5, bytes, length) != 1)
+        memory_exhausted();
+}
+
+/* Also resets the context. */
+static void
+md5_take(EVP_MD_CTX *md5, uint8_t hash[MD5_BYTES])
+{
+    if (EVP_DigestFinal_ex(md5, hash, NULL) != 1 || EVP_DigestInit_ex(md5, EVP_md5(), NULL) != 1)
+        memory_exhausted();
+}
+
+static struct s3_etag *
+etag_new(uint64_t part_bytes, bool is_in_parts)
 {
     struct s3_etag *self = memory_new(sizeof *self);
 
-    self->part_bytes = s3_part_bytes(bucket, size);
-    self->is_in_parts = size > self->part_bytes;
+    self->part_bytes = part_bytes;
+    self->is_in_parts = is_in_parts;
     self->part = md5_new();
     self->digest = md5_new();
     return self;
+}
+
+static void
+etag_free(struct s3_etag **self)
+{
+    EVP_MD_CTX_free((*self)->part);
+    EVP_MD_CTX_free((*self)->digest);
+    free(*self);
+    *self = NULL;
+}
+
+struct s3_etag *
+s3_etag_new(const struct bucket *bucket, uint64_t size)
+{
+    const uint64_t part_bytes = s3_part_bytes(bucket, size);
+
+    return etag_new(part_bytes, size > part_bytes);
 }
 
 static void
@@ -88,7 +138,7 @@ void
 s3_etag_add(struct s3_etag *self, const char *bytes, size_t length)
 {
     while (length > 0) {
-        const uint64_t left = self->part_bytes - self->at;
+        const uint64_t left = self->is_in_parts ? self->part_bytes - self->at : length;
         const size_t taken = left < length ? (size_t) left : length;
 
         md5_add(self->part, bytes, taken);
@@ -100,24 +150,122 @@ s3_etag_add(struct s3_etag *self, const char *bytes, size_t length)
     }
 }
 
-uint64_t
-s3_etag_end(struct s3_etag **etag)
+/* The ETag without the number of parts. */
+static void
+etag_digits(struct s3_etag *self, char text[S3_MD5_BYTES])
 {
-    struct s3_etag *self = *etag;
     uint8_t hash[MD5_BYTES];
-    char text[S3_MD5_BYTES], tag[S3_TAG_BYTES];
 
     if (self->is_in_parts && self->at > 0)
         end_part(self);
     md5_take(self->is_in_parts ? self->digest : self->part, hash);
     hex_write(text, hash, sizeof hash);
-    if (self->is_in_parts)
-        snprintf(tag, sizeof tag, "%s-%u", text, self->parts);
-    else
-        snprintf(tag, sizeof tag, "%s", text);
-    EVP_MD_CTX_free(self->part);
-    EVP_MD_CTX_free(self->digest);
-    free(self);
-    *etag = NULL;
+}
+
+uint64_t
+s3_etag_end(struct s3_etag **self)
+{
+    char tag[S3_TAG_BYTES];
+
+    etag_digits(*self, tag);
+    if ((*self)->is_in_parts)
+        snprintf(tag + strlen(tag), sizeof tag - strlen(tag), "-%u", (*self)->parts);
+    etag_free(self);
     return version_of(tag);
+}
+
+/* ---- verifying an object that is read in pieces --------------------------------------------- */
+
+/*
+ * A trail is the running ETag of a reader that reads the whole object in order. The last piece
+ * completes the check. After a mismatch, the last piece fails as if the file had been replaced, and
+ * the reader starts again. Concurrent reads of pieces end in order (s3_read.c).
+ */
+struct trail {
+    struct trail *prev, *next; /* the most recently used trail is last */
+    uint64_t version, size;
+    uint64_t at; /* offset of the next piece */
+    struct s3_etag *etag;
+    char tag[S3_TAG_BYTES];
+    char key[];
+};
+
+static void
+trail_free(struct backend *self, struct trail *trail)
+{
+    DL_DELETE(self->trails, trail);
+    etag_free(&trail->etag);
+    free(trail);
+}
+
+void
+trails_free(struct backend *self)
+{
+    while (self->trails)
+        trail_free(self, self->trails);
+}
+
+/* Creates no trail if the ETag cannot be verified. */
+void
+trail_begin(struct backend *self, const char *key, const struct ask *ask, const struct entry *entry)
+{
+    const char *tag = http_header(&ask->http, "ETag");
+    const char *parts = tag ? strchr(tag, '-') : NULL;
+    const uint64_t part_bytes = parts ? object_part_bytes(ask) : entry->size;
+    struct trail *trail;
+    size_t count;
+
+    if (entry->size == 0 || part_bytes == 0 || object_is_encrypted(ask) ||
+        (parts ? strtoull(parts + 1, NULL, 10) != (entry->size - 1) / part_bytes + 1
+               : !object_tag_is_md5(ask)))
+        return;
+    DL_COUNT(self->trails, trail, count);
+    if (count == TRAILS_MAX)
+        trail_free(self, self->trails);
+    trail = memory_new(sizeof *trail + strlen(key) + 1);
+    memcpy(trail->key, key, strlen(key));
+    snprintf(trail->tag, sizeof trail->tag, "%s", tag + strspn(tag, "\""));
+    trail->version = entry->version;
+    trail->size = entry->size;
+    trail->etag = etag_new(part_bytes, parts != NULL);
+    DL_APPEND(self->trails, trail);
+}
+
+static struct trail *
+find(const struct backend *self, const char *key, const struct reading *reading)
+{
+    struct trail *trail;
+
+    DL_FOREACH(self->trails, trail)
+    {
+        if (trail->at == reading->offset && trail->version == reading->entry.version &&
+            strcmp(trail->key, key) == 0)
+            break;
+    }
+    return trail;
+}
+
+enum outcome
+trail_follow(struct backend *self, const char *key, const struct reading *reading,
+    struct report *report)
+{
+    struct trail *trail = find(self, key, reading);
+    char digits[S3_MD5_BYTES];
+    bool is_damaged;
+
+    if (!trail)
+        return DONE;
+    DL_DELETE(self->trails, trail);
+    DL_APPEND(self->trails, trail);
+    s3_etag_add(trail->etag, reading->into, reading->got);
+    trail->at += reading->got;
+    if (trail->at < trail->size)
+        return DONE;
+    etag_digits(trail->etag, digits);
+    is_damaged = strncmp(trail->tag, digits, strlen(digits)) != 0;
+    trail_free(self, trail);
+    if (!is_damaged)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_CONFLICT,
+        "%s: what came of %.200s is not what was put there; read it again", self->name, key);
 }

@@ -7,25 +7,11 @@
 
 #include "backends/backend.h"
 
-#include <openssl/types.h>
-
 struct ask;
 struct backend;
 struct copy;
+struct job;
 struct task;
-
-/* The metadata headers of an object. */
-enum label {
-    LABEL_TYPE,
-    LABEL_MODE,
-    LABEL_TIME,
-    LABEL_SEQ,
-    LABEL_SHA256,
-    LABEL_XXH3,
-    LABEL_PART_BYTES,
-    LABEL_BLOCKS,
-    LABELS
-};
 
 /* ---- s3_describe.c ---- */
 
@@ -60,19 +46,9 @@ uint32_t object_mode(const struct ask *, uint32_t usual);
 void object_add_attributes(const struct backend *, struct ask *, const char *key, struct view);
 void object_attributes(const struct ask *response, struct attributes *into); /* may be NULL */
 
-/* ---- s3_copy.c ---- */
-
-/* The upload id and the ETag in a response; "" if absent. */
-struct upload_answer {
-    char upload[512], etag[128];
-};
-void upload_read(const struct ask *, struct upload_answer *);
-/* The completion may have succeeded: an earlier response was lost, or the response is invalid. */
-bool upload_may_be_there(const struct ask *, enum outcome);
-
 /* ---- s3_tag.c ---- */
 
-enum { S3_TAG_BYTES = 72 };
+enum { S3_TAG_BYTES = 72, MD5_BYTES = 16 };
 
 char *tag_copy(const char *etag); /* without quotes; NULL for NULL */
 /* Record the current ETag of the key. NULL: no object exists. */
@@ -108,7 +84,7 @@ enum {
     S3_LABEL_MAX = 32 * S3_BLOCK_BYTES, /* largest object with hashes in the metadata */
     S3_BLOCKS_MAX = 1 << 18,            /* 64 GiB; a larger object has no block hashes */
 };
-enum proof { PROOF_NONE, PROOF_FOR, PROOF_AGAINST, PROOF_LATER };
+enum proof { PROOF_NONE, PROOF_FOR, PROOF_AGAINST };
 
 /* Computes the block hashes of a stream of bytes. Start with a NULL pointer. */
 struct blocks;
@@ -119,27 +95,23 @@ void blocks_free(struct blocks **);
 void blocks_describe(struct ask *); /* adds the body's block hashes, or "beside" */
 /*
  * Verify bytes read from an object of `size` bytes. Only the whole object or whole blocks can be
- * verified. PROOF_LATER: the block hashes are being fetched.
+ * verified. The job may send a request for the hashes, so the response must come from ask_take().
  */
-enum proof object_prove(const struct ask *, uint64_t size, uint64_t offset, struct view bytes);
-/* Verify with the given hashes; NULL: no hashes. */
-enum proof blocks_prove(const char *hashes, uint64_t size, uint64_t offset, struct view bytes);
+enum proof object_prove(struct job *, const struct ask *, uint64_t size, uint64_t offset,
+    struct view bytes);
 bool object_is_intact(const struct ask *, struct view all);
 
 /* ---- s3_beside.c ---- */
 
 /* Store the block hashes for the object version with this ETag. `take` NULL or empty: no hashes. */
 void beside_write(struct backend *, const char *key, const char *tag, struct blocks **take);
-/*
- * The block hashes of the object in the response, or NULL. With `is_coming`, the hashes are being
- * fetched, and looks_go_on() will deliver the result.
- */
-const char *beside_read(const struct ask *, uint64_t size, bool *is_coming);
-void beside_copy(const struct copy *, const char *tag); /* `tag`: ETag of the copy */
+/* The block hashes of an object version, or NULL. The result is valid until the job waits again. */
+const char *beside_read(struct job *, const char *key, const char *tag, uint64_t size);
+void beside_copy(struct job *, const struct copy *, const char *tag); /* `tag`: ETag of the copy */
 void besides_free(struct backend *);
 #define BESIDE "-blocks" /* suffix of the key, see note_key() */
 
-/* ---- s3_trail.c ---- */
+/* ---- s3_etag.c ---- */
 
 /*
  * If all pieces of an object are read in order, the pieces are compared with the ETag. After a
@@ -149,13 +121,6 @@ void trail_begin(struct backend *, const char *key, const struct ask *, const st
 enum outcome trail_follow(struct backend *, const char *key, const struct reading *,
     struct report *);
 void trails_free(struct backend *);
-
-enum { MD5_BYTES = 16 };
-EVP_MD_CTX *md5_new(void);
-void md5_add(EVP_MD_CTX *, const void *bytes, size_t length);
-void md5_take(EVP_MD_CTX *, uint8_t hash[MD5_BYTES]); /* also resets the context */
-
-/* ---- s3_etag.c ---- */
 
 uint64_t s3_part_bytes(const struct bucket *, uint64_t size); /* a smaller file has no parts */
 uint64_t object_part_bytes(const struct ask *);               /* of a multipart object; else 0 */

@@ -1,196 +1,43 @@
 /*
- * PUT. An object appears complete or not at all:
+ * Gathers the content of a PUT, in the thread that uses the handle. So no pool thread waits for a
+ * client.
  *
- *     up to part_bytes:   all bytes received ──▶ claim ──▶ directory ──▶ PUT
- *     more:               multipart upload, several parts at once (s3_upload.c)
- *                             all parts uploaded ──▶ claim ──▶ directory ──▶ complete
- *
- * A directory at the path is removed after the object exists.
+ *     up to part_bytes:   all bytes received ──▶ task_commit
+ *     more:               a job begins the upload ──▶ a job for each part ──▶ task_commit
  */
-#include "backends/s3/s3_internal.h"
-
 #include "backends/request.h"
-#include "base/clock.h"
+#include "backends/s3/s3_upload.h"
 #include "base/content_hash.h"
 #include "base/crypto/seal.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <utlist.h>
 
-enum { TRIES_MAX = 8, UPLOADS_BYTES = 256 << 20 };
+enum { PARTS_SENT = 4 /* at once */, UPLOADS_BYTES = 256 << 20 };
 
 static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes; limit of S3 */
 
-/* Bytes from the caller that are not yet reported as consumed. */
-struct given {
-    const char *at;
-    size_t length;
+struct part {
+    struct job job; /* must be first */
+    struct part *prev, *next;
+    struct task *task;
+    struct bytes bytes;
+    unsigned number;
 };
 
 struct put {
-    struct multipart upload; /* must be first */
-    struct task *task;
-    uint64_t part_bytes, came;
-    struct given *given;
+    struct multipart upload;
+    uint64_t came;
+    struct view *given; /* bytes from the caller that are not yet reported as consumed */
     size_t given_count;
     bool is_over; /* no more bytes will arrive */
     bool is_committing, is_working;
-    unsigned tries;
     XXH3_state_t *hash;  /* of the received bytes, if a hash was announced; else NULL */
     struct view whole;   /* the caller's bytes, if one write() had the whole file */
     struct bytes buffer; /* bytes not sent yet */
+    struct bytes spare;  /* buffer of a sent part; allocating costs more than filling */
+    struct part *parts;  /* being sent */
+    unsigned sending;
 };
-
-/* ---- creating the object -------------------------------------------------------------------- */
-
-static void
-on_cleared(struct task *task)
-{
-    folder_forget(task->place, task->key);
-    task_put_done(task);
-}
-
-static void
-on_there(struct task *task, const char *tag)
-{
-    struct put *put = task->put;
-
-    task->version = version_of(tag);
-    recent_note(task->place, task->key, tag, put->came);
-    if (put->whole.length > 0 && task->change->consumed)
-        task->change->consumed(task->change, put->whole.length);
-    if (folder_may_have(task->place, task->key))
-        task_clear(task, task->key, on_cleared);
-    else
-        task_put_done(task);
-}
-
-static void put_object(struct task *);
-
-/* The body of a PUT without parts. */
-static struct view
-body_of(const struct put *put)
-{
-    return put->whole.length > 0 ? put->whole : (struct view){ put->buffer.at, put->buffer.length };
-}
-
-/* Store block hashes that do not fit into the metadata. */
-static void
-write_beside(const struct task *task, const char *tag)
-{
-    struct blocks *blocks = NULL;
-
-    if (body_of(task->put).length <= S3_LABEL_MAX || task->place->is_sealed)
-        return;
-    blocks_add(&blocks, body_of(task->put));
-    beside_write(task->place, task->key, tag, &blocks);
-}
-
-static void
-on_other(struct task *task)
-{
-    const char *tag = task->is_missing ? NULL : http_header(&task->ask.http, "ETag");
-    struct report report;
-
-    tag_note(task->place, task->key, tag);
-    if (tag && object_is_made(task, body_of(task->put), &task->ask)) {
-        write_beside(task, tag);
-        on_there(task, tag);
-    } else if (!task->change->yields && ++task->put->tries < TRIES_MAX) {
-        put_object(task);
-    } else {
-        task_end(task,
-            report_set(&report, RETRY, CAUSE_CONFLICT, "%s: somebody else writes to %s",
-                task->place->name, path_excerpt(task->change->path).text),
-            &report);
-    }
-}
-
-static void
-on_object(struct task *task)
-{
-    const char *tag = http_header(&task->ask.http, "ETag");
-
-    if (task->is_other) {
-        task->may_miss = true;
-        task_next(task);
-        task_ask(task, HTTP_HEAD, task->key, on_other);
-        return;
-    }
-    tag_note(task->place, task->key, tag);
-    write_beside(task, tag);
-    on_there(task, tag);
-}
-
-static void
-put_object(struct task *task)
-{
-    struct ask *ask = task_next(task);
-
-    ask->body = body_of(task->put);
-    object_describe(task, 0, ask);
-    tag_demand(task->place, task->key, ask);
-    task->may_differ = true;
-    task_ask(task, HTTP_PUT, task->key, on_object);
-}
-
-static void
-complete(struct task *task)
-{
-    multipart_complete(&task->put->upload);
-}
-
-static void
-enter(struct task *task)
-{
-    void (*const step)(struct task *) =
-        task->put->upload.state == UPLOAD_NONE ? put_object : complete;
-
-    if (task->change->is_aside)
-        step(task);
-    else
-        task_enter(task, task->key, step);
-}
-
-static void
-commit(struct task *task)
-{
-    task->put->is_committing = true;
-    task_claim(task, enter);
-}
-
-/* ---- multipart upload ----------------------------------------------------------------------- */
-
-static void advance(struct task *);
-
-static void
-on_told(struct multipart *upload, enum outcome outcome, const struct report *report)
-{
-    struct put *put = (struct put *) upload;
-
-    if (outcome != DONE) {
-        task_end(put->task, outcome, report);
-    } else if (upload->state == UPLOAD_COMPLETE) {
-        on_there(put->task, upload->tag);
-    } else {
-        advance(put->task);
-    }
-}
-
-static void
-on_describe(struct multipart *upload, struct ask *ask)
-{
-    const struct put *put = (struct put *) upload;
-
-    object_describe(put->task, put->part_bytes, ask);
-}
-
-static bool
-on_compare(const struct multipart *upload, const struct ask *head, bool has_tag)
-{
-    return object_in_parts_is_made(((const struct put *) upload)->task, head, has_tag);
-}
 
 /* 0: unknown. */
 static uint64_t
@@ -200,23 +47,68 @@ size_of(const struct change *change)
 }
 
 static void
-begin_upload(struct task *task)
+fail(struct task *task, enum outcome outcome, enum cause cause, const char *before,
+    const char *after)
 {
-    const struct change *change = task->change;
-    struct put *put = task->put;
-    char version[S3_VERSION_BYTES], hash[S3_HASH_TEXT_BYTES];
+    struct report report;
 
-    object_hash(change, hash);
-    /* Without a time from the caller, the file cannot be told apart from another version. */
-    snprintf(version, sizeof version, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %o %s",
-        change->mtime_ns ? change->mtime_ns : clock_wall_ns(), change->size, put->part_bytes,
-        change->mode, hash);
-    put->upload.told = on_told;
-    put->upload.describe = on_describe;
-    put->upload.is_made = on_compare;
-    put->upload.is_sealed = seal_is((struct view){ put->buffer.at, put->buffer.length });
-    put->upload.may_be_made = change->mtime_ns < task->place->opened_ns;
-    multipart_begin(task->place, &put->upload, task->key, version);
+    report_set(&report, outcome, cause, "%s: %s %s %s", task->job.place->name, before,
+        path_excerpt(task->change->path).text, after);
+    gather_abort(task);
+    task_end(task, outcome, &report);
+}
+
+/* ---- jobs ----------------------------------------------------------------------------------- */
+
+static void advance(struct task *);
+
+static enum outcome
+begin_upload(struct job *job)
+{
+    return multipart_begin(job, ((struct task *) job)->upload);
+}
+
+static void
+on_upload_begun(struct job *job)
+{
+    if (job->outcome == DONE)
+        advance((struct task *) job);
+    else
+        task_end((struct task *) job, job->outcome, &job->report);
+}
+
+static enum outcome
+upload_part(struct job *job)
+{
+    const struct part *part = (struct part *) job;
+
+    return multipart_send(job, part->task->upload, part->number,
+        (struct view){ part->bytes.at, part->bytes.length });
+}
+
+static void
+part_free(struct put *put, struct part *part)
+{
+    job_cancel(&part->job);
+    DL_DELETE(put->parts, part);
+    put->sending--;
+    bytes_free(&put->spare);
+    put->spare = part->bytes;
+    free(part);
+}
+
+static void
+on_part_uploaded(struct job *job)
+{
+    struct part *part = (struct part *) job;
+    struct task *task = part->task;
+
+    if (job->outcome != DONE) {
+        task_end(task, job->outcome, &job->report);
+        return;
+    }
+    part_free(task->put, part);
+    advance(task);
 }
 
 /* Send the buffer as a part. False if the upload cannot accept a part now. */
@@ -224,27 +116,42 @@ static bool
 send_part(struct task *task)
 {
     struct put *put = task->put;
+    const struct view bytes = { put->buffer.at, put->buffer.length };
+    struct part *part;
 
-    if (put->upload.state == UPLOAD_NONE)
-        begin_upload(task);
-    if (!multipart_takes(&put->upload))
+    if (!task->upload) {
+        task->upload = &put->upload;
+        put->upload.is_sealed = seal_is(bytes);
+        job_start(task->job.place, &task->job, begin_upload, on_upload_begun);
+    }
+    if (task->job.state != JOB_IDLE || put->sending == PARTS_SENT)
         return false;
-    multipart_add(&put->upload, &put->buffer);
+    part = memory_new(sizeof *part);
+    part->task = task;
+    part->number = multipart_add(task->upload, bytes);
+    part->bytes = put->buffer;
+    put->buffer = (struct bytes){ NULL, 0, 0 };
+    DL_APPEND(put->parts, part);
+    put->sending++;
+    job_start(task->job.place, &part->job, upload_part, on_part_uploaded);
     return true;
 }
 
+/* ---- gathering ------------------------------------------------------------------------------ */
+
 /* Allocate the buffer once, for the whole file or for one part. */
 static void
-make_room(struct put *put)
+make_room(struct task *task)
 {
-    const uint64_t size = size_of(put->task->change);
-    const size_t room = (size_t) (size > 0 && size < put->part_bytes ? size : put->part_bytes);
+    struct put *put = task->put;
+    const uint64_t size = size_of(task->change), part_bytes = put->upload.part_bytes;
+    const size_t room = (size_t) (size > 0 && size < part_bytes ? size : part_bytes);
 
-    put->buffer = (struct bytes){ put->upload.spare.at, 0, put->upload.spare.room };
-    put->upload.spare = (struct bytes){ NULL, 0, 0 };
+    put->buffer = (struct bytes){ put->spare.at, 0, put->spare.room };
+    put->spare = (struct bytes){ NULL, 0, 0 };
     if (put->buffer.at)
         return;
-    if (size > 0 || put->upload.state != UPLOAD_NONE)
+    if (size > 0 || task->upload)
         put->buffer = (struct bytes){ memory_large(room), 0, room };
     else /* the file may be small */
         bytes_more(&put->buffer, room);
@@ -258,16 +165,27 @@ static bool
 may_have_more(const struct task *task)
 {
     uint64_t bytes = 0;
-    const struct task *other;
 
-    if (task->put->upload.sending == 0)
+    if (task->put->sending == 0)
         return true;
-    DL_FOREACH(task->place->tasks, other)
-    {
-        if (other->put && other->put->upload.state != UPLOAD_NONE)
-            bytes += other->put->part_bytes;
-    }
-    return (task->put->upload.sending + 1) * bytes <= UPLOADS_BYTES;
+    for (const struct task *other = task->job.place->tasks; other; other = other->next)
+        bytes += other->upload ? other->upload->part_bytes : 0;
+    return (task->put->sending + 1) * bytes <= UPLOADS_BYTES;
+}
+
+/* No job uses the buffer or the hash, so the jobs may have the lock meanwhile. */
+static void
+copy_in(struct task *task, struct view bytes)
+{
+    struct put *put = task->put;
+
+    pool_unlock(task->job.place);
+    if (!put->buffer.at)
+        make_room(task);
+    bytes_add(&put->buffer, bytes);
+    if (put->hash)
+        XXH3_128bits_update(put->hash, bytes.at, bytes.length);
+    pool_lock(task->job.place);
 }
 
 /* Copy as many given bytes as fit into the buffer. Returns the number of bytes copied. */
@@ -278,9 +196,9 @@ gather(struct task *task)
     size_t done = 0, taken = 0;
 
     while (done < put->given_count) {
-        struct given *given = &put->given[done];
-        const size_t room = (size_t) put->part_bytes - put->buffer.length;
-        const size_t part = given->length < room ? given->length : room;
+        struct view *given = &put->given[done];
+        const size_t room = (size_t) put->upload.part_bytes - put->buffer.length;
+        const size_t length = given->length < room ? given->length : room;
 
         if (room == 0 && !send_part(task))
             break;
@@ -288,14 +206,9 @@ gather(struct task *task)
             continue;
         if (put->buffer.length == 0 && !may_have_more(task))
             break;
-        if (!put->buffer.at)
-            make_room(put);
-        bytes_add(&put->buffer, (struct view){ given->at, part });
-        if (put->hash)
-            XXH3_128bits_update(put->hash, given->at, part);
-        given->at += part;
-        given->length -= part;
-        taken += part;
+        copy_in(task, (struct view){ given->at, length });
+        *given = (struct view){ given->at + length, given->length - length };
+        taken += length;
         done += given->length == 0;
     }
     put->given_count -= done;
@@ -303,26 +216,7 @@ gather(struct task *task)
     return taken;
 }
 
-/* The file was replaced while being read, or the announced hash is wrong. */
-static bool
-is_misnamed(const struct put *put)
-{
-    return put->hash && !content_hash_is(put->hash, put->task->change->hash);
-}
-
-static void
-refuse_misnamed(struct task *task)
-{
-    struct report report;
-
-    multipart_drop(&task->put->upload);
-    task_end(task,
-        report_set(&report, RETRY, CAUSE_CONFLICT, "%s: what came of %s has another hash",
-            task->place->name, path_excerpt(task->change->path).text),
-        &report);
-}
-
-/* Finish the PUT once all bytes are in the buffer or being sent. */
+/* Commit the PUT once all bytes are in the buffer, or all parts are uploaded. */
 static void
 conclude(struct task *task)
 {
@@ -330,130 +224,130 @@ conclude(struct task *task)
 
     if (put->is_committing || !put->is_over || put->given_count > 0)
         return;
-    if (put->upload.state == UPLOAD_NONE) {
-        commit(task);
+    if (task->upload && put->buffer.length > 0)
+        send_part(task);
+    if (task->upload && (put->buffer.length > 0 || put->sending > 0))
+        return;
+    /* The file was replaced while being read, or the announced hash is wrong. */
+    if (task->upload && put->hash && !content_hash_is(put->hash, task->change->hash)) {
+        fail(task, RETRY, CAUSE_CONFLICT, "what came of", "has another hash");
         return;
     }
-    if (put->buffer.length > 0 && !send_part(task))
-        return;
-    if (put->upload.sending > 0)
-        return;
-    if (is_misnamed(put))
-        refuse_misnamed(task);
-    else
-        commit(task);
+    put->is_committing = true;
+    task->body =
+        put->whole.length > 0 ? put->whole : (struct view){ put->buffer.at, put->buffer.length };
+    task_commit(task);
 }
 
 static void
 advance(struct task *task)
 {
-    struct change *change = task->change;
     struct put *put = task->put;
-    size_t taken;
 
     if (put->is_working)
         return; /* the outer call continues */
     put->is_working = true;
-    taken = gather(task);
-    if (taken > 0 && change->consumed)
-        change->consumed(change, taken); /* may call finish */
+    task_consumed(task, gather(task)); /* may call finish */
     put->is_working = false;
     conclude(task);
 }
 
 /* ---- receiving content ---------------------------------------------------------------------- */
 
-static uint64_t
-part_bytes_of(const struct task *task)
-{
-    return s3_part_bytes(task->place->bucket, size_of(task->change));
-}
-
-static void
-refuse(struct task *task, enum cause cause, const char *have, const char *limit)
-{
-    struct report report;
-
-    task_end(task,
-        report_set(&report, REFUSED, cause, "%s: more bytes %s for %s than %s", task->place->name,
-            have, path_excerpt(task->change->path).text, limit),
-        &report);
-}
-
 void
-object_begin(struct task *task)
+gather_begin(struct task *task)
 {
+    const struct change *change = task->change;
     struct put *put = memory_new(sizeof *put);
 
     task->put = put;
-    put->task = task;
-    if (size_of(task->change) > object_max) {
-        refuse(task, CAUSE_TOO_LARGE, "are announced", "an object in S3 can have");
+    put->upload.task = task;
+    if (size_of(change) > object_max) {
+        fail(task, REFUSED, CAUSE_TOO_LARGE, "more bytes are announced for",
+            "than an object in S3 can have");
         return;
     }
-    put->part_bytes = part_bytes_of(task);
-    if (task->change->hash && task->change->size > put->part_bytes)
+    put->upload.part_bytes = s3_part_bytes(task->job.place->bucket, size_of(change));
+    if (change->hash && change->size > put->upload.part_bytes)
         put->hash = content_hash_new();
-    if (task->change->size > 0)
-        return;
-    put->is_over = true;
-    conclude(task);
+    if (change->size == 0)
+        gather_finish(task);
 }
 
 void
-object_write(struct task *task, const void *bytes, size_t length)
+gather_write(struct task *task, const void *bytes, size_t length)
 {
-    struct change *change = task->change;
+    const struct change *change = task->change;
     struct put *put = task->put;
 
     if (length > change->size - put->came) {
-        refuse(task, CAUSE_INVALID_ARGUMENT, "came", "were announced");
+        fail(task, REFUSED, CAUSE_INVALID_ARGUMENT, "more bytes came for", "than were announced");
         return;
     }
-    if (length > S3_PARTS_MAX * put->part_bytes - put->came) { /* the size was not announced */
-        multipart_drop(&put->upload);
-        refuse(task, CAUSE_TOO_LARGE, "came", "10000 parts have room for: part_bytes is too small");
+    if (length > S3_PARTS_MAX * put->upload.part_bytes - put->came) { /* size not announced */
+        fail(task, REFUSED, CAUSE_TOO_LARGE, "more bytes came for",
+            "than 10000 parts have room for: part_bytes is too small");
         return;
     }
+    if (length == 0)
+        return;
     put->came += length;
     put->is_over = put->came == change->size;
-    if (put->is_over && put->came == length && length <= put->part_bytes) {
+    if (put->is_over && put->came == length && length <= put->upload.part_bytes) {
         put->whole = (struct view){ bytes, length };
         conclude(task);
         return;
     }
     put->given = memory_resize(put->given, (put->given_count + 1) * sizeof *put->given);
-    put->given[put->given_count++] = (struct given){ bytes, length };
+    put->given[put->given_count++] = (struct view){ bytes, length };
     advance(task);
 }
 
 void
-object_finish(struct task *task)
+gather_finish(struct task *task)
 {
     task->put->is_over = true;
     if (!task->put->is_working)
         conclude(task);
 }
 
-void
-object_cancel(struct task *task)
+size_t
+gather_borrowed(const struct task *task)
 {
-    if (task->put)
-        multipart_drop(&task->put->upload);
-    task_free(task);
+    return task->put->whole.length;
+}
+
+static void
+stop_jobs(struct task *task)
+{
+    job_cancel(&task->job);
+    while (task->put->parts)
+        part_free(task->put, task->put->parts);
 }
 
 void
-object_free(struct task *task)
+gather_abort(struct task *task)
+{
+    if (!task->upload)
+        return;
+    stop_jobs(task);
+    multipart_abort(task->upload);
+}
+
+void
+gather_free(struct task *task)
 {
     struct put *put = task->put;
 
     if (!put)
         return;
-    multipart_end(&put->upload);
+    stop_jobs(task);
+    multipart_release(&put->upload);
     bytes_free(&put->buffer);
+    bytes_free(&put->spare);
     XXH3_freeState(put->hash);
     free(put->given);
     free(put);
     task->put = NULL;
+    task->upload = NULL;
 }

@@ -1,17 +1,17 @@
 /*
- * lookup and read. A "look" is a lookup or a read in progress.
+ * lookup and read.
  *
  *     HEAD, or GET of a range ──▶ a file
  *                  └──404──▶ LIST a few keys below ──▶ a directory, or not found
  *
  * Only whole blocks of a file can be verified (s3_blocks.c). So a piece that begins or ends inside
- * a block is extended to the block boundaries, and read into the look's own buffer.
+ * a block is extended to the block boundaries, and read into a separate buffer.
  */
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/s3_past.h"
+#include "backends/s3/directory/s3_past.h"
 #include "base/crypto/seal.h"
 #include "base/names/past.h"
 
@@ -20,391 +20,157 @@
 
 enum { RANGES_AFTER_MORE = 64 };
 
-/* ---- one look ------------------------------------------------------------------------------- */
-
-struct look {
-    struct ask ask; /* must be first */
-    struct look *prev, *next;
-    struct backend *place;
-    struct lookup *lookup; /* either `lookup` or `reading` is set */
+/* A read in progress. */
+struct piece {
+    struct piece *prev, *next;
+    struct job *job;
     struct reading *reading;
-    const char *path;
-    char *key;
-    /* The requested range: the piece, or more. */
+    const char *key;
+    const char *version_id; /* NULL: the current version */
+    /* The requested range: the wanted bytes, or more. */
     uint64_t from;
     size_t room;
-    char *wide;       /* buffer for an extended range; NULL: the caller's buffer */
-    bool is_early;    /* waits for the previous piece */
-    bool is_unproven; /* waits for the block hashes */
-    struct past past; /* for a path of the past: the search for the version */
+    char *into;    /* the caller's buffer, unless the range is extended */
+    bool is_early; /* waits for the previous piece */
 };
 
-static struct look *
-look_new(struct backend *self, const char *path, struct report *report)
-{
-    const uint64_t at_ns = past_time(view_of(path));
-    struct look *look;
-    char *key = NULL;
-
-    if (path_check(self->name, path, report) == DONE && past_check(self, at_ns, report) == DONE)
-        key = key_of(self, past_plain(view_of(path)).at, false, report);
-    if (!key)
-        return NULL;
-    look = memory_new(sizeof *look);
-    look->place = self;
-    look->path = past_plain(view_of(path)).at;
-    look->past.at_ns = at_ns;
-    look->key = key;
-    DL_APPEND(self->looks, look);
-    return look;
-}
-
-static void
-look_free(struct look *look)
-{
-    DL_DELETE(look->place->looks, look);
-    ask_end(&look->ask);
-    past_end(&look->past);
-    free(look->wide);
-    free(look->key);
-    free(look);
-}
-
-void
-looks_free(struct backend *self)
-{
-    while (self->looks)
-        look_free(self->looks);
-}
-
-static void release_early(struct backend *);
-
-static void
-tell(struct look *look, enum outcome outcome, const struct report *report)
-{
-    struct backend *self = look->place;
-    struct lookup *lookup = look->lookup;
-    struct reading *reading = look->reading;
-    const struct report told = *report;
-
-    look_free(look);
-    if (lookup) {
-        lookup->ended(lookup, outcome, &told);
-    } else {
-        reading->ended(reading, outcome, &told);
-        release_early(self);
-    }
-}
-
-static void
-tell_directory(struct look *look, uint32_t mode, uint64_t id)
-{
-    struct entry *entry = look->lookup ? &look->lookup->entry : &look->reading->entry;
-    struct report report = { CAUSE_NONE, "" };
-
-    folder_entry(look->key, entry);
-    if (mode)
-        entry->mode = mode;
-    if (id)
-        entry->version = id;
-    if (look->lookup)
-        tell(look, DONE, &report);
-    else
-        tell(look,
-            report_set(&report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
-                look->place->name, path_excerpt(look->path).text),
-            &report);
-}
-
-static void
-on_marker(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND)
-        tell((struct look *) ask, outcome, report);
-    else
-        tell_directory((struct look *) ask, outcome == DONE ? folder_mode(ask) : 0,
-            outcome == DONE ? folder_id(ask) : 0);
-}
-
-static void ask_first(struct look *);
-
-static void
-tell_missing(struct look *look)
-{
-    struct report report;
-
-    if (look->past.at_ns == 0 && key_to_theirs(look->place, look->key))
-        ask_first(look);
-    else
-        tell(look,
-            report_set(&report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s", look->place->name,
-                path_excerpt(look->path).text),
-            &report);
-}
-
-static void
-on_below(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct look *look = (struct look *) ask;
-    char *marker;
-    struct listed_page page = { 0 };
-    struct report told = *report;
-    bool is_there, is_marked;
-
-    if (outcome == DONE && listed_goes_on(ask))
-        return;
-    marker = memory_print("%s/", look->key);
-    if (outcome == DONE)
-        outcome = listed_read(ask, marker, &page, &told);
-    is_there = listed_count(&page, marker, &is_marked) > 0 || is_marked;
-    listed_free(&page);
-    free(marker);
-    if (outcome != DONE) {
-        tell(look, outcome, &told);
-    } else if (!is_there) {
-        tell_missing(look);
-    } else if (is_marked) {
-        ask_end(ask);
-        ask->method = HTTP_HEAD;
-        ask->key = memory_print("%s/", look->key);
-        ask->heard = on_marker;
-        ask_begin(look->place, ask);
-    } else {
-        tell_directory(look, 0, 0);
-    }
-}
-
-static void
-look_below(struct look *look)
-{
-    char *prefix;
-
-    /* The past has no lookup of directories. An unfit key would make the response invalid XML. */
-    if (look->past.at_ns > 0 || !key_fits_xml(look->key)) {
-        tell_missing(look);
-        return;
-    }
-    prefix = memory_print("%s/", look->key);
-    ask_end(&look->ask);
-    look->ask.method = HTTP_GET;
-    look->ask.query = query_of("encoding-type", "url", "list-type", "2", "max-keys", KEYS_TO_COUNT,
-        "prefix", prefix, (char *) NULL);
-    look->ask.heard = on_below;
-    ask_begin(look->place, &look->ask);
-    free(prefix);
-}
-
-static void
-on_head(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct look *look = (struct look *) ask;
-
-    if (outcome == DONE && look->lookup)
-        object_entry(ask, &look->lookup->entry);
-    else if (outcome == DONE)
-        object_entry(ask, &look->reading->entry);
-    if (outcome == DONE)
-        object_attributes(ask, look->lookup ? look->lookup->attributes : look->reading->attributes);
-    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
-        look_below(look);
-    else
-        tell(look, outcome, report);
-}
+/* ---- lookup --------------------------------------------------------------------------------- */
 
 static char *
-version_query(const struct look *look)
+version_query(const char *version_id)
 {
-    return look->past.count > 0 ? query_of("versionId", look->past.found->id, (char *) NULL) : NULL;
+    return version_id ? query_of("versionId", version_id, (char *) NULL) : NULL;
 }
 
-static void
-on_version(struct past *past, enum outcome outcome, const struct report *report)
+static enum outcome
+head(struct job *job, const char *key, const char *version_id, struct reading *reading)
 {
+    const enum outcome outcome = ask_plain(job, HTTP_HEAD, key, version_query(version_id));
+
     if (outcome != DONE)
-        tell(past->owner, outcome, report);
-    else if (past->count == 0)
-        tell_missing(past->owner);
-    else
-        ask_first(past->owner);
+        return outcome;
+    object_entry(&job->ask, &reading->entry);
+    object_attributes(&job->ask, reading->attributes);
+    return DONE;
 }
 
-static void
-look_begin(struct look *look)
+/* No file has the key. Sets entry->is_directory if a directory has the key. */
+static enum outcome
+find_directory(struct job *job, const char *key, struct entry *entry)
 {
-    if (!look->path[1]) {
-        tell_directory(look, 0, 0);
-    } else if (look->past.at_ns == 0) {
-        ask_first(look);
-    } else {
-        look->past.is_one_key = true;
-        look->past.owner = look;
-        look->past.ended = on_version;
-        past_begin(look->place, &look->past, look->key);
+    struct below below = { false, false };
+    /* With an unfit key, the response would not be valid XML. */
+    enum outcome outcome = key_fits_xml(key) ? listed_below(job, key, &below) : DONE;
+    bool has_marker = false;
+
+    if (below.is_marked) {
+        char *marker = key_below(key);
+
+        outcome = ask_find(job, HTTP_HEAD, marker, &has_marker);
+        free(marker);
     }
+    if (outcome == DONE && (below.has_content || below.is_marked))
+        folder_entry(key, entry);
+    if (has_marker)
+        entry->mode = folder_mode(&job->ask);
+    if (has_marker && folder_id(&job->ask))
+        entry->version = folder_id(&job->ask);
+    return outcome;
 }
 
-static void
-ask_head(struct look *look)
+static enum outcome read_file(struct job *, const char *key, const char *version_id,
+    struct reading *);
+
+static enum outcome
+refuse_missing(struct job *job, const char *path)
 {
-    ask_end(&look->ask);
-    look->ask.method = HTTP_HEAD;
-    look->ask.key = memory_copy(look->key, strlen(look->key));
-    look->ask.query = version_query(look);
-    look->ask.heard = on_head;
-    ask_begin(look->place, &look->ask);
+    return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s",
+        job->place->name, path_excerpt(path).text);
 }
 
-void
-s3_lookup(struct backend *self, struct lookup *lookup)
+/* Find the file or directory, under knarr's key or else under OpenViking's. */
+static enum outcome
+find_present(struct job *job, const char *path, char *key, struct reading *reading)
 {
-    struct report report = { CAUSE_NONE, "" };
-    struct look *look = look_new(self, lookup->path, &report);
-
-    if (!look) {
-        lookup->ended(lookup, REFUSED, &report);
-        return;
-    }
-    look->lookup = lookup;
-    look_begin(look);
-}
-
-/* ---- read ----------------------------------------------------------------------------------- */
-
-static struct view
-came(const struct look *look)
-{
-    return (struct view){ look->wide ? look->wide : look->reading->into, look->ask.http.got };
-}
-
-/* Did the response contain the whole object? */
-static bool
-is_whole(const struct look *look)
-{
-    return look->from == 0 && came(look).length == look->reading->entry.size;
-}
-
-/* Is a read of the directly preceding bytes in progress? */
-static bool
-has_one_before(const struct look *look)
-{
-    const struct look *other;
-
-    DL_FOREACH(look->place->looks, other)
-    {
-        if (other->reading && other != look &&
-            other->reading->offset + other->reading->length == look->reading->offset &&
-            strcmp(other->key, look->key) == 0)
-            return true;
-    }
-    return false;
-}
-
-static void
-end_piece(struct look *look, enum outcome outcome, const struct report *report)
-{
-    if (outcome != DONE)
-        look->reading->got = 0;
-    tell(look, outcome, report);
-}
-
-/* The piece alone cannot be verified, but all pieces together may be (s3_trail.c). */
-static void
-follow(struct look *look)
-{
-    struct report report = { CAUSE_NONE, "" };
-
-    end_piece(look, trail_follow(look->place, look->key, look->reading, &report), &report);
-}
-
-/* Pieces are verified in order. A piece has ended, so release a piece that waited. */
-static void
-release_early(struct backend *self)
-{
-    struct look *look;
-
-    DL_FOREACH(self->looks, look)
-    {
-        if (look->is_early && !has_one_before(look))
-            break;
-    }
-    if (!look)
-        return;
-    look->is_early = false;
-    follow(look); /* releases the next piece in turn */
-}
-
-/* Give the caller the wanted part of the received bytes. */
-static void
-hand_over(const struct look *look)
-{
-    struct reading *reading = look->reading;
-    const size_t before = (size_t) (reading->offset - look->from), length = came(look).length;
-    const size_t left = length > before ? length - before : 0;
-
-    reading->got = left < reading->length ? left : reading->length;
-    if (look->wide)
-        memcpy(reading->into, look->wide + before, reading->got);
-}
-
-static void
-settle(struct look *look, enum proof proof)
-{
-    struct report report = { CAUSE_NONE, "" };
-
-    if (proof == PROOF_FOR)
-        end_piece(look, DONE, &report);
-    else if (proof == PROOF_AGAINST)
-        end_piece(look,
-            report_set(&report, RETRY, CAUSE_DAMAGED, "%s: what came of %s is not what is there",
-                look->place->name, path_excerpt(look->path).text),
-            &report);
-    else if (look->reading->offset > 0 && has_one_before(look))
-        look->is_early = true;
-    else
-        follow(look);
-}
-
-/* Verify the piece, if possible, before the caller sees the bytes. */
-static void
-on_piece(struct look *look)
-{
-    const struct reading *reading = look->reading;
-    struct report report;
-    enum proof proof;
-
-    hand_over(look);
-    if (reading->if_version && reading->if_version != reading->entry.version) {
-        end_piece(look,
-            report_set(&report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
-                look->place->name, path_excerpt(look->path).text),
-            &report);
-        return;
-    }
-    proof = object_prove(&look->ask, reading->entry.size, look->from, came(look));
-    if (reading->offset == 0 && (proof == PROOF_NONE || proof == PROOF_LATER))
-        trail_begin(look->place, look->key, &look->ask, &reading->entry);
-    look->is_unproven = proof == PROOF_LATER;
-    if (!look->is_unproven)
-        settle(look, proof);
-}
-
-void
-looks_go_on(struct backend *self, const char *key, uint64_t version, const char *hashes)
-{
-    struct look *look;
-
     do {
-        DL_FOREACH(self->looks, look)
-        {
-            if (look->is_unproven && look->reading->entry.version == version &&
-                strcmp(look->key, key) == 0)
-                break;
-        }
-        if (!look)
-            return;
-        look->is_unproven = false;
-        settle(look, blocks_prove(hashes, look->reading->entry.size, look->from, came(look)));
-    } while (true);
+        enum outcome outcome = read_file(job, key, NULL, reading);
+
+        if (!is_missing(job, outcome))
+            return outcome;
+        reading->entry.is_directory = false;
+        outcome = find_directory(job, key, &reading->entry);
+        if (outcome != DONE || reading->entry.is_directory)
+            return outcome;
+    } while (key_to_theirs(job->place, key));
+    return refuse_missing(job, path);
+}
+
+/* The past has no lookup of directories. */
+static enum outcome
+find_past(struct job *job, const char *path, const char *key, uint64_t at_ns,
+    struct reading *reading)
+{
+    struct versions versions;
+    enum outcome outcome = versions_find(job, key, true, at_ns, &versions);
+
+    if (outcome == DONE) {
+        if (versions.count > 0)
+            outcome = read_file(job, key, versions.at->id, reading);
+        if (versions.count == 0 || is_missing(job, outcome))
+            outcome = refuse_missing(job, path);
+    }
+    versions_fini(&versions);
+    return outcome;
+}
+
+enum outcome
+object_lookup(struct job *job, struct reading *reading)
+{
+    const char *path = past_plain(view_of(reading->path)).at;
+    uint64_t at_ns;
+    char *key = past_key(job, reading->path, false, &at_ns);
+    enum outcome outcome = DONE;
+
+    if (!key)
+        return REFUSED;
+    if (!path[1])
+        folder_entry(key, &reading->entry);
+    else if (at_ns > 0)
+        outcome = find_past(job, path, key, at_ns, reading);
+    else
+        outcome = find_present(job, path, key, reading);
+    free(key);
+    return outcome;
+}
+
+/* ---- fetching a piece ----------------------------------------------------------------------- */
+
+/*
+ * An encrypted file verifies itself. If only a higher layer knows about the encryption, a read of
+ * the header is recognised by the length. The header of every listed file is read.
+ */
+static bool
+is_for_blocks(const struct backend *self, const struct reading *reading)
+{
+    return !self->is_sealed && (reading->offset > 0 || reading->length > SEAL_HEADER);
+}
+
+static void
+choose_range(struct piece *piece)
+{
+    const struct reading *reading = piece->reading;
+    const uint64_t before = reading->offset % S3_BLOCK_BYTES;
+    const uint64_t behind =
+        (S3_BLOCK_BYTES - (before + reading->length) % S3_BLOCK_BYTES) % S3_BLOCK_BYTES;
+
+    piece->from = reading->offset;
+    piece->room = reading->length;
+    piece->into = reading->into;
+    if (before + behind == 0 || !is_for_blocks(piece->job->place, reading))
+        return;
+    piece->from -= before;
+    piece->room += (size_t) (before + behind);
+    piece->into = memory_large(piece->room);
 }
 
 /*
@@ -413,122 +179,158 @@ looks_go_on(struct backend *self, const char *key, uint64_t version, const char 
  * RANGES_AFTER_MORE first pieces are requested with a range.
  */
 static bool
-needs_range(struct look *look)
+needs_range(struct backend *self, const struct reading *reading)
 {
-    if (look->reading->offset > 0)
+    if (reading->offset > 0)
         return true;
-    if (look->place->ranges_due == 0)
+    if (self->ranges_due == 0)
         return false;
-    look->place->ranges_due--;
+    self->ranges_due--;
     return true;
 }
 
-static uint64_t
-expected_of(const struct look *look)
+static enum outcome
+fetch(const struct piece *piece)
 {
-    const uint64_t size = look->reading->entry.size;
-    const uint64_t left = size > look->from ? size - look->from : 0;
+    struct ask *ask = ask_next(piece->job);
 
-    return left < look->room ? left : look->room;
+    ask->query = version_query(piece->version_id);
+    ask->http.into = piece->into;
+    ask->http.room = piece->room;
+    ask->http.takes_start = piece->from == 0;
+    if (needs_range(ask->place, piece->reading))
+        ask_header(ask, "range", "bytes=%" PRIu64 "-%" PRIu64, piece->from,
+            piece->from + piece->room - 1);
+    return ask_send(piece->job, HTTP_GET, piece->key);
 }
 
-static void
-on_bytes(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct look *look = (struct look *) ask;
-    struct report nonsense;
+/* ---- verifying a piece ---------------------------------------------------------------------- */
 
-    if (outcome != DONE && ask->http.status == 416) {
-        ask_head(look); /* the offset is past the end */
-        return;
-    }
-    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
-        look_below(look);
-        return;
-    }
-    if (outcome != DONE) {
-        end_piece(look, outcome, report);
-        return;
-    }
-    object_entry(ask, &look->reading->entry);
-    object_attributes(ask, look->reading->attributes);
-    if (look->from == 0 && !is_whole(look))
-        look->place->ranges_due = RANGES_AFTER_MORE;
-    if (came(look).length == expected_of(look))
-        on_piece(look);
-    else
-        end_piece(look,
-            report_set(&nonsense, RETRY, CAUSE_DAMAGED,
-                "%s: other bytes came of %s than the service says there are", look->place->name,
-                path_excerpt(look->path).text),
-            &nonsense);
-}
-
-/*
- * An encrypted file verifies itself. If only a higher layer knows about the encryption, a read of
- * the header is recognised by the length. The header of every listed file is read.
- */
+/* Is a read of the directly preceding bytes running? */
 static bool
-is_for_blocks(const struct look *look)
+has_predecessor(const struct piece *piece)
 {
-    const struct reading *reading = look->reading;
-
-    return !look->place->is_sealed && (reading->offset > 0 || reading->length > SEAL_HEADER);
+    for (const struct piece *other = piece->job->place->pieces; other; other = other->next)
+        if (other->reading->offset + other->reading->length == piece->reading->offset &&
+            strcmp(other->key, piece->key) == 0)
+            return true;
+    return false;
 }
 
+/* The piece alone cannot be verified, but all pieces in order may be (s3_etag.c). */
+static enum outcome
+follow(struct piece *piece, const struct ask *response)
+{
+    struct job *job = piece->job;
+
+    if (piece->reading->offset == 0)
+        trail_begin(job->place, piece->key, response, &piece->reading->entry);
+    piece->is_early = true;
+    while (has_predecessor(piece))
+        if (job_wait(job, NO_DEADLINE) != DONE)
+            return RETRY;
+    return trail_follow(job->place, piece->key, piece->reading, &job->report);
+}
+
+/* Give the caller the wanted part of the received bytes. */
 static void
-choose_range(struct look *look)
+hand_over(const struct piece *piece, size_t length)
 {
-    const struct reading *reading = look->reading;
-    const uint64_t before = reading->offset % S3_BLOCK_BYTES;
-    const uint64_t behind =
-        (S3_BLOCK_BYTES - (before + reading->length) % S3_BLOCK_BYTES) % S3_BLOCK_BYTES;
+    struct reading *reading = piece->reading;
+    const size_t before = (size_t) (reading->offset - piece->from);
+    const size_t left = length > before ? length - before : 0;
 
-    look->from = reading->offset;
-    look->room = reading->length;
-    if (before + behind == 0 || !is_for_blocks(look))
-        return;
-    look->from -= before;
-    look->room += (size_t) (before + behind);
-    look->wide = memory_large(look->room);
+    reading->got = left < reading->length ? left : reading->length;
+    if (piece->into != reading->into)
+        memcpy(reading->into, piece->into + before, reading->got);
 }
 
-static void
-ask_first(struct look *look)
+static enum outcome
+reject(const struct piece *piece, enum cause cause, const char *before, const char *after)
 {
-    const struct reading *reading = look->reading;
-
-    if (!reading || reading->length == 0 || reading->offset > INT64_MAX) {
-        ask_head(look);
-        return;
-    }
-    choose_range(look);
-    ask_end(&look->ask);
-    look->ask.method = HTTP_GET;
-    look->ask.key = memory_copy(look->key, strlen(look->key));
-    look->ask.into = look->wide ? look->wide : reading->into;
-    look->ask.query = version_query(look);
-    look->ask.room = look->room;
-    look->ask.takes_start = look->from == 0;
-    if (needs_range(look))
-        ask_header(&look->ask, "range", "bytes=%" PRIu64 "-%" PRIu64, look->from,
-            look->from + look->room - 1);
-    look->ask.heard = on_bytes;
-    ask_begin(look->place, &look->ask);
+    return report_set(&piece->job->report, RETRY, cause, "%s: %s%s %s", piece->job->place->name,
+        before, path_excerpt(past_plain(view_of(piece->reading->path)).at).text, after);
 }
 
-void
-s3_read(struct backend *self, struct reading *reading)
+static enum outcome
+verify(struct piece *piece, const struct ask *response)
 {
-    struct report report = { CAUSE_NONE, "" };
-    struct look *look = look_new(self, reading->path, &report);
+    struct reading *reading = piece->reading;
+    const struct view came = { piece->into, response->http.got };
+    uint64_t size, left;
+    enum proof proof;
+
+    object_entry(response, &reading->entry);
+    object_attributes(response, reading->attributes);
+    size = reading->entry.size;
+    left = size > piece->from ? size - piece->from : 0;
+    if (piece->from == 0 && came.length != size)
+        piece->job->place->ranges_due = RANGES_AFTER_MORE;
+    if (came.length != (left < piece->room ? left : piece->room))
+        return reject(piece, CAUSE_DAMAGED, "other bytes came of ",
+            "than the service says there are");
+    if (reading->if_version && reading->if_version != reading->entry.version)
+        return reject(piece, CAUSE_CONFLICT, "", "was replaced while it was read");
+    hand_over(piece, came.length);
+    proof = object_prove(piece->job, response, size, piece->from, came);
+    if (proof == PROOF_AGAINST)
+        return reject(piece, CAUSE_DAMAGED, "what came of ", "is not what is there");
+    return proof == PROOF_FOR ? DONE : follow(piece, response);
+}
+
+/* ---- read ----------------------------------------------------------------------------------- */
+
+static enum outcome
+read_piece(struct piece *piece)
+{
+    struct job *job = piece->job;
+    enum outcome outcome = fetch(piece);
+    struct ask response = ask_take(job);
+
+    if (outcome == DONE)
+        outcome = verify(piece, &response);
+    else if (response.http.status == 416) /* the offset is past the end */
+        outcome = head(job, piece->key, piece->version_id, piece->reading);
+    ask_fini(&response);
+    return outcome;
+}
+
+static enum outcome
+read_file(struct job *job, const char *key, const char *version_id, struct reading *reading)
+{
+    struct backend *self = job->place;
+    struct piece *piece;
+    enum outcome outcome;
+
+    if (reading->length == 0 || reading->offset > INT64_MAX)
+        return head(job, key, version_id, reading);
+    piece = memory_new(sizeof *piece);
+    *piece = (struct piece){ .job = job, .reading = reading, .key = key, .version_id = version_id };
+    choose_range(piece);
+    DL_APPEND(self->pieces, piece);
+    outcome = read_piece(piece);
+    DL_DELETE(self->pieces, piece);
+    for (const struct piece *other = self->pieces; other; other = other->next)
+        if (other->is_early)
+            job_wake(other->job);
+    if (piece->into != reading->into)
+        free(piece->into);
+    free(piece);
+    return outcome;
+}
+
+enum outcome
+object_read(struct job *job, struct reading *reading)
+{
+    enum outcome outcome;
 
     reading->got = 0;
     reading->sealed_size = 0;
-    if (!look) {
-        reading->ended(reading, REFUSED, &report);
-        return;
-    }
-    look->reading = reading;
-    look_begin(look);
+    outcome = object_lookup(job, reading);
+    if (outcome != DONE)
+        reading->got = 0;
+    else if (reading->entry.is_directory)
+        return report_set(&job->report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
+            job->place->name, path_excerpt(past_plain(view_of(reading->path)).at).text);
+    return outcome;
 }

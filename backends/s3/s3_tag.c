@@ -9,7 +9,7 @@
  * again.
  *
  * The table never grows: an evicted key is assumed to have no object. A service without conditional
- * requests either refuses or ignores the conditions. The protection of s3_task.c against late
+ * requests either refuses or ignores the conditions. The protection of s3_doubt.c against late
  * requests also works with such a service.
  */
 #include "backends/s3/s3_internal.h"

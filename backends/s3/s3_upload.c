@@ -1,9 +1,9 @@
 /*
  * Multipart uploads. After a failure or a crash, an upload resumes from the existing parts.
  *
- *     read the note ──▶ matches: list the parts ──▶ TAKING, several parts at once ──▶ complete
+ *     read the note ──▶ matches: list the parts ──▶ send the missing parts ──▶ complete
  *          │                         └──▶ the upload is gone: check whether it was completed
- *          └──▶ different or missing: create ──▶ write a note ──▶ TAKING
+ *          └──▶ different or missing: create ──▶ write a note ──▶ send the parts
  *
  * S3 does not report for which version of a file an upload was begun. So a separate object, the
  * note, records the version. The note .knarr-uploads/HASH OF THE KEY has the upload id and the data
@@ -13,454 +13,160 @@
  * without a note. So a file older than this handle may already exist, if the object was uploaded
  * shortly before the handle was opened. An encrypted file is always sent again.
  */
-#include "backends/s3/s3_internal.h"
+#include "backends/s3/s3_upload.h"
 
-#include "backends/s3/s3_stale.h"
+#include "backends/s3/directory/s3_listed.h"
 #include "base/bucket/xml.h"
+#include "base/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <utlist.h>
 
-enum { PARTS_SENT = 4 /* at once */, TRIES_MAX = 8 };
-
-struct part {
-    struct ask ask; /* must be first */
-    struct part *prev, *next;
-    struct multipart *upload;
-    struct bytes bytes;
-    unsigned number;
-};
-
-static void
-part_free(struct part *part)
-{
-    DL_DELETE(part->upload->parts, part);
-    ask_end(&part->ask);
-    bytes_free(&part->upload->spare);
-    part->upload->spare = part->bytes;
-    free(part);
-}
-
-void
-multipart_end(struct multipart *upload)
-{
-    while (upload->parts)
-        part_free(upload->parts);
-    ask_end(&upload->ask);
-    bytes_free(&upload->spare);
-    bytes_free(&upload->completion);
-    blocks_free(&upload->blocks);
-    free(upload->tags);
-    free(upload->key);
-    free(upload->note_key);
-    free(upload->note);
-    free(upload->id);
-    memset(upload, 0, sizeof *upload);
-}
-
-/* Never abort an upload that may be complete: Swift would delete the object's bytes. */
-void
-multipart_drop(struct multipart *upload)
-{
-    if (!upload->id || upload->completion.length > 0)
-        return;
-    ask_aside(upload->place, HTTP_DELETE, upload->key,
-        query_of("uploadId", upload->id, (char *) NULL));
-    ask_aside(upload->place, HTTP_DELETE, upload->note_key, NULL);
-}
-
-static void
-tell(struct multipart *upload, enum outcome outcome, const struct report *report)
-{
-    const struct report told = *report;
-
-    upload->told(upload, outcome, &told);
-}
+enum { TRIES_MAX = 8, VERSION_BYTES = 128 };
 
 /* ---- parts ---------------------------------------------------------------------------------- */
 
-static void
-set_tag(struct multipart *upload, unsigned number, const char *tag)
+void
+parts_set(struct parts *parts, unsigned number, const char *tag)
 {
-    if (number > upload->tag_count) {
-        upload->tags = memory_resize(upload->tags, number * sizeof *upload->tags);
-        memset(upload->tags + upload->tag_count, 0,
-            (number - upload->tag_count) * sizeof *upload->tags);
-        upload->tag_count = number;
+    if (number > parts->count) {
+        parts->tags = memory_resize(parts->tags, number * sizeof *parts->tags);
+        memset(parts->tags + parts->count, 0, (number - parts->count) * sizeof *parts->tags);
+        parts->count = number;
     }
-    snprintf(upload->tags[number - 1], S3_TAG_BYTES, "%s", tag);
-}
-
-static void
-on_part(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct part *part = (struct part *) ask;
-    struct multipart *upload = part->upload;
-    const struct report told = *report;
-
-    if (outcome == DONE)
-        set_tag(upload, part->number, http_header(&ask->http, "ETag"));
-    upload->sending--;
-    part_free(part);
-    tell(upload, outcome, &told);
-}
-
-/* The ETag of a part is the part's MD5, unless the service encrypts. */
-static bool
-is_there(const struct multipart *upload, unsigned number, struct view bytes)
-{
-    char tag[S3_MD5_BYTES];
-
-    if (number > upload->tag_count || !*upload->tags[number - 1])
-        return false;
-    s3_md5(bytes, tag);
-    return version_of(tag) == version_of(upload->tags[number - 1]);
+    snprintf(parts->tags[number - 1], S3_TAG_BYTES, "%s", tag);
 }
 
 bool
-multipart_takes(const struct multipart *upload)
+parts_make(const struct parts *parts, unsigned count, const char *tag)
 {
-    return upload->state == UPLOAD_TAKING && upload->sending < PARTS_SENT;
+    char whole[S3_TAG_BYTES];
+
+    return count > 0 && s3_whole_tag(parts->tags, count, whole) &&
+        version_of(tag) == version_of(whole);
 }
 
-void
-multipart_add(struct multipart *upload, struct bytes *take)
-{
-    const struct view bytes = { take->at, take->length };
-    struct part *part;
-    char number[16];
-
-    upload->size += bytes.length;
-    if (!upload->place->is_sealed)
-        blocks_add(&upload->blocks, bytes);
-    if (upload->is_there || is_there(upload, ++upload->part_count, bytes)) {
-        take->length = 0;
-        return;
-    }
-    part = memory_new(sizeof *part);
-    part->upload = upload;
-    part->number = upload->part_count;
-    part->bytes = *take;
-    *take = (struct bytes){ upload->spare.at, 0, upload->spare.room };
-    upload->spare = (struct bytes){ NULL, 0, 0 };
-    DL_APPEND(upload->parts, part);
-    upload->sending++;
-    snprintf(number, sizeof number, "%u", part->number);
-    part->ask.method = HTTP_PUT;
-    part->ask.key = memory_copy(upload->key, strlen(upload->key));
-    part->ask.query = query_of("partNumber", number, "uploadId", upload->id, (char *) NULL);
-    part->ask.body = bytes;
-    part->ask.heard = on_part;
-    ask_begin(upload->place, &part->ask);
-}
-
-/* ---- completing ----------------------------------------------------------------------------- */
-
-struct found {
-    struct multipart *upload;
-    char number[16], tag[S3_TAG_BYTES], *id;
-    bool has_more;
+struct parts_page {
+    struct parts *parts;
+    unsigned long number;
+    char tag[S3_TAG_BYTES];
+    bool is_list, has_more;
 };
 
 static void
-on_element(void *context, const char *path, char *text)
+on_part_element(void *context, const char *path, char *text)
 {
-    struct found *found = context;
+    struct parts_page *page = context;
 
-    if (strcmp(path, "InitiateMultipartUploadResult/UploadId") == 0)
-        found->id = memory_copy(text, strlen(text));
-    else if (strcmp(path, "CompleteMultipartUploadResult/ETag") == 0)
-        snprintf(found->tag, sizeof found->tag, "%s", text);
-    else if (strcmp(path, "ListPartsResult/Part/PartNumber") == 0)
-        snprintf(found->number, sizeof found->number, "%s", text);
+    if (strcmp(path, "ListPartsResult/Part/PartNumber") == 0)
+        page->number = strtoul(text, NULL, 10);
     else if (strcmp(path, "ListPartsResult/Part/ETag") == 0)
-        snprintf(found->tag, sizeof found->tag, "%s", text);
-    else if (strcmp(path, "ListPartsResult/Part") == 0 &&
-        strtoul(found->number, NULL, 10) - 1 < S3_PARTS_MAX)
-        set_tag(found->upload, (unsigned) strtoul(found->number, NULL, 10), found->tag);
+        snprintf(page->tag, sizeof page->tag, "%s", text);
+    else if (strcmp(path, "ListPartsResult/Part/LastModified") == 0 &&
+        listed_time(text) > page->parts->newest_ns)
+        page->parts->newest_ns = listed_time(text);
+    else if (strcmp(path, "ListPartsResult/Part") == 0 && page->number - 1 < S3_PARTS_MAX)
+        parts_set(page->parts, (unsigned) page->number, page->tag);
     else if (strcmp(path, "ListPartsResult/IsTruncated") == 0)
-        found->has_more = strcmp(text, "true") == 0;
+        page->has_more = strcmp(text, "true") == 0;
+    else if (strcmp(path, "ListPartsResult") == 0)
+        page->is_list = true;
+}
+
+/* A response has at most a thousand parts. Each further page must add a part. */
+enum outcome
+parts_list(struct job *job, const char *key, const char *id, struct parts *parts)
+{
+    struct parts_page page;
+    unsigned before;
+
+    do {
+        char last[16];
+        enum outcome outcome;
+
+        before = parts->count;
+        snprintf(last, sizeof last, "%u", before);
+        outcome = ask_plain(job, HTTP_GET, key,
+            query_of("part-number-marker", before > 0 ? last : NULL, "uploadId", id,
+                (char *) NULL));
+        if (outcome != DONE)
+            return outcome;
+        page = (struct parts_page){ .parts = parts };
+        if (!xml_read(ask_answer(&job->ask), on_part_element, &page) || !page.is_list)
+            parts->is_uncertain = true;
+    } while (page.has_more && parts->count > before);
+    return DONE;
+}
+
+/* ---- single requests ------------------------------------------------------------------------ */
+
+/* The text of the element that proves the success of a request. */
+struct proven {
+    const char *path;
+    char *text;
+    size_t room;
+};
+
+static void
+on_proof_element(void *context, const char *path, char *text)
+{
+    const struct proven *proven = context;
+
+    if (strcmp(path, proven->path) == 0)
+        snprintf(proven->text, proven->room, "%s", text);
 }
 
 static void
-conclude(struct multipart *upload, const char *tag)
+read_proof(const struct ask *ask, char *text, size_t room)
 {
-    const struct report none = { CAUSE_NONE, "" };
-
-    tag_note(upload->place, upload->key, tag);
-    snprintf(upload->tag, sizeof upload->tag, "%s", tag);
-    upload->state = UPLOAD_COMPLETE;
-    if (!upload->is_there) /* else the object may differ: the same file, encrypted again */
-        beside_write(upload->place, upload->key, tag, &upload->blocks);
-    ask_aside(upload->place, HTTP_DELETE, upload->note_key, NULL);
-    tell(upload, DONE, &none);
-}
-
-static void look(struct multipart *);
-
-static void
-on_completed(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct multipart *upload = (struct multipart *) ask;
-    struct found found = { .upload = upload };
-
-    if (outcome == DONE) {
-        xml_read(ask_answer(ask), on_element, &found);
-        if (!*found.tag) /* Ceph sends an empty ETag element */
-            s3_whole_tag(upload->tags, upload->part_count, found.tag);
-        conclude(upload, found.tag);
-    } else if (ask->http.status == 404 || ask->http.status / 100 == 2 ||
-        tag_was_other(upload->place, ask, outcome, report)) {
-        upload->is_refused = ask->http.status != 404;
-        upload->is_gone = !upload->is_refused && report->cause == CAUSE_CONFLICT;
-        look(upload);
-    } else {
-        tell(upload, outcome, report);
-    }
-}
-
-static void
-ask_next(struct multipart *upload, enum http_method method, char *take_query,
-    void (*heard)(struct ask *, enum outcome, const struct report *))
-{
-    upload->ask.method = method;
-    upload->ask.key = memory_copy(upload->key, strlen(upload->key));
-    upload->ask.query = take_query;
-    upload->ask.heard = heard;
-    ask_begin(upload->place, &upload->ask);
-}
-
-static void
-send_completion(struct multipart *upload)
-{
-    ask_end(&upload->ask);
-    upload->ask.body = (struct view){ upload->completion.at, upload->completion.length };
-    upload->ask.proof = "CompleteMultipartUploadResult/ETag";
-    ask_patiently(upload->place, &upload->ask, upload->size);
-    tag_demand(upload->place, upload->key, &upload->ask);
-    ask_next(upload, HTTP_POST, query_of("uploadId", upload->id, (char *) NULL), on_completed);
+    *text = '\0';
+    xml_read(ask_answer(ask), on_proof_element, &(struct proven){ ask->proof, text, room });
 }
 
 void
-multipart_complete(struct multipart *upload)
+upload_tag(const struct ask *ask, char tag[S3_TAG_BYTES])
 {
-    char part[S3_TAG_BYTES + 80];
-
-    if (upload->is_there) {
-        conclude(upload, upload->tags[0]);
-        return;
-    }
-    bytes_add(&upload->completion, view_of("<CompleteMultipartUpload>"));
-    for (unsigned i = 0; i < upload->part_count; i++) {
-        snprintf(part, sizeof part, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
-            i + 1, upload->tags[i]);
-        bytes_add(&upload->completion, view_of(part));
-    }
-    bytes_add(&upload->completion, view_of("</CompleteMultipartUpload>"));
-    send_completion(upload);
+    read_proof(ask, tag, S3_TAG_BYTES);
 }
 
-/* ---- beginning ------------------------------------------------------------------------------ */
-
-static void
-take(struct multipart *upload)
+enum outcome
+upload_create(struct job *job, const char *key, char id[UPLOAD_ID_BYTES])
 {
-    const struct report none = { CAUSE_NONE, "" };
+    enum outcome outcome;
 
-    upload->state = UPLOAD_TAKING;
-    tell(upload, DONE, &none);
-}
-
-static void
-on_noted(struct ask *ask, enum outcome outcome, const struct report *report)
-{
+    job->ask.query = query_of("uploads", "", (char *) NULL);
+    job->ask.proof = "InitiateMultipartUploadResult/UploadId";
+    outcome = ask_send(job, HTTP_POST, key);
     if (outcome == DONE)
-        take((struct multipart *) ask);
-    else
-        tell((struct multipart *) ask, outcome, report);
+        read_proof(&job->ask, id, UPLOAD_ID_BYTES);
+    return outcome;
 }
 
-static void
-write_note(struct multipart *upload)
+enum outcome
+upload_join(struct job *job, const char *key, const char *id, const struct parts *parts,
+    unsigned count, uint64_t size)
 {
-    free(upload->note);
-    upload->note = memory_print("%s\n%s\n%s\n", upload->version_text, upload->id, upload->key);
-    ask_end(&upload->ask);
-    upload->ask.method = HTTP_PUT;
-    upload->ask.key = memory_copy(upload->note_key, strlen(upload->note_key));
-    upload->ask.body = view_of(upload->note);
-    upload->ask.heard = on_noted;
-    ask_begin(upload->place, &upload->ask);
-}
+    struct bytes body = { NULL, 0, 0 };
+    char part[S3_TAG_BYTES + 80];
+    enum outcome outcome;
 
-static void
-on_created(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct multipart *upload = (struct multipart *) ask;
-    struct found found = { .upload = upload };
-
-    if (outcome != DONE) {
-        tell(upload, outcome, report);
-        return;
+    bytes_add(&body, view_of("<CompleteMultipartUpload>"));
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(part, sizeof part, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
+            i + 1, parts->tags[i]);
+        bytes_add(&body, view_of(part));
     }
-    xml_read(ask_answer(ask), on_element, &found);
-    upload->id = found.id;
-    write_note(upload);
+    bytes_add(&body, view_of("</CompleteMultipartUpload>"));
+    job->ask.body = (struct view){ body.at, body.length };
+    job->ask.query = query_of("uploadId", id, (char *) NULL);
+    job->ask.proof = "CompleteMultipartUploadResult/ETag";
+    ask_patiently(&job->ask, size);
+    outcome = ask_send(job, HTTP_POST, key);
+    bytes_free(&body);
+    return outcome;
 }
 
-static void
-create(struct multipart *upload)
-{
-    ask_end(&upload->ask);
-    upload->describe(upload, &upload->ask);
-    upload->ask.proof = "InitiateMultipartUploadResult/UploadId";
-    ask_next(upload, HTTP_POST, query_of("uploads", "", (char *) NULL), on_created);
-}
-
-/* ---- checking for an earlier completion ----------------------------------------------------- */
-
-static void
-go_on(struct multipart *upload)
-{
-    struct report report;
-
-    if (upload->state == UPLOAD_PREPARING && upload->is_there)
-        take(upload);
-    else if (upload->state == UPLOAD_PREPARING)
-        create(upload);
-    else if (upload->is_there)
-        conclude(upload, upload->tags[0]);
-    else if (!upload->is_gone && ++upload->tries < TRIES_MAX)
-        send_completion(upload);
-    else
-        tell(upload,
-            report_set(&report, RETRY, CAUSE_CONFLICT,
-                "%s: somebody else writes to %.200s, or ended its upload", upload->place->name,
-                upload->key),
-            &report);
-}
-
-/*
- * If the upload is gone, the file's metadata must decide. If the upload still exists, the object
- * may be another encryption of the same file, so the ETag must match, too.
- */
-static bool
-was_made(const struct multipart *upload, const struct ask *ask)
-{
-    char tag[S3_TAG_BYTES];
-    const bool is_known = s3_whole_tag(upload->tags, upload->part_count, tag),
-               is_same = is_known && version_of(http_header(&ask->http, "ETag")) == version_of(tag);
-
-    if (upload->is_sealed && upload->state == UPLOAD_PREPARING)
-        return false; /* another root key would give the same metadata */
-    if (upload->may_be_made && upload->state == UPLOAD_PREPARING && !object_is_of_last_life(ask))
-        return false;
-    if (upload->is_refused && is_known && !is_same)
-        return false;
-    return upload->is_made(upload, ask, is_same);
-}
-
-static void
-on_looked(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct multipart *upload = (struct multipart *) ask;
-    const char *tag = outcome == DONE ? http_header(&ask->http, "ETag") : NULL;
-
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND) {
-        tell(upload, outcome, report);
-        return;
-    }
-    tag_note(upload->place, upload->key, tag);
-    upload->is_there = tag && was_made(upload, ask);
-    if (upload->is_there)
-        set_tag(upload, 1, tag);
-    go_on(upload);
-}
-
-/* The response to the completion may have been lost, so check whether the object exists. */
-static void
-look(struct multipart *upload)
-{
-    ask_end(&upload->ask);
-    ask_next(upload, HTTP_HEAD, NULL, on_looked);
-}
-
-static void list_parts(struct multipart *);
-
-static void
-on_parts_listed(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct multipart *upload = (struct multipart *) ask;
-    const unsigned before = upload->tag_count;
-    struct found found = { .upload = upload };
-
-    if (outcome == DONE) {
-        xml_read(ask_answer(ask), on_element, &found);
-        if (found.has_more && upload->tag_count > before)
-            list_parts(upload);
-        else
-            take(upload);
-    } else if (report->cause == CAUSE_CONFLICT || report->cause == CAUSE_NOT_FOUND) {
-        free(upload->id);
-        upload->id = NULL;
-        look(upload);
-    } else {
-        tell(upload, outcome, report);
-    }
-}
-
-/* List the parts after the known parts. A response has at most a thousand parts. */
-static void
-list_parts(struct multipart *upload)
-{
-    char last[16];
-
-    snprintf(last, sizeof last, "%u", upload->tag_count);
-    ask_end(&upload->ask);
-    ask_next(upload, HTTP_GET,
-        query_of("part-number-marker", upload->tag_count > 0 ? last : NULL, "uploadId", upload->id,
-            (char *) NULL),
-        on_parts_listed);
-}
-
-/* The version ends with a hash, which a repeated PUT may lack. The parts are compared anyway. */
-static bool
-is_of_version(const struct multipart *upload, struct view note)
-{
-    const size_t length = strlen(upload->version_text);
-
-    return note.length > length && memcmp(note.at, upload->version_text, length) == 0 &&
-        (note.at[length] == '\n' || upload->version_text[length - 1] == ' ');
-}
-
-static void
-on_note_read(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct multipart *upload = (struct multipart *) ask;
-    char *key = NULL, *id = outcome == DONE ? note_read(ask_answer(ask), &key) : NULL;
-    const bool is_ours = id && is_of_version(upload, ask_answer(ask));
-
-    free(key);
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND) {
-        tell(upload, outcome, report);
-        return;
-    }
-    if (id && !is_ours) /* the note is for another version */
-        stale_add(upload->place,
-            &(struct stale_upload){ .key = upload->key, .id = id, .is_given_up = true });
-    if (!id || !is_ours) {
-        free(id);
-        if (upload->may_be_made)
-            look(upload);
-        else
-            create(upload);
-        return;
-    }
-    upload->id = id;
-    upload->may_be_made = false; /* the note still exists */
-    list_parts(upload);
-}
+/* ---- notes ---------------------------------------------------------------------------------- */
 
 char *
 note_key(const struct backend *self, const char *key, const char *what)
@@ -472,17 +178,263 @@ note_key(const struct backend *self, const char *key, const char *what)
     return memory_print("%s%s" NOTES "/%.32s%s", prefix, *prefix ? "/" : "", hash, what);
 }
 
-void
-multipart_begin(struct backend *self, struct multipart *upload, const char *key,
-    const char *version)
+enum outcome
+note_write(struct job *job, const char *note, const char *version, const char *id, const char *key)
 {
-    upload->place = self;
-    upload->state = UPLOAD_PREPARING;
-    upload->key = memory_copy(key, strlen(key));
-    upload->note_key = note_key(self, key, "");
-    snprintf(upload->version_text, sizeof upload->version_text, "%s", version);
-    upload->ask.method = HTTP_GET;
-    upload->ask.key = memory_copy(upload->note_key, strlen(upload->note_key));
-    upload->ask.heard = on_note_read;
-    ask_begin(self, &upload->ask);
+    char *text = memory_print("%s\n%s\n%s\n", version, id, key);
+    const enum outcome outcome = ask_put(job, note, view_of(text));
+
+    free(text);
+    return outcome;
+}
+
+/* The note's lines: the version, the upload, the key. */
+char *
+note_read(struct view note, char **key)
+{
+    struct bytes text = { NULL, 0, 0 };
+    char *id, *end, *name;
+
+    bytes_add(&text, note);
+    *bytes_more(&text, 1) = '\0';
+    id = strchr(text.at, '\n');
+    end = id ? strchr(id + 1, '\n') : NULL;
+    name = end ? end + 1 : NULL;
+    if (!name || !strchr(name, '\n')) {
+        bytes_free(&text);
+        return NULL;
+    }
+    *key = memory_copy(name, strcspn(name, "\n"));
+    id = memory_copy(id + 1, (size_t) (end - id - 1));
+    bytes_free(&text);
+    return id;
+}
+
+/* ---- beginning ------------------------------------------------------------------------------ */
+
+/* Without a time from the caller, the file cannot be told apart from another version. */
+static void
+print_version(const struct multipart *upload, char version[VERSION_BYTES])
+{
+    const struct change *change = upload->task->change;
+    char hash[S3_HASH_TEXT_BYTES];
+
+    object_hash(change, hash);
+    snprintf(version, VERSION_BYTES, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %o %s",
+        change->mtime_ns ? change->mtime_ns : clock_wall_ns(), change->size, upload->part_bytes,
+        change->mode, hash);
+}
+
+/* The version ends with a hash, which a repeated PUT may lack. The parts are compared anyway. */
+static bool
+is_of_version(struct view note, const char *version)
+{
+    const size_t length = strlen(version);
+
+    return note.length > length && memcmp(note.at, version, length) == 0 &&
+        (note.at[length] == '\n' || version[length - 1] == ' ');
+}
+
+/* Take the upload id from a note for this version. An upload for another version is garbage. */
+static enum outcome
+find_upload(struct job *job, struct multipart *upload, const char *version)
+{
+    bool has_note;
+    const enum outcome outcome = ask_find(job, HTTP_GET, upload->note_key, &has_note);
+    char *key = NULL, *id = has_note ? note_read(ask_answer(&job->ask), &key) : NULL;
+
+    if (id && is_of_version(ask_answer(&job->ask), version))
+        snprintf(upload->id, sizeof upload->id, "%s", id);
+    else if (id)
+        tidy_upload(job->place, upload->task->key, id);
+    free(key);
+    free(id);
+    return outcome;
+}
+
+/* HEAD of the object. Afterwards `tag` is the object's ETag, or "". */
+static enum outcome
+look(struct job *job, struct multipart *upload)
+{
+    bool exists;
+    const enum outcome outcome = ask_find(job, HTTP_HEAD, upload->task->key, &exists);
+    const char *tag = ask_tag(&job->ask);
+
+    if (outcome != DONE)
+        return outcome;
+    tag_note(job->place, upload->task->key, tag);
+    snprintf(upload->tag, sizeof upload->tag, "%s", tag ? tag : "");
+    return DONE;
+}
+
+/* Did an earlier process complete the upload? Another root key would give the same metadata. */
+static enum outcome
+look_for_earlier(struct job *job, struct multipart *upload, bool has_note)
+{
+    const enum outcome outcome = look(job, upload);
+
+    upload->is_there = outcome == DONE && *upload->tag && !upload->is_sealed &&
+        (has_note || object_is_of_last_life(&job->ask)) &&
+        object_in_parts_is_made(upload->task, &job->ask, false);
+    return outcome;
+}
+
+enum outcome
+multipart_begin(struct job *job, struct multipart *upload)
+{
+    const struct task *task = upload->task;
+    char version[VERSION_BYTES];
+    enum outcome outcome;
+    bool has_note;
+
+    print_version(upload, version);
+    upload->note_key = note_key(job->place, task->key, "");
+    outcome = find_upload(job, upload, version);
+    has_note = *upload->id;
+    if (has_note) {
+        outcome = parts_list(job, task->key, upload->id, &upload->parts);
+        if (outcome == DONE || (job->report.cause != CAUSE_CONFLICT && !is_missing(job, outcome)))
+            return outcome;
+        *upload->id = '\0'; /* the upload is gone */
+        upload->parts.count = 0;
+        outcome = DONE;
+    }
+    if (outcome == DONE && (has_note || task->change->mtime_ns < job->place->opened_ns))
+        outcome = look_for_earlier(job, upload, has_note);
+    if (outcome != DONE || upload->is_there)
+        return outcome;
+    object_describe(task, upload->part_bytes, ask_next(job));
+    outcome = upload_create(job, task->key, upload->id);
+    return outcome == DONE ? note_write(job, upload->note_key, version, upload->id, task->key)
+                           : outcome;
+}
+
+/* ---- sending -------------------------------------------------------------------------------- */
+
+unsigned
+multipart_add(struct multipart *upload, struct view bytes)
+{
+    upload->size += bytes.length;
+    if (!upload->task->job.place->is_sealed)
+        blocks_add(&upload->blocks, bytes);
+    return ++upload->part_count;
+}
+
+/* The ETag of a part is the part's MD5, unless the service encrypts. */
+static bool
+has_part(struct job *job, const struct parts *parts, unsigned number, struct view bytes)
+{
+    char tag[S3_MD5_BYTES];
+
+    if (number > parts->count || !*parts->tags[number - 1])
+        return false;
+    pool_unlock(job->place);
+    s3_md5(bytes, tag);
+    pool_lock(job->place);
+    return version_of(tag) == version_of(parts->tags[number - 1]);
+}
+
+enum outcome
+multipart_send(struct job *job, struct multipart *upload, unsigned number, struct view bytes)
+{
+    struct ask *ask = ask_next(job);
+    enum outcome outcome;
+    char text[16];
+
+    if (upload->is_there || has_part(job, &upload->parts, number, bytes))
+        return DONE;
+    snprintf(text, sizeof text, "%u", number);
+    ask->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
+    ask->body = bytes;
+    outcome = ask_send(job, HTTP_PUT, upload->task->key);
+    if (outcome == DONE)
+        parts_set(&upload->parts, number, ask_tag(ask));
+    return outcome;
+}
+
+/* ---- ending --------------------------------------------------------------------------------- */
+
+/*
+ * The response to an earlier completion may have been lost. If the upload is gone, the file's
+ * metadata must decide. If the upload still exists, the object may be another encryption of the
+ * same file, so the ETag must match, too.
+ */
+static enum outcome
+look_for_result(struct job *job, struct multipart *upload, bool has_upload)
+{
+    const enum outcome outcome = look(job, upload);
+    char whole[S3_TAG_BYTES];
+    const bool is_known = s3_whole_tag(upload->parts.tags, upload->part_count, whole),
+               is_same = is_known && version_of(upload->tag) == version_of(whole);
+
+    upload->is_there = outcome == DONE && *upload->tag && (!has_upload || !is_known || is_same) &&
+        object_in_parts_is_made(upload->task, &job->ask, is_same);
+    return outcome;
+}
+
+static enum outcome
+join(struct job *job, struct multipart *upload)
+{
+    const char *key = upload->task->key;
+    bool is_gone = false;
+
+    upload->may_be_complete = true;
+    for (unsigned tries = 0; tries < TRIES_MAX && !is_gone; tries++) {
+        enum outcome outcome;
+        int status;
+
+        tag_demand(job->place, key, ask_next(job));
+        outcome =
+            upload_join(job, key, upload->id, &upload->parts, upload->part_count, upload->size);
+        if (outcome == DONE) {
+            upload_tag(&job->ask, upload->tag);
+            if (!*upload->tag) /* Ceph sends an empty ETag element */
+                s3_whole_tag(upload->parts.tags, upload->part_count, upload->tag);
+            return DONE;
+        }
+        status = job->ask.http.status;
+        if (status != 404 && status / 100 != 2 &&
+            !tag_was_other(job->place, &job->ask, outcome, &job->report))
+            return outcome;
+        is_gone = status == 404 && job->report.cause == CAUSE_CONFLICT;
+        outcome = look_for_result(job, upload, status != 404);
+        if (outcome != DONE || upload->is_there)
+            return outcome;
+    }
+    return report_set(&job->report, RETRY, CAUSE_CONFLICT,
+        "%s: somebody else writes to %.200s, or ended its upload", job->place->name, key);
+}
+
+enum outcome
+multipart_complete(struct job *job, struct multipart *upload)
+{
+    const enum outcome outcome = upload->is_there ? DONE : join(job, upload);
+
+    if (outcome != DONE)
+        return outcome;
+    tag_note(job->place, upload->task->key, upload->tag);
+    if (!upload->is_there) /* else the object may differ: the same file, encrypted again */
+        beside_write(job->place, upload->task->key, upload->tag, &upload->blocks);
+    delete_aside(job->place, upload->note_key, NULL);
+    return DONE;
+}
+
+/* Never abort an upload that may be complete: Swift would delete the object's bytes. */
+void
+multipart_abort(struct multipart *upload)
+{
+    struct backend *self = upload->task->job.place;
+
+    if (!*upload->id || upload->may_be_complete)
+        return;
+    delete_aside(self, upload->task->key, query_of("uploadId", upload->id, (char *) NULL));
+    delete_aside(self, upload->note_key, NULL);
+}
+
+void
+multipart_release(struct multipart *upload)
+{
+    blocks_free(&upload->blocks);
+    free(upload->parts.tags);
+    free(upload->note_key);
 }

@@ -25,10 +25,17 @@ struct name {
     char text[];
 };
 
+/* A job that waits while another job examines the directory. */
+struct folder_wait {
+    struct folder_wait *next;
+    struct job *job;
+    bool has_result, is_new;
+    enum outcome outcome;
+};
+
+/* A folder that is not ready belongs to the job that examines the directory. */
 struct folder {
-    struct ask ask;           /* must be first */
-    struct folder_wait above; /* this folder's wait for the parent */
-    UT_hash_handle hh;        /* by key */
+    UT_hash_handle hh; /* by key */
     struct backend *place;
     struct folder_wait *waits; /* waiting for this folder */
     bool is_ready;
@@ -129,7 +136,6 @@ static void
 folder_free(struct folder *folder)
 {
     HASH_DEL(folder->place->folders, folder);
-    ask_end(&folder->ask);
     forget_names(folder);
     free(folder);
 }
@@ -156,7 +162,8 @@ forget_tree(struct backend *self, const char *key, bool spares_itself)
     {
         const bool is_itself = strlen(folder->key) == length + 1;
 
-        if (strncmp(folder->key, key, length) != 0 || folder->key[length] != '/')
+        if (!folder->is_ready || strncmp(folder->key, key, length) != 0 ||
+            folder->key[length] != '/')
             continue;
         if (is_itself && spares_itself)
             forget_names(folder);
@@ -232,7 +239,7 @@ folders_free(struct backend *self)
         folder_free(self->folders);
 }
 
-/* Evict the oldest folder without waiters. */
+/* Evict the oldest ready folder. */
 static void
 make_room(struct backend *self)
 {
@@ -245,113 +252,6 @@ make_room(struct backend *self)
 }
 
 /* ---- examining a directory ------------------------------------------------------------------ */
-
-/* The callbacks may change the cache and request other folders. */
-static void
-tell_waits(struct folder *folder, enum outcome outcome, const struct report *report)
-{
-    struct folder_wait *waits = folder->waits;
-    const bool is_new = folder->is_new;
-
-    folder->waits = NULL;
-    if (outcome != DONE)
-        folder_free(folder);
-    while (waits) {
-        struct folder_wait *wait = waits;
-
-        waits = wait->next;
-        wait->is_new = is_new;
-        wait->ready(wait, outcome, report);
-    }
-}
-
-static void
-settle(struct folder *folder)
-{
-    const struct report none = { CAUSE_NONE, "" };
-
-    if (!is_root(folder->place, folder->key))
-        folder_note(folder->place, folder->key);
-    ask_end(&folder->ask);
-    folder->is_ready = true;
-    tell_waits(folder, DONE, &none);
-}
-
-static void
-on_marked(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct folder *folder = (struct folder *) ask;
-
-    folder->is_new = outcome == DONE;
-    if (outcome == DONE)
-        settle(folder);
-    else
-        tell_waits(folder, outcome, report);
-}
-
-static void
-ask_own(struct folder *folder, enum http_method method, char *take_key,
-    void (*heard)(struct ask *, enum outcome, const struct report *))
-{
-    folder->ask.method = method;
-    folder->ask.key = take_key;
-    folder->ask.is_of_folder = true;
-    folder->ask.heard = heard;
-    ask_begin(folder->place, &folder->ask);
-}
-
-static void
-mark(struct folder *folder)
-{
-    struct backend *self = folder->place;
-
-    if (self->bucket->marker == MARKER_NONE || folder->is_marked) {
-        settle(folder);
-        return;
-    }
-    ask_end(&folder->ask);
-    folder_describe(self, &folder->ask, 0, 0);
-    ask_own(folder, HTTP_PUT, memory_copy(folder->key, strlen(folder->key)), on_marked);
-}
-
-static void look_on(struct folder *);
-
-static void
-on_removed(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct folder *folder = (struct folder *) ask;
-
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND) {
-        tell_waits(folder, outcome, report);
-        return;
-    }
-    tag_note(folder->place, ask->key, NULL);
-    if (!folder->was_moved) {
-        mark(folder);
-        return;
-    }
-    folder->was_moved = false;
-    look_on(folder);
-}
-
-static void
-ask_for_file(struct folder *folder, enum http_method method,
-    void (*heard)(struct ask *, enum outcome, const struct report *))
-{
-    ask_end(&folder->ask);
-    ask_own(folder, method, file_key(folder), heard);
-}
-
-static void
-on_file_looked(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct folder *folder = (struct folder *) ask;
-
-    if (outcome == DONE)
-        ask_for_file(folder, HTTP_DELETE, on_removed);
-    else
-        on_removed(ask, outcome, report);
-}
 
 /*
  * After an unconfirmed PUT, a file and a directory may both exist. The parent's listing shows the
@@ -366,27 +266,6 @@ may_be_file(const struct folder *folder)
     free(key);
     return is_there || !folder->is_there;
 }
-
-/*
- * Continue after the listing. A directory that was moved away is now reused, so delete the MOVED
- * object now. A later DELETE might hit the MOVED object of the next RENAME.
- */
-static void
-look_on(struct folder *folder)
-{
-    if (folder->was_moved) {
-        ask_end(&folder->ask);
-        ask_own(folder, HTTP_DELETE, memory_print("%s" MOVED, folder->key), on_removed);
-    } else if (is_root(folder->place, folder->key)) {
-        settle(folder);
-    } else if (may_be_file(folder)) {
-        ask_for_file(folder, HTTP_HEAD, on_file_looked);
-    } else {
-        mark(folder);
-    }
-}
-
-static void ask_page(struct folder *, const char *token);
 
 /* Record the subdirectories, the marker, and whether the directory exists. */
 static void
@@ -405,94 +284,157 @@ take_page(struct folder *folder, const struct listed_page *page)
     }
 }
 
-static void
-on_listed(struct ask *ask, enum outcome outcome, const struct report *report)
+static enum outcome
+list(struct job *job, struct folder *folder)
 {
-    struct folder *folder = (struct folder *) ask;
+    const struct list_query query = { .prefix = folder->key, .is_shallow = true };
     struct listed_page page = { 0 };
-    struct report told = *report;
+    enum outcome outcome;
 
-    if (outcome == DONE)
-        outcome = listed_read(ask, folder->key, &page, &told);
-    take_page(folder, &page);
-    if (outcome != DONE)
-        tell_waits(folder, outcome, &told);
-    else if (page.has_more && folder->knows_all)
-        ask_page(folder, page.token);
-    else
-        look_on(folder);
+    do {
+        folder->pages++;
+        outcome = listed_next(job, &query, &page);
+        take_page(folder, &page);
+    } while (page.has_more && folder->knows_all);
     listed_free(&page);
+    return outcome;
 }
 
-static void
-ask_page(struct folder *folder, const char *token)
+static enum outcome
+delete_own(struct job *job, const char *key)
 {
-    ask_end(&folder->ask);
-    folder->pages++;
-    folder->ask.method = HTTP_GET;
-    folder->ask.query = query_of("continuation-token", token, "delimiter", "/", "encoding-type",
-        "url", "list-type", "2", "prefix", folder->key, (char *) NULL);
-    folder->ask.heard = on_listed;
-    ask_begin(folder->place, &folder->ask);
+    enum outcome outcome;
+
+    ask_next(job)->is_of_folder = true;
+    outcome = ask_send(job, HTTP_DELETE, key);
+    return is_missing(job, outcome) ? DONE : outcome;
 }
 
-static void
-on_above_ready(struct folder_wait *wait, enum outcome outcome, const struct report *report)
+/*
+ * A directory that was moved away is now reused, so delete the MOVED object now. A later DELETE
+ * might hit the MOVED object of the next RENAME.
+ */
+static enum outcome
+delete_moved(struct job *job, const struct folder *folder)
 {
-    struct folder *folder =
-        (struct folder *) (void *) ((char *) wait - offsetof(struct folder, above));
+    char *key = memory_print("%s" MOVED, folder->key);
+    const enum outcome outcome = delete_own(job, key);
+
+    free(key);
+    return outcome;
+}
+
+static enum outcome
+delete_file(struct job *job, const struct folder *folder)
+{
+    char *key = file_key(folder);
+    bool exists;
+    enum outcome outcome = ask_find(job, HTTP_HEAD, key, &exists);
+
+    if (exists)
+        outcome = delete_own(job, key);
+    if (outcome == DONE)
+        tag_note(job->place, key, NULL);
+    free(key);
+    return outcome;
+}
+
+static enum outcome
+examine(struct job *job, struct folder *folder)
+{
+    struct backend *self = job->place;
+    const bool has_parent = !is_root(self, folder->key);
+    enum outcome outcome = has_parent ? folder_make_parent(job, folder->key) : DONE;
 
     folder->knows_all = true;
-    if (outcome != DONE)
-        tell_waits(folder, outcome, report);
-    else if (!is_root(folder->place, folder->key) && !folder_may_have(folder->place, folder->key))
-        ask_for_file(folder, HTTP_HEAD, on_file_looked);
-    else
-        ask_page(folder, NULL);
+    if (outcome == DONE && (!has_parent || folder_may_have(self, folder->key)))
+        outcome = list(job, folder);
+    if (outcome == DONE && folder->was_moved)
+        outcome = delete_moved(job, folder);
+    if (outcome == DONE && has_parent && may_be_file(folder))
+        outcome = delete_file(job, folder);
+    if (outcome != DONE || !has_parent || self->bucket->marker == MARKER_NONE || folder->is_marked)
+        return outcome;
+    folder_describe(self, ask_next(job), 0, 0);
+    job->ask.is_of_folder = folder->is_new = true;
+    return ask_send(job, HTTP_PUT, folder->key);
 }
 
-void
-folder_want(struct backend *self, const char *key, struct folder_wait *wait)
-{
-    struct folder *folder = find(self, view_of(key));
-    const struct report none = { CAUSE_NONE, "" };
-    const size_t length = strlen(key);
-    const struct view above = key_parent(key);
+/* ---- one examination for all jobs ----------------------------------------------------------- */
 
-    if (folder && folder->is_ready) {
-        wait->is_new = false;
-        wait->ready(wait, DONE, &none);
-        return;
-    }
-    if (folder) {
-        LL_APPEND(folder->waits, wait);
-        return;
-    }
+/* The waiting jobs share the result. After a cancel, one of these jobs starts again. */
+static enum outcome
+examine_for_all(struct job *job, const char *key, bool *is_new)
+{
+    struct backend *self = job->place;
+    struct folder *folder = memory_new(sizeof *folder + strlen(key) + 1);
+    enum outcome outcome;
+
     make_room(self);
-    folder = memory_new(sizeof *folder + length + 1);
-    memcpy(folder->key, key, length);
+    memcpy(folder->key, key, strlen(key));
     folder->place = self;
-    wait->next = NULL;
-    folder->waits = wait;
-    folder->above.ready = on_above_ready;
-    HASH_ADD_KEYPTR(hh, self->folders, folder->key, length, folder);
-    if (is_root(self, key)) {
-        on_above_ready(&folder->above, DONE, &none);
-    } else {
-        char *parent = view_dup(above);
-
-        folder_want(self, parent, &folder->above);
-        free(parent);
+    HASH_ADD_KEYPTR(hh, self->folders, folder->key, strlen(key), folder);
+    outcome = examine(job, folder);
+    *is_new = folder->is_new;
+    for (struct folder_wait *wait = folder->waits; wait; wait = wait->next) {
+        wait->has_result = true;
+        wait->is_new = folder->is_new;
+        wait->outcome = job->is_cancelled ? DONE : outcome;
+        wait->job->report = job->report;
+        job_wake(wait->job);
     }
+    folder->waits = NULL;
+    folder->is_ready = outcome == DONE;
+    if (!is_root(self, key) && (outcome == DONE || job->is_cancelled))
+        folder_note(self, key); /* the marker of a cancelled job may exist, too */
+    if (outcome != DONE)
+        folder_free(folder);
+    return outcome;
 }
 
-void
-folder_unwant(struct backend *self, const struct folder_wait *wait)
+/* DONE: the examination has not failed. */
+static enum outcome
+await_examination(struct job *job, struct folder *folder, bool *is_new)
 {
-    for (struct folder *folder = self->folders; folder; folder = folder->hh.next)
-        for (struct folder_wait **at = &folder->waits; *at; at = &(*at)->next)
-            if (*at == wait) {
-                *at = wait->next;
-                return;
-            }
+    struct folder_wait *wait = memory_new(sizeof *wait);
+    enum outcome outcome = DONE;
+
+    wait->job = job;
+    LL_APPEND(folder->waits, wait);
+    while (!wait->has_result && outcome == DONE)
+        outcome = job_wait(job, NO_DEADLINE);
+    if (!wait->has_result)
+        LL_DELETE(folder->waits, wait);
+    if (outcome == DONE)
+        outcome = wait->outcome;
+    *is_new = wait->is_new;
+    free(wait);
+    return outcome;
+}
+
+enum outcome
+folder_make(struct job *job, const char *key, bool *is_new)
+{
+    enum outcome outcome = DONE;
+
+    *is_new = false;
+    while (outcome == DONE && !folder_is_known(job->place, key)) {
+        struct folder *folder = find(job->place, view_of(key));
+
+        if (!folder)
+            return examine_for_all(job, key, is_new);
+        outcome = await_examination(job, folder, is_new);
+    }
+    return outcome;
+}
+
+enum outcome
+folder_make_parent(struct job *job, const char *key)
+{
+    char *parent = view_dup(key_parent(key));
+    bool is_new;
+    const enum outcome outcome = folder_make(job, parent, &is_new);
+
+    free(parent);
+    return outcome;
 }

@@ -8,20 +8,20 @@
 
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
-#include "backends/s3/s3_past.h"
+#include "backends/s3/directory/s3_past.h"
+#include "backends/s3/s3_upload.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
-#include "base/names/past.h"
 
 #include <stdio.h>
 #include <time.h>
 #include <utlist.h>
 
-#define TOKEN "continuation-token"
+#define KEYS_TO_COUNT "8" /* enough to include a key that counts */
 
 enum {
     SHELF_MS = 60000,
-    IDLE_SHELVES = 4, /* shelves without a waiter, kept for a possible next page */
+    IDLE_SHELVES = 5, /* shelves that are kept for a possible next page */
     NAMES_MAX = 10000000,
     PAGES_MAX = 1000 /* consecutive empty pages */
 };
@@ -73,59 +73,44 @@ on_element(void *context, const char *path, char *text)
         snprintf(page->token, sizeof page->token, "%s", text);
 }
 
-enum outcome
-listed_read(const struct ask *ask, const char *prefix, struct listed_page *page,
-    struct report *report)
+static bool
+parse(const struct ask *ask, const char *prefix, struct listed_page *page)
 {
-    const size_t length = strlen(prefix);
     bool is_good = xml_read(ask_answer(ask), on_element, page) && page->is_listing &&
         (!page->has_more || *page->token);
 
     for (size_t i = 0; i < page->count && page->is_encoded; i++)
         key_decode(page->at[i].key);
     for (size_t i = 0; i < page->count && is_good; i++)
-        is_good = strncmp(page->at[i].key, prefix, length) == 0;
-    if (is_good && ask->blanks < PAGES_MAX)
-        return DONE;
+        is_good = strncmp(page->at[i].key, prefix, strlen(prefix)) == 0;
+    return is_good;
+}
+
+enum outcome
+listed_next(struct job *job, const struct list_query *query, struct listed_page *page)
+{
+    for (unsigned i = 0; i <= PAGES_MAX; i++) {
+        const char *token = page->has_more ? page->token : NULL;
+        const enum outcome outcome = ask_plain(job, HTTP_GET, NULL,
+            query_of("continuation-token", token, "delimiter", query->is_shallow ? "/" : NULL,
+                "encoding-type", "url", "list-type", "2", "max-keys", query->max_keys, "prefix",
+                query->prefix, "start-after", token ? NULL : query->after, (char *) NULL));
+
+        listed_free(page);
+        if (outcome != DONE)
+            return outcome;
+        if (!parse(&job->ask, query->prefix, page)) {
+            listed_free(page);
+            return report_set(&job->report, RETRY, CAUSE_DAMAGED,
+                "%s: what the service answers to a LIST is no listing of %.200s", job->place->name,
+                query->prefix);
+        }
+        if (page->count > 0 || !page->has_more)
+            return DONE;
+    }
     listed_free(page);
-    if (is_good)
-        return report_set(report, RETRY, CAUSE_DAMAGED, "%s: the list of %.200s has no end",
-            ask->place->name, prefix);
-    return report_set(report, RETRY, CAUSE_DAMAGED,
-        "%s: what the service answers to a LIST is no listing of %.200s", ask->place->name, prefix);
-}
-
-/* The query for the next page of the same listing. */
-static char *
-query_behind(const char *query, const char *token)
-{
-    const char *same =
-        strncmp(query, TOKEN "=", strlen(TOKEN "=")) == 0 ? strchr(query, '&') + 1 : query;
-    char *begin = query_of(TOKEN, token, (char *) NULL), *next = memory_print("%s&%s", begin, same);
-
-    free(begin);
-    return next;
-}
-
-bool
-listed_goes_on(struct ask *ask)
-{
-    const struct ask before = *ask;
-    struct listed_page page = { 0 };
-    const bool is_blank = xml_read(ask_answer(ask), on_element, &page) && page.is_listing &&
-        page.count == 0 && page.has_more && *page.token && ask->blanks < PAGES_MAX;
-    char *query = is_blank ? query_behind(ask->query, page.token) : NULL;
-
-    listed_free(&page);
-    if (!is_blank)
-        return false;
-    ask_end(ask);
-    ask->method = HTTP_GET;
-    ask->query = query;
-    ask->heard = before.heard;
-    ask->blanks = before.blanks + 1;
-    ask_begin(before.place, ask);
-    return true;
+    return report_set(&job->report, RETRY, CAUSE_DAMAGED, "%s: the list of %.200s has no end",
+        job->place->name, query->prefix);
 }
 
 void
@@ -149,16 +134,20 @@ is_about(const char *key, size_t above)
     return name && name[1] == '.' && path_is_internal(view_of(name));
 }
 
-size_t
-listed_count(const struct listed_page *page, const char *marker, bool *is_marked)
+enum outcome
+listed_below(struct job *job, const char *key, struct below *below)
 {
-    const size_t above = strlen(marker);
-    size_t count = 0;
+    char *marker = key_below(key);
+    const struct list_query query = { .prefix = marker, .max_keys = KEYS_TO_COUNT };
+    struct listed_page page = { 0 };
+    const enum outcome outcome = listed_next(job, &query, &page);
 
-    *is_marked = page->count > 0 && strcmp(page->at[0].key, marker) == 0;
-    for (size_t i = *is_marked; i < page->count; i++)
-        count += !is_about(page->at[i].key, above);
-    return count;
+    *below = (struct below){ .is_marked = page.count > 0 && strcmp(page.at[0].key, marker) == 0 };
+    for (size_t i = below->is_marked; i < page.count; i++)
+        below->has_content |= !is_about(page.at[i].key, strlen(marker));
+    listed_free(&page);
+    free(marker);
+    return outcome;
 }
 
 /* ---- a directory, sorted -------------------------------------------------------------------- */
@@ -169,25 +158,18 @@ struct item {
 };
 
 struct shelf {
-    struct ask ask; /* must be first */
     struct backend *place;
     struct shelf *prev, *next;
-    struct listing *listing; /* the waiting request; or NULL */
-    char *path, *key;        /* of the directory, with a slash */
+    char *path, *key; /* of the directory, with a slash */
     struct item *items;
     size_t count, room;
     bool is_there;
-    unsigned empty_pages;
     uint64_t taken_ms, changes;
-    struct past past; /* for a path of the past */
 };
 
 static void
 shelf_free(struct shelf *shelf)
 {
-    DL_DELETE(shelf->place->shelves, shelf);
-    ask_end(&shelf->ask);
-    past_end(&shelf->past);
     for (size_t i = 0; i < shelf->count; i++)
         free(shelf->items[i].name);
     free(shelf->items);
@@ -196,29 +178,44 @@ shelf_free(struct shelf *shelf)
     free(shelf);
 }
 
+static void
+drop_oldest(struct backend *self)
+{
+    struct shelf *shelf = self->shelves;
+
+    DL_DELETE(self->shelves, shelf);
+    shelf_free(shelf);
+}
+
 void
 shelves_free(struct backend *self)
 {
     while (self->shelves)
-        shelf_free(self->shelves);
+        drop_oldest(self);
 }
 
-/* Free the oldest idle shelves, down to IDLE_SHELVES. */
-static void
-shelves_tidy(struct backend *self)
+void
+shelf_keep(struct backend *self, struct shelf *take)
 {
-    struct shelf *shelf, *next;
-    unsigned idle = 0;
+    const struct shelf *shelf;
+    unsigned count;
 
-    DL_FOREACH(self->shelves, shelf)
-    idle += !shelf->listing;
-    DL_FOREACH_SAFE(self->shelves, shelf, next)
-    {
-        if (!shelf->listing && idle > IDLE_SHELVES) {
-            shelf_free(shelf);
-            idle--;
+    DL_APPEND(self->shelves, take);
+    DL_COUNT(self->shelves, shelf, count);
+    if (count > IDLE_SHELVES)
+        drop_oldest(self);
+}
+
+struct shelf *
+shelf_take(struct backend *self, const struct listing *listing)
+{
+    for (struct shelf *shelf = self->shelves; shelf && *listing->after; shelf = shelf->next)
+        if (strcmp(shelf->path, listing->path) == 0 && shelf->changes == self->changes &&
+            clock_ms() < shelf->taken_ms + SHELF_MS) {
+            DL_DELETE(self->shelves, shelf);
+            return shelf;
         }
-    }
+    return NULL;
 }
 
 static int
@@ -227,24 +224,10 @@ by_name(const void *a, const void *b)
     return strcmp(((const struct item *) a)->name, ((const struct item *) b)->name);
 }
 
-static void
-tell(struct shelf *shelf, enum outcome outcome, const struct report *report)
-{
-    struct listing *listing = shelf->listing;
-    const struct report told = *report;
-
-    shelf->listing = NULL;
-    if (outcome != DONE)
-        shelf_free(shelf);
-    listing->ended(listing, outcome, &told);
-}
-
 /* Report one page, starting after `after`. */
-static void
-tell_page(struct shelf *shelf)
+void
+shelf_tell(const struct shelf *shelf, struct listing *listing)
 {
-    struct listing *listing = shelf->listing;
-    const struct report none = { CAUSE_NONE, "" };
     size_t first = 0, end = shelf->count, last;
 
     while (first < end) {
@@ -259,7 +242,6 @@ tell_page(struct shelf *shelf)
     listing->has_more = last < shelf->count;
     for (size_t i = first; i < last; i++)
         listing->found(listing, shelf->items[i].name, &shelf->items[i].entry);
-    tell(shelf, DONE, &none);
 }
 
 static void
@@ -313,144 +295,87 @@ sort(struct shelf *shelf)
 
 /* ---- fetching the listing ------------------------------------------------------------------- */
 
-static void ask_page(struct shelf *, const char *token);
-
-static void
-on_file_looked(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct shelf *shelf = (struct shelf *) ask;
-    struct report told = *report;
-
-    if (outcome == DONE)
-        outcome = report_set(&told, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is a file",
-            shelf->place->name, path_excerpt(shelf->path).text);
-    else if (report->cause == CAUSE_NOT_FOUND)
-        outcome = report_set(&told, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s",
-            shelf->place->name, path_excerpt(shelf->path).text);
-    tell(shelf, outcome, &told);
-}
-
-/* No objects are below the key. Check whether the key is a file. */
-static void
-ask_of_file(struct shelf *shelf)
-{
-    ask_end(&shelf->ask);
-    shelf->ask.method = HTTP_HEAD;
-    shelf->ask.key = memory_copy(shelf->key, strlen(shelf->key) - 1);
-    shelf->ask.heard = on_file_looked;
-    ask_begin(shelf->place, &shelf->ask);
-}
-
-static void
-on_page(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    struct shelf *shelf = (struct shelf *) ask;
-    struct listed_page page = { 0 };
-    struct report told = *report;
-
-    if (outcome == DONE)
-        outcome = listed_read(ask, shelf->key, &page, &told);
-    if (outcome == DONE && shelf->count > NAMES_MAX)
-        outcome = report_set(&told, REFUSED, CAUSE_TOO_LARGE, "%s: %s has more than %d names",
-            shelf->place->name, path_excerpt(shelf->path).text, NAMES_MAX);
-    shelf->empty_pages = page.count > 0 ? 0 : shelf->empty_pages + 1;
-    if (outcome == DONE && shelf->empty_pages > PAGES_MAX)
-        outcome = report_set(&told, RETRY, CAUSE_DAMAGED, "%s: the list of %s has no end",
-            shelf->place->name, path_excerpt(shelf->path).text);
-    for (size_t i = 0; i < page.count && outcome == DONE; i++)
-        add_item(shelf, &page.at[i]);
-    if (outcome != DONE) {
-        tell(shelf, outcome, &told);
-    } else if (page.has_more) {
-        ask_page(shelf, page.token);
-    } else if (!shelf->is_there && shelf->path[1]) {
-        ask_of_file(shelf);
-    } else {
-        sort(shelf);
-        tell_page(shelf);
-    }
-    listed_free(&page);
-}
-
 /*
- * Wait until any doubt ends. A writer lists in order to compare; the comparison would miss a late
- * object, and the object would stay.
+ * Each page waits until any doubt ends. A writer lists in order to compare; the comparison would
+ * miss a late object, and the object would stay.
  */
-static void
-ask_page(struct shelf *shelf, const char *token)
+static enum outcome
+fill(struct job *job, struct shelf *shelf)
 {
-    ask_end(&shelf->ask);
-    shelf->ask.due_ms = doubt_of(shelf->place, shelf->key);
-    shelf->ask.method = HTTP_GET;
-    shelf->ask.query = query_of("continuation-token", token, "delimiter", "/", "encoding-type",
-        "url", "list-type", "2", "prefix", shelf->key, (char *) NULL);
-    shelf->ask.heard = on_page;
-    ask_begin(shelf->place, &shelf->ask);
+    const struct list_query query = { .prefix = shelf->key, .is_shallow = true };
+    struct listed_page page = { 0 };
+    enum outcome outcome;
+
+    do {
+        outcome = job_sleep(job, doubt_of(job->place, shelf->key));
+        if (outcome == DONE)
+            outcome = listed_next(job, &query, &page);
+        if (outcome == DONE && shelf->count > NAMES_MAX)
+            outcome =
+                report_set(&job->report, REFUSED, CAUSE_TOO_LARGE, "%s: %s has more than %d names",
+                    job->place->name, path_excerpt(shelf->path).text, NAMES_MAX);
+        for (size_t i = 0; i < page.count && outcome == DONE; i++)
+            add_item(shelf, &page.at[i]);
+    } while (outcome == DONE && page.has_more);
+    listed_free(&page);
+    return outcome;
 }
 
-static void
-on_versions(struct past *past, enum outcome outcome, const struct report *report)
+static enum outcome
+fill_from_past(struct job *job, struct shelf *shelf, uint64_t at_ns)
 {
-    struct shelf *shelf = past->owner;
+    struct versions versions;
+    const enum outcome outcome = versions_find(job, shelf->key, false, at_ns, &versions);
 
-    if (outcome != DONE) {
-        tell(shelf, outcome, report);
-        return;
-    }
-    for (size_t i = 0; i < past->count; i++)
-        add_item(shelf, &past->found[i].listed);
-    past_end(past);
-    sort(shelf);
-    tell_page(shelf);
+    for (size_t i = 0; i < versions.count && outcome == DONE; i++)
+        add_item(shelf, &versions.at[i].listed);
+    versions_fini(&versions);
+    return outcome;
 }
 
-/* A shelf that has the next page, or NULL. */
-static struct shelf *
-shelf_find(const struct backend *self, const struct listing *listing)
+/* No objects are below the key. The report says whether the key is a file. */
+static enum outcome
+refuse_missing(struct job *job, const struct shelf *shelf)
 {
+    char *key = memory_copy(shelf->key, strlen(shelf->key) - 1);
+    bool is_file;
+    const enum outcome outcome = ask_find(job, HTTP_HEAD, key, &is_file);
+
+    free(key);
+    if (outcome != DONE)
+        return outcome;
+    if (is_file)
+        return report_set(&job->report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is a file",
+            job->place->name, path_excerpt(shelf->path).text);
+    return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s",
+        job->place->name, path_excerpt(shelf->path).text);
+}
+
+enum outcome
+shelf_fetch(struct job *job, const char *path, struct shelf **fetched)
+{
+    struct backend *self = job->place;
+    uint64_t at_ns;
+    char *key = past_key(job, path, true, &at_ns);
     struct shelf *shelf;
+    enum outcome outcome;
 
-    DL_FOREACH(self->shelves, shelf)
-    if (*listing->after && !shelf->listing && strcmp(shelf->path, listing->path) == 0 &&
-        shelf->changes == self->changes && clock_ms() < shelf->taken_ms + SHELF_MS)
-        return shelf;
-    return NULL;
-}
-
-void
-s3_list(struct backend *self, struct listing *listing)
-{
-    const uint64_t at_ns = past_time(view_of(listing->path));
-    struct report report;
-    struct shelf *shelf = shelf_find(self, listing);
-    char *key;
-
-    listing->has_more = false;
-    if (shelf) {
-        shelf->listing = listing;
-        tell_page(shelf);
-        return;
-    }
-    key = path_check(self->name, listing->path, &report) == DONE &&
-            past_check(self, at_ns, &report) == DONE
-        ? key_of(self, past_plain(view_of(listing->path)).at, true, &report)
-        : NULL;
-    if (!key) {
-        listing->ended(listing, REFUSED, &report);
-        return;
-    }
+    if (!key)
+        return REFUSED;
     shelf = memory_new(sizeof *shelf);
     shelf->place = self;
-    shelf->listing = listing;
-    shelf->path = memory_copy(listing->path, strlen(listing->path));
+    shelf->path = memory_copy(path, strlen(path));
     shelf->key = key;
     shelf->taken_ms = clock_ms();
     shelf->changes = self->changes;
-    DL_APPEND(self->shelves, shelf);
-    shelves_tidy(self);
-    shelf->past = (struct past){ .at_ns = at_ns, .owner = shelf, .ended = on_versions };
-    if (at_ns > 0)
-        past_begin(self, &shelf->past, key);
-    else
-        ask_page(shelf, NULL);
+    outcome = at_ns > 0 ? fill_from_past(job, shelf, at_ns) : fill(job, shelf);
+    if (outcome == DONE && at_ns == 0 && !shelf->is_there && path[1])
+        outcome = refuse_missing(job, shelf);
+    if (outcome != DONE) {
+        shelf_free(shelf);
+        return outcome;
+    }
+    sort(shelf);
+    *fetched = shelf;
+    return DONE;
 }

@@ -24,18 +24,28 @@ struct listed_page {
     bool is_listing, is_encoded;
 };
 uint64_t listed_time(const char *text); /* parses a listing's time to ns since the epoch */
+
+/* The objects that a LIST asks for. */
+struct list_query {
+    const char *prefix;
+    const char *after;    /* only keys after this key; or NULL */
+    const char *max_keys; /* or NULL */
+    bool is_shallow;      /* a subdirectory is one common prefix */
+};
+
 /*
- * An empty page may be followed by more pages, so a check for existence must continue. Returns true
- * in this case: the next page is requested, and `heard` is called again.
+ * Replace the page by the next page; a zeroed page by the first page. Empty pages are skipped,
+ * except the last page. After a failure the page is zeroed.
  */
-bool listed_goes_on(struct ask *);
-/* Parse the response to a LIST. RETRY if the response is not a listing of this prefix. */
-enum outcome listed_read(const struct ask *, const char *prefix, struct listed_page *,
-    struct report *);
-void listed_free(struct listed_page *);
-/* Count the objects below a directory, except the marker and internal files, which may be late. */
-size_t listed_count(const struct listed_page *, const char *marker, bool *is_marked);
-#define KEYS_TO_COUNT "8" /* enough to include a key that counts */
+enum outcome listed_next(struct job *, const struct list_query *, struct listed_page *);
+void listed_free(struct listed_page *); /* also zeroes the page */
+
+/* The first objects below a key. Internal files may be late, and are no content. */
+struct below {
+    bool has_content, is_marked;
+};
+enum outcome listed_below(struct job *, const char *key,
+    struct below *); /* false after a failure */
 
 /*
  * s3_recent.c: objects that this handle uploaded in the last minute, and that a service may list

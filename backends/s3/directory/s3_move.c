@@ -10,146 +10,139 @@
  */
 #include "backends/s3/s3_internal.h"
 
+#include "backends/request.h"
 #include "base/clock.h"
 
-static char *
-moved_key(const struct task *task)
-{
-    return memory_print("%s/" MOVED, task->key);
-}
+enum { ONWARD_MS = 1000, ONWARD_MAX_MS = 600000 };
 
-static void
-finish_move(struct task *task)
-{
-    folder_forget(task->place, task->key);
-    task_finish(task);
-}
-
-static void
-delete_moved(struct task *task)
-{
-    char *moved = moved_key(task);
-
-    task_delete(task, moved, finish_move);
-    free(moved);
-}
+struct move {
+    struct task *task;
+    char *moved, *marker; /* keys in the source */
+    struct bytes copied;  /* see struct sweep */
+    bool needs_copy;      /* the source has objects that the target lacks */
+};
 
 /* Wait for requests without a response, which could still interfere with the next step. */
-static void
-outlast_losses(struct task *task, void (*step)(struct task *))
+static enum outcome
+outlast_losses(struct task *task)
 {
-    if (task->place->losses <= task->losses) {
-        step(task);
-        return;
-    }
-    task->may_miss = true;
-    task_next(task)->due_ms = clock_ms() + DOUBT_MS;
-    task_ask(task, HTTP_HEAD, task->key, step);
-}
-
-/* Wait first: a late PUT could recreate MOVED, and so the directory, after the DELETE. */
-static void
-delete_moved_for_good(struct task *task)
-{
-    outlast_losses(task, delete_moved);
-}
-
-/* The marker identifies the source directory until the end, and is deleted last. */
-static void copy_tree(struct task *);
-
-static void
-delete_marker(struct task *task)
-{
-    char *marker;
-
-    if (task->haul->sweep.left > 0) {
-        copy_tree(task); /* some objects were listed late */
-        return;
-    }
-    marker = key_below(task->key);
-    task_delete(task, marker, delete_moved_for_good);
-    free(marker);
-}
-
-static void
-clear_source(struct task *task)
-{
-    struct haul *haul = task_haul(task);
-
-    task_go_onward(task, clear_source);
-    sweep_end(&haul->sweep);
-    folder_note(task->place, task->to);
-    haul->sweep.spares_marker = haul->sweep.spares_moved = true;
-    haul->sweep.copied = &haul->copied;
-    task_clear(task, task->key, delete_marker);
-}
-
-static void
-say_moved(struct task *task)
-{
-    char *moved = moved_key(task);
-
-    /* Make the next user of the directory list the directory, and so find the MOVED object. */
-    folder_forget(task->place, task->key);
-    folder_note(task->place, task->key);
-    task_next(task)->body = view_of(task->to);
-    task_ask(task, HTTP_PUT, moved, clear_source);
-    free(moved);
-}
-
-static void
-copy_tree(struct task *task)
-{
-    struct haul *haul = task_haul(task);
-
-    if (task->onward)
-        task_go_onward(task, copy_tree);
-    sweep_end(&haul->sweep);
-    haul->sweep.to = key_below(task->to);
-    haul->sweep.spares_moved = true;
-    haul->sweep.copied = &haul->copied;
-    task_clear(task, task->key, say_moved);
-}
-
-/* Wait first: a late DELETE of the old target could delete the copies. */
-static void
-copy_for_good(struct task *task)
-{
-    outlast_losses(task, copy_tree);
-}
-
-static void
-clear_target_tree(struct task *task)
-{
-    task_clear(task, task->to, copy_for_good);
+    return job_sleep(&task->job,
+        task->job.place->losses > task->losses ? clock_ms() + DOUBT_MS : 0);
 }
 
 /* If MOVED names the target, the target already has all files, also the files deleted here. */
-static void
-on_moved_read(struct task *task)
+static enum outcome
+clear_target(const struct move *move)
 {
-    const bool is_moved = !task->is_missing && view_is(ask_answer(&task->ask), task->to);
+    struct task *task = move->task;
+    struct job *job = &task->job;
+    enum outcome outcome = folder_make_parent(job, task->to);
+    bool has_moved;
 
-    folder_forget(task->place, task->to);
-    if (is_moved)
-        copy_tree(task);
-    else
-        task_delete(task, task->to, clear_target_tree);
+    if (outcome == DONE)
+        outcome = ask_find(job, HTTP_GET, move->moved, &has_moved);
+    if (outcome != DONE)
+        return outcome;
+    folder_forget(job->place, task->to);
+    if (has_moved && view_is(ask_answer(&job->ask), task->to))
+        return DONE;
+    outcome = ask_delete(job, task->to);
+    if (outcome == DONE)
+        outcome = sweep_clear(job, task->to);
+    /* A late DELETE of the old target could delete the copies. */
+    return outcome == DONE ? outlast_losses(task) : outcome;
 }
 
-static void
-read_moved(struct task *task)
+static enum outcome
+copy_tree(struct move *move)
 {
-    char *moved = moved_key(task);
+    struct task *task = move->task;
+    struct job *job = &task->job;
+    enum outcome outcome = sweep_run(job,
+        &(struct sweep){ .from = task->key,
+            .to = task->to,
+            .spares_moved = true,
+            .copied = &move->copied });
 
-    task->may_miss = true;
-    task_next(task);
-    task_ask(task, HTTP_GET, moved, on_moved_read);
-    free(moved);
+    if (outcome != DONE)
+        return outcome;
+    /* Make the next user of the directory list the directory, and so find the MOVED object. */
+    folder_forget(job->place, task->key);
+    folder_note(job->place, task->key);
+    outcome = ask_put(job, move->moved, view_of(task->to));
+    move->needs_copy = outcome != DONE;
+    return outcome;
 }
 
-void
+/* The marker identifies the source directory until the end, and is deleted last. */
+static enum outcome
+clear_source(struct move *move)
+{
+    struct task *task = move->task;
+    struct job *job = &task->job;
+    enum outcome outcome;
+
+    do {
+        struct sweep sweep = { .from = task->key,
+            .spares_marker = true,
+            .spares_moved = true,
+            .copied = &move->copied };
+
+        outcome = move->needs_copy ? copy_tree(move) : DONE;
+        if (outcome != DONE)
+            return outcome;
+        folder_note(job->place, task->to);
+        outcome = sweep_run(job, &sweep);
+        if (outcome != DONE)
+            return outcome;
+        move->needs_copy = sweep.left > 0; /* some objects were listed late */
+    } while (move->needs_copy);
+    outcome = ask_delete(job, move->marker);
+    if (outcome == DONE) /* a late PUT could recreate MOVED, and so the directory */
+        outcome = outlast_losses(task);
+    if (outcome == DONE)
+        outcome = ask_delete(job, move->moved);
+    if (outcome == DONE)
+        folder_forget(job->place, task->key);
+    return outcome;
+}
+
+/* Waiting is better than a half-done change, but only up to a deadline. */
+static enum outcome
+clear_source_of_primary(struct move *move)
+{
+    const uint64_t until_ms = clock_ms() + ONWARD_MAX_MS;
+    const struct change *change = move->task->change;
+    struct job *job = &move->task->job;
+    enum outcome outcome = clear_source(move);
+    struct report why;
+
+    while (
+        outcome != DONE && clock_ms() < until_ms && job_sleep(job, clock_ms() + ONWARD_MS) == DONE)
+        outcome = clear_source(move);
+    if (outcome == DONE)
+        return DONE;
+    why = job->report;
+    return report_set(&job->report, outcome, why.cause,
+        "what is not at %s any more is at %s: %.300s", path_excerpt(change->path).text,
+        path_excerpt(change->to).text, why.text);
+}
+
+enum outcome
 tree_move(struct task *task)
 {
-    task_enter(task, task->to, read_moved);
+    struct move move = { .task = task,
+        .moved = memory_print("%s/" MOVED, task->key),
+        .marker = key_below(task->key) };
+    enum outcome outcome = clear_target(&move);
+
+    if (outcome == DONE)
+        outcome = copy_tree(&move);
+    if (outcome == DONE)
+        outcome =
+            task->job.place->is_primary ? clear_source_of_primary(&move) : clear_source(&move);
+    bytes_free(&move.copied);
+    free(move.moved);
+    free(move.marker);
+    return outcome;
 }

@@ -1,37 +1,20 @@
 #include "backends/s3/request/http.h"
 
-#include "base/clock.h"
+#include "base/system/thread.h"
 
-#include <assert.h>
 #include <curl/curl.h>
-#include <limits.h>
-#include <pthread.h>
-#include <sys/epoll.h>
-#include <unistd.h>
 
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
-enum {
-    CONNECTIONS = 32, /* default */
-    READY_MAX = 64,   /* sockets handled at once */
-    ROUNDS_MAX = 32,  /* rounds before other work gets a turn */
-    ROUNDS_MS = 1000, /* nor for so long: whoever was frozen sees first whether he may go on */
-    IDLE_MAX = 64,
-    SENT_AT_ONCE = 64 << 10, /* bytes, by libcurl */
-};
+enum { POLL_MS = 1000 }; /* limits the wait if libcurl has no descriptor for a wake-up */
 
 #define YEAR_10000_S INT64_C(253402300800) /* since the epoch */
 
 struct http {
-    CURLM *multi;
+    CURL *easy;
+    CURLM *multi; /* holds the connection; unlike an easy handle, it can be woken */
     struct http_settings settings;
     char *ca_file;
-    int sockets; /* epoll fd for the sockets of libcurl */
-    int socket_count;
-    unsigned large_count; /* large requests in progress */
-    uint64_t due_ms;      /* libcurl's next timeout; UINT64_MAX: none */
-    CURL *idle[IDLE_MAX];
-    size_t idle_count;
 };
 
 /* A request in progress. */
@@ -40,59 +23,9 @@ struct transfer {
     struct http_call *call;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
-    bool is_large;    /* the body is larger than SENT_AT_ONCE */
     bool is_too_long; /* the response exceeds the limit */
     bool is_start;    /* only the start of the response fits, which is enough */
 };
-
-/* ---- waiting -------------------------------------------------------------------------------- */
-
-static int
-on_socket(CURL *easy, curl_socket_t fd, int what, void *context, void *known)
-{
-    struct http *http = context;
-    struct epoll_event event = { .data.fd = fd,
-        .events = (what & CURL_POLL_IN ? EPOLLIN : 0) | (what & CURL_POLL_OUT ? EPOLLOUT : 0) };
-
-    (void) easy;
-    if (what == CURL_POLL_REMOVE) {
-        epoll_ctl(http->sockets, EPOLL_CTL_DEL, fd, NULL);
-        http->socket_count--;
-        return 0;
-    }
-    if (epoll_ctl(http->sockets, known ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &event) != 0)
-        memory_exhausted();
-    http->socket_count += !known;
-    curl_multi_assign(http->multi, fd, http);
-    return 0;
-}
-
-static int
-on_timer(CURLM *multi, long timeout_ms, void *context)
-{
-    struct http *http = context;
-
-    (void) multi;
-    http->due_ms = timeout_ms < 0 ? UINT64_MAX : clock_ms() + (uint64_t) timeout_ms;
-    return 0;
-}
-
-int
-http_watch(struct http *http, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    const uint64_t now = clock_ms();
-
-    if (http->due_ms != UINT64_MAX) {
-        const uint64_t left = http->due_ms > now ? http->due_ms - now : 0;
-
-        if (*timeout_ms < 0 || left < (uint64_t) *timeout_ms)
-            *timeout_ms = left < INT_MAX ? (int) left : INT_MAX;
-    }
-    if (http->socket_count == 0 || limit < 1)
-        return 0;
-    fds[0] = (struct pollfd){ .fd = http->sockets, .events = POLLIN };
-    return 1;
-}
 
 /* ---- one request ---------------------------------------------------------------------------- */
 
@@ -174,7 +107,6 @@ set_all(const struct http *http, struct transfer *transfer)
     const uint64_t own_ms = transfer->call->stall_ms;
     const uint64_t stall_ms = own_ms > 0 ? own_ms : http->settings.stall_ms;
 
-    curl_easy_setopt(easy, CURLOPT_PRIVATE, transfer);
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
@@ -192,59 +124,6 @@ set_all(const struct http *http, struct transfer *transfer)
     curl_easy_setopt(easy, CURLOPT_URL, transfer->call->url);
     set_method(easy, transfer->call);
     set_headers(transfer);
-}
-
-void
-http_begin(struct http *http, struct http_call *call)
-{
-    struct transfer *transfer = memory_new(sizeof *transfer);
-
-    transfer->call = call;
-    transfer->easy = http->idle_count > 0 ? http->idle[--http->idle_count] : curl_easy_init();
-    if (!transfer->easy)
-        memory_exhausted();
-    call->of_http = transfer;
-    call->status = 0;
-    call->sent = 0;
-    call->got = 0;
-    call->answer.length = 0;
-    set_all(http, transfer);
-    transfer->is_large = call->body.length > SENT_AT_ONCE;
-    http->large_count += transfer->is_large;
-    if (curl_multi_add_handle(http->multi, transfer->easy) != CURLM_OK)
-        memory_exhausted();
-}
-
-static void
-transfer_end(struct http *http, struct transfer *transfer)
-{
-    http->large_count -= transfer->is_large;
-    curl_multi_remove_handle(http->multi, transfer->easy);
-    curl_slist_free_all(transfer->headers);
-    if (http->idle_count < IDLE_MAX) {
-        curl_easy_reset(transfer->easy);
-        http->idle[http->idle_count++] = transfer->easy;
-    } else {
-        curl_easy_cleanup(transfer->easy);
-    }
-    free(transfer);
-}
-
-void
-http_cancel(struct http *http, struct http_call *call)
-{
-    transfer_end(http, call->of_http);
-}
-
-const char *
-http_header(const struct http_call *call, const char *name)
-{
-    const struct transfer *transfer = call->of_http;
-    struct curl_header *found;
-
-    return curl_easy_header(transfer->easy, name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK
-        ? found->value
-        : NULL;
 }
 
 int64_t
@@ -299,103 +178,89 @@ judge(const struct transfer *transfer, CURLcode code, struct report *report)
 }
 
 static void
-conclude(struct http *http, CURL *easy, CURLcode code)
+take_head(CURL *easy, struct http_call *call)
 {
-    struct transfer *transfer;
-    struct http_call *call;
-    struct report report = { CAUSE_NONE, "" };
-    enum outcome outcome;
+    struct curl_header *header = NULL;
     long status = 0;
-    char *private;
 
-    curl_easy_getinfo(easy, CURLINFO_PRIVATE, &private);
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    transfer = (struct transfer *) (void *) private;
-    call = transfer->call;
     call->status = (int) status;
-    outcome = judge(transfer, code, &report);
-    call->ended(call, outcome, &report); /* may restart or free the call */
-    transfer_end(http, transfer);
+    while ((header = curl_easy_nextheader(easy, CURLH_HEADER, -1, header)))
+        http_header_add(call, header->name, header->value);
 }
 
-/*
- * libcurl sends 64 KiB of a body per call. So while a large body is in progress, call libcurl until
- * the sockets are full. The server then stays busy while this thread does other work.
- */
-static void
-go_on(struct http *http)
-{
-    const int rounds = http->large_count > 0 ? ROUNDS_MAX : 1;
-    const uint64_t end_ms = clock_ms() + ROUNDS_MS;
-    struct epoll_event ready[READY_MAX];
-    int count = 1, running;
+/* ---- the client ----------------------------------------------------------------------------- */
 
-    for (int round = 0; round < rounds && count > 0 && clock_ms() < end_ms; round++) {
-        count = http->socket_count > 0 ? epoll_wait(http->sockets, ready, READY_MAX, 0) : 0;
-        for (int i = 0; i < count; i++)
-            curl_multi_socket_action(http->multi, ready[i].data.fd,
-                (ready[i].events & (EPOLLIN | EPOLLHUP) ? CURL_CSELECT_IN : 0) |
-                    (ready[i].events & EPOLLOUT ? CURL_CSELECT_OUT : 0) |
-                    (ready[i].events & EPOLLERR ? CURL_CSELECT_ERR : 0),
-                &running);
-        if (clock_ms() >= http->due_ms) {
-            http->due_ms = UINT64_MAX;
-            curl_multi_socket_action(http->multi, CURL_SOCKET_TIMEOUT, 0, &running);
-            count++; /* libcurl may have started a transfer */
-        }
+static CURLcode
+perform(struct http *http, const struct http_call *call)
+{
+    while (!atomic_load(&call->is_cancelled)) {
+        const CURLMsg *message;
+        int count;
+
+        if (curl_multi_perform(http->multi, &count) != CURLM_OK)
+            return CURLE_OUT_OF_MEMORY;
+        message = curl_multi_info_read(http->multi, &count);
+        if (message)
+            return message->data.result;
+        if (curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL) != CURLM_OK)
+            return CURLE_OUT_OF_MEMORY;
     }
+    return CURLE_ABORTED_BY_CALLBACK;
+}
+
+enum outcome
+http_do(struct http *http, struct http_call *call, struct report *report)
+{
+    struct transfer transfer = { .easy = http->easy, .call = call };
+    enum outcome outcome;
+
+    http_call_reset(call);
+    set_all(http, &transfer);
+    if (curl_multi_add_handle(http->multi, http->easy) != CURLM_OK)
+        memory_exhausted();
+    outcome = judge(&transfer, perform(http, call), report);
+    if (call->sent > 0) /* else the handle may still have the previous response */
+        take_head(http->easy, call);
+    curl_multi_remove_handle(http->multi, http->easy);
+    curl_easy_reset(http->easy);
+    curl_slist_free_all(transfer.headers);
+    return outcome;
 }
 
 void
-http_turn(struct http *http)
+http_cancel(struct http *http, struct http_call *call)
 {
-    int left, told = 0;
-    CURLMsg *message;
-
-    go_on(http);
-    while (told < READY_MAX && (message = curl_multi_info_read(http->multi, &left))) {
-        if (message->msg == CURLMSG_DONE)
-            conclude(http, message->easy_handle, message->data.result);
-        if (http->large_count > 0) /* the next callback may take long, too */
-            go_on(http);
-        told++;
-    }
-    if (told == READY_MAX)
-        http->due_ms = 0; /* for the remaining messages */
+    atomic_store(&call->is_cancelled, true);
+    curl_multi_wakeup(http->multi);
 }
 
-/* ---- begin, end, wait ----------------------------------------------------------------------- */
-
 static void
-prepare(void)
+prepare_library(void)
 {
-    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+    static struct mutex guard = { PTHREAD_MUTEX_INITIALIZER };
+    static bool is_prepared;
+
+    mutex_lock(&guard);
+    if (!is_prepared && curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         memory_exhausted();
+    is_prepared = true;
+    mutex_unlock(&guard);
 }
 
 struct http *
 http_new(const struct http_settings *settings)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct http *http = memory_new(sizeof *http);
-    const unsigned most = settings->connections_max ? settings->connections_max : CONNECTIONS;
 
-    assert(most <= HTTP_CONNECTIONS_MAX);
-    pthread_once(&once, prepare);
+    prepare_library();
     http->settings = *settings;
     http->ca_file =
         settings->ca_file ? memory_copy(settings->ca_file, strlen(settings->ca_file)) : NULL;
-    http->due_ms = UINT64_MAX;
-    http->sockets = epoll_create1(EPOLL_CLOEXEC);
+    http->easy = curl_easy_init();
     http->multi = curl_multi_init();
-    if (!http->multi || http->sockets < 0)
+    if (!http->easy || !http->multi)
         memory_exhausted();
-    curl_multi_setopt(http->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
-    curl_multi_setopt(http->multi, CURLMOPT_SOCKETDATA, http);
-    curl_multi_setopt(http->multi, CURLMOPT_TIMERFUNCTION, on_timer);
-    curl_multi_setopt(http->multi, CURLMOPT_TIMERDATA, http);
-    curl_multi_setopt(http->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, (long) most);
-    curl_multi_setopt(http->multi, CURLMOPT_MAXCONNECTS, (long) most);
     return http;
 }
 
@@ -407,47 +272,8 @@ http_free(struct http **freed)
     *freed = NULL;
     if (!http)
         return;
-    while (http->idle_count > 0)
-        curl_easy_cleanup(http->idle[--http->idle_count]);
+    curl_easy_cleanup(http->easy);
     curl_multi_cleanup(http->multi);
-    close(http->sockets);
     free(http->ca_file);
     free(http);
-}
-
-struct doing {
-    struct http_call call; /* must be first */
-    enum outcome outcome;
-    struct report *report;
-    bool has_ended;
-};
-
-static void
-on_done(struct http_call *call, enum outcome outcome, const struct report *report)
-{
-    struct doing *doing = (struct doing *) call;
-
-    doing->outcome = outcome;
-    doing->has_ended = true;
-    if (outcome != DONE)
-        *doing->report = *report;
-}
-
-enum outcome
-http_do(struct http *http, struct http_call *call, struct report *report)
-{
-    struct doing doing = { .call = *call, .report = report };
-
-    doing.call.ended = on_done;
-    http_begin(http, &doing.call);
-    while (!doing.has_ended) {
-        struct pollfd fd;
-        int timeout_ms = -1;
-        const int count = http_watch(http, &fd, 1, &timeout_ms);
-
-        poll(&fd, (nfds_t) count, timeout_ms);
-        http_turn(http);
-    }
-    *call = doing.call;
-    return doing.outcome;
 }

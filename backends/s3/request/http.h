@@ -2,32 +2,22 @@
 #define BACKENDS_S3_REQUEST_HTTP_H
 
 /*
- * http - HTTP client: any number of concurrent requests on one thread, over few connections.
+ * http - a blocking HTTP client: one request at a time, on a connection that stays open.
  *
- *     http_begin ──▶ ended          exactly once, from http_turn()
- *          └───────▶ http_cancel    ended is not called
- *
- * libcurl does the work. While requests are in progress, the caller waits for the events from
- * http_watch() and then calls http_turn().
- *
- * DONE means a response with any status. RETRY means no response. REFUSED means that a response is
- * impossible: the URL is invalid, or the server's identity is wrong. Redirects are not followed. A
- * request is repeated only if the server had closed the connection: see `sent`.
+ * libcurl does the work. The simulator and the tests replace http.c by fake services.
  */
 
 #include "base/bytes.h"
 #include "base/outcome.h"
 
-#include <poll.h>
+#include <stdatomic.h>
 #include <stdint.h>
+#include <strings.h>
 
 struct http;
 
-enum { HTTP_CONNECTIONS_MAX = 256 };
-
 struct http_settings {
-    const char *ca_file;      /* trusted CAs, as PEM; NULL: the system's CAs */
-    unsigned connections_max; /* 0: default; further requests wait for a connection */
+    const char *ca_file; /* trusted CAs, as PEM; NULL: the system's CAs */
     uint64_t connect_ms;
     uint64_t stall_ms; /* fail after this time without progress; in whole seconds */
 };
@@ -36,10 +26,7 @@ enum http_method { HTTP_GET, HTTP_HEAD, HTTP_PUT, HTTP_POST, HTTP_DELETE, HTTP_M
 
 extern const char *const http_methods[HTTP_METHODS]; /* "GET" */
 
-/*
- * A request. The caller embeds the struct, and keeps the struct and all referenced memory unchanged
- * until the request has ended.
- */
+/* A request and its response. Start with a zeroed struct, and end with http_call_fini(). */
 struct http_call {
     enum http_method method;
     const char *url;
@@ -61,19 +48,22 @@ struct http_call {
     unsigned sent; /* times sent; the result of all but the last is unknown */
     size_t got;    /* bytes in `into` */
     struct bytes answer;
-
-    void (*ended)(struct http_call *, enum outcome, const struct report *);
-    void *of_http; /* private, between begin and ended */
+    struct bytes fields; /* the response headers: name, NUL, value, NUL, ... */
+    atomic_bool is_cancelled;
 };
 
 struct http *http_new(const struct http_settings *);
-void http_free(struct http **); /* no request may be in progress */
+void http_free(struct http **);
 
-void http_begin(struct http *, struct http_call *);
+/*
+ * Send the request and wait for the response. DONE means a response with any status. RETRY means no
+ * response. REFUSED means that a response is impossible: the URL is invalid, or the server's
+ * identity is wrong. Redirects are not followed. A request is repeated only if the server had
+ * closed the connection: see `sent`.
+ */
+enum outcome http_do(struct http *, struct http_call *, struct report *);
+/* From another thread: http_do() of this call ends at once, with RETRY. */
 void http_cancel(struct http *, struct http_call *);
-
-/* A response header, or NULL. Only valid within `ended`. */
-const char *http_header(const struct http_call *, const char *name);
 
 /*
  * Parse a date like "Fri, 24 May 2013 00:00:00 GMT" to seconds since the epoch. Returns -1 for an
@@ -81,11 +71,43 @@ const char *http_header(const struct http_call *, const char *name);
  */
 int64_t http_date(const char *text);
 
-/* Fill in the fds to poll. Only ever shortens the timeout. */
-int http_watch(struct http *, struct pollfd *, int limit, int *timeout_ms);
-void http_turn(struct http *);
+/* A response header, or NULL. */
+static inline const char *
+http_header(const struct http_call *call, const char *name)
+{
+    for (size_t at = 0; at < call->fields.length;) {
+        const char *field = call->fields.at + at, *value = field + strlen(field) + 1;
 
-/* Begin a request and wait for the end; `ended` is not called. */
-enum outcome http_do(struct http *, struct http_call *, struct report *);
+        if (strcasecmp(field, name) == 0)
+            return value;
+        at += strlen(field) + strlen(value) + 2;
+    }
+    return NULL;
+}
+
+static inline void
+http_call_fini(struct http_call *call)
+{
+    bytes_free(&call->answer);
+    bytes_free(&call->fields);
+}
+
+/* For implementations of http_do(): forget the last response; add a response header, unless NULL. */
+static inline void
+http_call_reset(struct http_call *call)
+{
+    call->status = 0;
+    call->sent = 0;
+    call->got = call->answer.length = call->fields.length = 0;
+}
+
+static inline void
+http_header_add(struct http_call *call, const char *name, const char *value)
+{
+    if (!value)
+        return;
+    bytes_add(&call->fields, (struct view){ name, strlen(name) + 1 });
+    bytes_add(&call->fields, (struct view){ value, strlen(value) + 1 });
+}
 
 #endif

@@ -125,7 +125,7 @@ refusal_read(const struct ask *ask, struct refusal *refusal)
         refusal->how = meaning_of(ask, "")->how;
         return true;
     }
-    if (is_success && (ask->into || ask->method == HTTP_GET))
+    if (is_success && (ask->http.into || ask->method == HTTP_GET))
         return false;
     is_whole = xml_read(ask_answer(ask), on_element, &answer);
     if (region && !*refusal->region)

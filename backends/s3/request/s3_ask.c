@@ -1,9 +1,9 @@
 /*
  * An ask is one request, repeated until the result is final.
  *
- *     WAITING ──room in the window──▶ RUNNING ──▶ heard
- *        ▲                               │
- *        └── RESTING ◀── a retry may help
+ *     wait for room in the window ──▶ sign, send ──▶ the result
+ *        ▲                              │
+ *        └──────── sleep ◀── a retry may help
  *
  * The window limits the number of running requests. Until the service first reports overload, the
  * window grows by one per success; afterwards by one per full window of successes. Every overload
@@ -19,8 +19,6 @@
 #include "base/clock.h"
 
 #include <ctype.h>
-#include <inttypes.h>
-#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
@@ -32,6 +30,13 @@ enum {
     LATER_MAX_S = 300, /* limit for Retry-After */
     ANSWER_MAX = 16 << 20,
     WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
+};
+
+/* A job that waits for room in the window. */
+struct ticket {
+    struct ticket *prev, *next;
+    struct job *job;
+    bool is_admitted;
 };
 
 enum { PATIENCE = 500, COST_OF_REPEAT = 5, COST_OF_SILENCE = 10 };
@@ -57,15 +62,6 @@ ask_header(struct ask *ask, const char *name, const char *format, ...)
     for (; at > 0 && strcmp(ask->headers[at - 1].name, name) > 0; at--)
         ask->headers[at] = ask->headers[at - 1];
     ask->headers[at] = (struct s3_header){ name, value };
-}
-
-void
-ask_header_md5(struct ask *ask)
-{
-    char text[S3_MD5_BASE64_BYTES];
-
-    s3_md5_base64(ask->body, text);
-    ask_header(ask, "content-md5", "%s", text);
 }
 
 static void
@@ -121,8 +117,6 @@ sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *sig
 
     signing->time_s = clock_wall_ns() / 1000000000 + (uint64_t) self->skew_s;
     s3_time(signing->time_s, time);
-    if (!*ask->hash)
-        s3_hash(ask->body, ask->hash);
     ask_header(ask, "x-amz-content-sha256", "%s", ask->hash);
     ask_header(ask, "x-amz-date", "%s", time);
     if (session_token)
@@ -160,6 +154,11 @@ write_request(struct backend *self, struct ask *ask)
         ask->lines[i] = memory_print("%s: %s", ask->headers[i].name, ask->headers[i].value);
     ask->url = memory_print("%s://%s%s%s%s", scheme, self->host, path, *signing.query ? "?" : "",
         signing.query);
+    ask->http.method = ask->method;
+    ask->http.url = ask->url;
+    ask->http.headers = (const char *const *) ask->lines;
+    ask->http.body = ask->body;
+    ask->http.answer_max = ANSWER_MAX;
     free(path);
 }
 
@@ -245,230 +244,230 @@ may_repeat(struct backend *self, const struct ask *ask, unsigned cost)
     return ask->tries < TRIES_MAX && spend(self->bucket, cost);
 }
 
-static void
-rest(struct backend *self, struct ask *ask, uint64_t ms)
+/* Interpret an attempt. Returns the time before the next attempt, or NO_DEADLINE for none. */
+static uint64_t
+judge(struct job *job, enum outcome *outcome)
 {
-    ask->due_ms = clock_ms() + ms;
-    ask->state = ASK_RESTING;
-    DL_APPEND(self->resting, ask);
-}
-
-static void
-tell(struct ask *ask, enum outcome outcome, const struct report *report)
-{
-    ask->state = ASK_IDLE;
-    if (outcome != DONE)
-        doubt_given_up(ask->place, ask);
-    ask->heard(ask, outcome, report); /* may free or restart the ask */
-}
-
-/* True if a retry was scheduled. */
-static bool
-repeats(struct backend *self, struct ask *ask, const struct refusal *refusal)
-{
-    if (identity_refused(self, ask, refusal) && may_repeat(self, ask, 0)) {
-        rest(self, ask, 0);
-    } else if ((refusal->how & SKEWED) && refusal_sets_clock(self, ask) &&
-        may_repeat(self, ask, 0)) {
-        rest(self, ask, 0);
-    } else if ((refusal->how & AGAIN) && may_repeat(self, ask, COST_OF_REPEAT)) {
-        rest(self, ask, wait_ms(self, ask));
-    } else {
-        return false;
-    }
-    return true;
-}
-
-static void
-on_ended(struct http_call *call, enum outcome outcome, const struct report *report)
-{
-    struct ask *ask = (struct ask *) call;
-    struct backend *self = ask->place;
+    struct backend *self = job->place;
+    struct ask *ask = &job->ask;
     struct refusal refusal;
-    struct report told;
 
-    DL_DELETE(self->running, ask);
-    self->running_count--;
-    ask->tries++;
-    doubt_lost(self, ask, outcome);
-    if (outcome == RETRY && may_repeat(self, ask, COST_OF_SILENCE)) {
-        rest(self, ask, wait_ms(self, ask));
-        return;
+    if (*outcome != DONE) { /* a transport error is never the fault of a file */
+        const struct report why = job->report;
+        const bool may_pass = *outcome == RETRY && !job->is_cancelled;
+
+        *outcome = report_set(&job->report, RETRY, why.cause, "%s: %.400s", self->name, why.text);
+        return may_pass && may_repeat(self, ask, COST_OF_SILENCE) ? wait_ms(self, ask)
+                                                                  : NO_DEADLINE;
     }
-    if (outcome != DONE) { /* a transport error is never the fault of a file */
-        report_set(&told, RETRY, report->cause, "%s: %.400s", self->name, report->text);
-        tell(ask, RETRY, &told);
-    } else if (refusal_read(ask, &refusal)) {
-        if (refusal.how & TOO_MUCH)
-            narrow(self, ask);
-        if (!repeats(self, ask, &refusal)) {
-            outcome = refusal_tell(self, ask, &refusal, &told);
-            right_tell(ask, &refusal, &told);
-            tell(ask, outcome, &told);
-        }
-    } else {
+    if (!refusal_read(ask, &refusal)) {
         widen(self);
-        tell(ask, DONE, report);
+        return NO_DEADLINE;
+    }
+    *outcome = refusal_tell(self, ask, &refusal, &job->report);
+    right_tell(ask, &refusal, &job->report);
+    if (refusal.how & TOO_MUCH)
+        narrow(self, ask);
+    if (identity_refused(self, ask, &refusal) && may_repeat(self, ask, 0))
+        return 0;
+    if ((refusal.how & SKEWED) && refusal_sets_clock(self, ask) && may_repeat(self, ask, 0))
+        return 0;
+    if ((refusal.how & AGAIN) && may_repeat(self, ask, COST_OF_REPEAT))
+        return wait_ms(self, ask);
+    return NO_DEADLINE;
+}
+
+/* ---- the window ----------------------------------------------------------------------------- */
+
+static void
+admit(struct backend *self)
+{
+    while (self->tickets && (double) self->running_count < self->window) {
+        struct ticket *ticket = self->tickets;
+
+        DL_DELETE(self->tickets, ticket);
+        ticket->is_admitted = true;
+        self->running_count++;
+        job_wake(ticket->job);
     }
 }
 
-/* ---- scheduling ----------------------------------------------------------------------------- */
+/* First come, first served, but retries go first. False: the job is cancelled. */
+static bool
+window_enter(struct job *job)
+{
+    struct backend *self = job->place;
+    struct ticket *ticket = memory_new(sizeof *ticket);
+    bool is_admitted;
+
+    ticket->job = job;
+    if (job->ask.tries > 0)
+        DL_PREPEND(self->tickets, ticket);
+    else
+        DL_APPEND(self->tickets, ticket);
+    admit(self);
+    while (!ticket->is_admitted && job_wait(job, NO_DEADLINE) == DONE)
+        continue;
+    is_admitted = ticket->is_admitted;
+    if (!is_admitted)
+        DL_DELETE(self->tickets, ticket);
+    free(ticket);
+    return is_admitted;
+}
 
 static void
-run(struct backend *self, struct ask *ask)
+window_leave(struct backend *self)
 {
+    self->running_count--;
+    admit(self);
+}
+
+/* ---- sending -------------------------------------------------------------------------------- */
+
+/* Uses the connection that was idle for the shortest time. The window limits the connections. */
+static enum outcome
+attempt(struct job *job)
+{
+    struct backend *self = job->place;
+    const struct http_settings settings = { .ca_file = self->bucket->ca_file,
+        .connect_ms = self->bucket->connect_ms,
+        .stall_ms = self->bucket->stall_ms };
+    struct http *http = self->idle_count > 0 ? self->idle[--self->idle_count] : http_new(&settings);
+    struct ask *ask = &job->ask;
+    enum outcome outcome;
+
     forget_try(ask);
     write_request(self, ask);
-    ask->state = ASK_RUNNING;
     ask->number = ++self->last_number;
-    DL_APPEND(self->running, ask);
-    self->running_count++;
-    ask->http.method = ask->method;
-    ask->http.url = ask->url;
-    ask->http.headers = (const char *const *) ask->lines;
-    ask->http.body = ask->body;
-    ask->http.into = ask->into;
-    ask->http.room = ask->room;
-    ask->http.takes_start = ask->takes_start;
-    ask->http.answer_max = ANSWER_MAX;
-    ask->http.ended = on_ended;
-    http_begin(self->http, &ask->http);
+    outcome = job_call(job, http, &ask->http);
+    self->idle[self->idle_count++] = http;
+    ask->tries++;
+    doubt_lost(self, ask, outcome);
+    return outcome;
 }
 
-static bool
-may_run_more(const struct backend *self)
+static enum outcome
+try_until_final(struct job *job)
 {
-    return self->waiting && identity_is_known(self) && (double) self->running_count < self->window;
+    while (window_enter(job)) {
+        enum outcome outcome = job->is_cancelled ? job_cancelled(job) : identity_await(job);
+        uint64_t pause_ms = NO_DEADLINE;
+
+        if (outcome == DONE) {
+            outcome = attempt(job);
+            pause_ms = judge(job, &outcome);
+        }
+        window_leave(job->place);
+        if (pause_ms == NO_DEADLINE)
+            return outcome;
+        if (job_sleep(job, clock_ms() + pause_ms) != DONE)
+            break;
+    }
+    return job_cancelled(job);
 }
 
+/*
+ * Services require an MD5 of the body of a batch delete, even with other checksums. Amazon also
+ * requires the MD5 for each PUT in a bucket with Object Lock.
+ */
 static void
-run_waiting(struct backend *self)
+hash_body(struct ask *ask)
 {
-    while (may_run_more(self)) {
-        struct ask *ask = self->waiting;
+    char md5[S3_MD5_BASE64_BYTES];
 
-        DL_DELETE(self->waiting, ask);
-        run(self, ask);
+    if (!*ask->hash)
+        s3_hash(ask->body, ask->hash);
+    if (ask->method == HTTP_PUT ? ask->place->keep_days > 0
+                                : ask->method == HTTP_POST && !ask->key) {
+        s3_md5_base64(ask->body, md5);
+        ask_header(ask, "content-md5", "%s", md5);
     }
 }
 
-static void
-wake_resting(struct backend *self)
+enum outcome
+ask_send(struct job *job, enum http_method method, const char *key)
 {
-    const uint64_t now = clock_ms();
-    struct ask *ask, *next;
+    struct ask *ask = &job->ask;
+    enum outcome outcome;
 
-    DL_FOREACH_SAFE(self->resting, ask, next)
-    {
-        if (ask->due_ms > now)
-            continue;
-        DL_DELETE(self->resting, ask);
-        ask->state = ASK_WAITING;
-        DL_PREPEND(self->waiting, ask);
-    }
+    ask->method = method;
+    ask->key = key ? memory_copy(key, strlen(key)) : NULL;
+    if (ask->body.length > 0)
+        pool_unlock(job->place);
+    hash_body(ask);
+    if (ask->body.length > 0)
+        pool_lock(job->place);
+    outcome = try_until_final(job);
+    if (outcome != DONE)
+        doubt_given_up(job->place, ask);
+    return outcome;
+}
+
+struct ask *
+ask_next(struct job *job)
+{
+    ask_fini(&job->ask);
+    job->ask = (struct ask){ .place = job->place };
+    return &job->ask;
+}
+
+struct ask
+ask_take(struct job *job)
+{
+    const struct ask ask = job->ask;
+
+    job->ask = (struct ask){ .place = job->place };
+    return ask;
 }
 
 void
-ask_begin(struct backend *self, struct ask *ask)
+ask_fini(struct ask *ask)
 {
-    if (self->keep_days > 0 && ask->method == HTTP_PUT)
-        ask_header_md5(ask); /* Amazon demands the header in a bucket with Object Lock */
-    ask->place = self;
-    ask->tries = ask->lost_tries = 0;
-    ask->state = ask->due_ms > 0 ? ASK_RESTING : ASK_WAITING;
-    if (ask->due_ms > 0)
-        DL_APPEND(self->resting, ask);
-    else
-        DL_APPEND(self->waiting, ask);
-    run_waiting(self);
-}
-
-void
-ask_patiently(const struct backend *self, struct ask *ask, uint64_t bytes)
-{
-    ask->work_ms = bytes / WORK_BYTES_PER_MS;
-    ask->http.stall_ms = self->bucket->stall_ms + ask->work_ms;
-}
-
-void
-ask_end(struct ask *ask)
-{
-    struct backend *self = ask->place;
-
-    if (ask->state == ASK_WAITING)
-        DL_DELETE(self->waiting, ask);
-    if (ask->state == ASK_RESTING)
-        DL_DELETE(self->resting, ask);
-    if (ask->state == ASK_RUNNING) {
-        DL_DELETE(self->running, ask);
-        self->running_count--;
-        doubt_lost(self, ask, RETRY);
-        http_cancel(self->http, &ask->http);
-    }
-    if (ask->state != ASK_IDLE)
-        doubt_given_up(self, ask);
     forget_try(ask);
     while (ask->header_count > 0)
         free(ask->headers[--ask->header_count].value);
     free(ask->headers);
-    bytes_free(&ask->http.answer);
+    http_call_fini(&ask->http);
     free(ask->key);
     free(ask->query);
-    *ask = (struct ask){ .place = self };
-}
-
-struct view
-ask_answer(const struct ask *ask)
-{
-    return (struct view){ ask->http.answer.at, ask->http.answer.length };
-}
-
-/* No request can be sent without credentials, so fail the waiting requests. */
-static void
-refuse_waiting(struct backend *self)
-{
-    struct report report;
-    const enum outcome outcome = identity_missing(self, &report);
-
-    while (self->waiting) {
-        struct ask *ask = self->waiting;
-
-        DL_DELETE(self->waiting, ask);
-        tell(ask, outcome, &report);
-    }
-}
-
-int
-asks_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    const uint64_t now = clock_ms();
-    const struct ask *ask;
-    int count;
-
-    /* ask_end() may have freed room in the window without starting the waiting requests. */
-    if (may_run_more(self) ||
-        (self->waiting && !identity_is_known(self) && !identity_is_sought(self)))
-        *timeout_ms = 0;
-
-    DL_FOREACH(self->resting, ask)
-    {
-        const uint64_t left = ask->due_ms > now ? ask->due_ms - now : 0;
-
-        if (*timeout_ms < 0 || left < (uint64_t) *timeout_ms)
-            *timeout_ms = left < INT_MAX ? (int) left : INT_MAX;
-    }
-    count = identity_watch(self, fds, limit, timeout_ms);
-    return count + http_watch(self->http, fds + count, limit - count, timeout_ms);
 }
 
 void
-asks_turn(struct backend *self)
+ask_patiently(struct ask *ask, uint64_t bytes)
 {
-    wake_resting(self);
-    identity_turn(self);
-    if (self->waiting && !identity_is_known(self) && !identity_is_sought(self))
-        refuse_waiting(self);
-    run_waiting(self);
-    http_turn(self->http);
-    run_waiting(self);
+    ask->work_ms = bytes / WORK_BYTES_PER_MS;
+    ask->http.stall_ms = ask->place->bucket->stall_ms + ask->work_ms;
+}
+
+/* ---- common requests ------------------------------------------------------------------------ */
+
+enum outcome
+ask_plain(struct job *job, enum http_method method, const char *key, char *take_query)
+{
+    ask_next(job)->query = take_query;
+    return ask_send(job, method, key);
+}
+
+enum outcome
+ask_find(struct job *job, enum http_method method, const char *key, bool *is_there)
+{
+    const enum outcome outcome = ask_plain(job, method, key, NULL);
+
+    *is_there = outcome == DONE;
+    return is_missing(job, outcome) ? DONE : outcome;
+}
+
+enum outcome
+ask_delete(struct job *job, const char *key)
+{
+    bool was_there;
+
+    return ask_find(job, HTTP_DELETE, key, &was_there);
+}
+
+enum outcome
+ask_put(struct job *job, const char *key, struct view body)
+{
+    ask_next(job)->body = body;
+    return ask_send(job, HTTP_PUT, key);
 }

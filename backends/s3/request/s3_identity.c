@@ -26,16 +26,6 @@
 
 enum { PATIENCE_MS = 1000, ANSWER_MAX = 64 << 10, EARLY_S = 300, AGAIN_MS = 2000 };
 
-/* A request to the machine's metadata service. Meanwhile, S3 requests use the current keys. */
-struct machine {
-    struct http_call call; /* must be first */
-    struct backend *place;
-    struct http *http;
-    char *url, *token;      /* the token as a header */
-    const char *headers[2]; /* of the call */
-    bool is_asked;
-};
-
 static void
 forget(struct identity *identity)
 {
@@ -48,19 +38,7 @@ forget(struct identity *identity)
 void
 identity_free(struct backend *self)
 {
-    struct machine *machine = self->machine;
-
     forget(&self->identity);
-    if (!machine)
-        return;
-    if (machine->is_asked)
-        http_cancel(machine->http, &machine->call);
-    bytes_free(&machine->call.answer);
-    http_free(&machine->http);
-    free(machine->url);
-    free(machine->token);
-    free(machine);
-    self->machine = NULL;
 }
 
 static uint64_t
@@ -110,95 +88,49 @@ end_search(struct backend *self, struct identity found)
     self->is_identity_refused = false;
 }
 
-/* The response body, which the caller frees. NULL: the request failed, and the search has ended. */
+/* Returns the response body, or NULL. Free the result with secret_free(). */
 static char *
-take_answer(struct machine *machine, enum outcome outcome)
+fetch(struct job *job, struct http *http, enum http_method method, const char *path,
+    const char *header)
 {
-    struct bytes *answer = &machine->call.answer;
-    char *text = outcome == DONE && machine->call.status == 200
-        ? memory_copy(answer->at ? answer->at : "", answer->length)
+    const char *server = getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    const char *const headers[] = { header, NULL };
+    char *url = memory_print("%s%s", server ? server : "http://169.254.169.254", path);
+    struct http_call call = { .method = method,
+        .url = url,
+        .headers = headers,
+        .answer_max = ANSWER_MAX };
+    char *text = job_call(job, http, &call) == DONE && call.status == 200
+        ? memory_copy(call.answer.at ? call.answer.at : "", call.answer.length)
         : NULL;
 
-    if (answer->at)
-        OPENSSL_cleanse(answer->at, answer->room);
-    bytes_free(answer);
-    machine->is_asked = false;
-    if (!text)
-        end_search(machine->place, (struct identity){ NULL });
+    if (call.answer.at)
+        OPENSSL_cleanse(call.answer.at, call.answer.room);
+    http_call_fini(&call);
+    free(url);
     return text;
 }
 
-static void
-ask(struct machine *machine, enum http_method method, char *take_path, const char *header,
-    void (*ended)(struct http_call *, enum outcome, const struct report *))
+static struct identity
+ask_machine(struct job *job)
 {
-    const char *server = getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    struct http *http =
+        http_new(&(struct http_settings){ .connect_ms = PATIENCE_MS, .stall_ms = PATIENCE_MS });
+    char *token = fetch(job, http, HTTP_PUT, "/latest/api/token",
+        "X-aws-ec2-metadata-token-ttl-seconds: 300");
+    char *header = token ? memory_print("X-aws-ec2-metadata-token: %s", token) : NULL;
+    char *role = header ? fetch(job, http, HTTP_GET, ROLES, header) : NULL;
+    char *path = role ? memory_print("%s%.*s", ROLES, (int) strcspn(role, "\r\n"), role) : NULL;
+    char *keys = path ? fetch(job, http, HTTP_GET, path, header) : NULL;
+    const struct identity found = keys ? read_keys(keys) : (struct identity){ NULL };
 
-    free(machine->url);
-    machine->url = memory_print("%s%s", server ? server : "http://169.254.169.254", take_path);
-    free(take_path);
-    machine->headers[0] = header;
-    machine->call = (struct http_call){ .method = method,
-        .url = machine->url,
-        .headers = machine->headers,
-        .answer_max = ANSWER_MAX,
-        .ended = ended };
-    machine->is_asked = true;
-    http_begin(machine->http, &machine->call);
-}
-
-static void
-on_keys(struct http_call *call, enum outcome outcome, const struct report *report)
-{
-    struct machine *machine = (struct machine *) call;
-    char *keys = take_answer(machine, outcome);
-
-    (void) report;
-    if (!keys)
-        return;
-    end_search(machine->place, read_keys(keys));
-    OPENSSL_cleanse(keys, strlen(keys));
-    free(keys);
-}
-
-static void
-on_role(struct http_call *call, enum outcome outcome, const struct report *report)
-{
-    struct machine *machine = (struct machine *) call;
-    char *role = take_answer(machine, outcome);
-
-    (void) report;
-    if (role)
-        ask(machine, HTTP_GET, memory_print("%s%.*s", ROLES, (int) strcspn(role, "\r\n"), role),
-            machine->token, on_keys);
-    free(role);
-}
-
-static void
-on_token(struct http_call *call, enum outcome outcome, const struct report *report)
-{
-    struct machine *machine = (struct machine *) call;
-    char *token = take_answer(machine, outcome);
-
-    (void) report;
-    free(machine->token);
-    machine->token = token ? memory_print("X-aws-ec2-metadata-token: %s", token) : NULL;
-    if (token)
-        ask(machine, HTTP_GET, memory_print("%s", ROLES), machine->token, on_role);
-    free(token);
-}
-
-static void
-ask_machine(struct backend *self)
-{
-    if (!self->machine) {
-        self->machine = memory_new(sizeof *self->machine);
-        self->machine->place = self;
-        self->machine->http =
-            http_new(&(struct http_settings){ .connect_ms = PATIENCE_MS, .stall_ms = PATIENCE_MS });
-    }
-    ask(self->machine, HTTP_PUT, memory_print("%s", "/latest/api/token"),
-        "X-aws-ec2-metadata-token-ttl-seconds: 300", on_token);
+    secret_free(keys);
+    free(path);
+    secret_free(role);
+    secret_free(header);
+    secret_free(token);
+    http_free(&http);
+    return found;
 }
 
 /* ---- a credentials file --------------------------------------------------------------------- */
@@ -218,7 +150,7 @@ read_file(struct backend *self)
 
 /* ---- for each request ----------------------------------------------------------------------- */
 
-bool
+static bool
 identity_is_known(const struct backend *self)
 {
     const struct identity *identity = &self->identity;
@@ -228,42 +160,35 @@ identity_is_known(const struct backend *self)
             (identity->until_s == 0 || wall_s() < identity->until_s));
 }
 
-bool
-identity_is_sought(const struct backend *self)
-{
-    return self->machine && self->machine->is_asked;
-}
-
-/* Keys are renewed only while S3 requests are waiting or running. */
 static bool
 is_due(const struct backend *self)
 {
     const uint64_t until_s = self->identity.until_s;
 
-    return (self->waiting || self->running) && !self->bucket->access_key &&
-        !identity_is_sought(self) && clock_ms() >= self->identity_next_ms &&
+    return !self->bucket->access_key && !self->is_identity_sought &&
+        clock_ms() >= self->identity_next_ms &&
         (!identity_is_known(self) || until_s == 0 || wall_s() + EARLY_S >= until_s);
 }
 
-int
-identity_watch(const struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
+static enum outcome
+search_if_due(struct job *job)
 {
-    return identity_is_sought(self) ? http_watch(self->machine->http, fds, limit, timeout_ms) : 0;
+    struct backend *self = job->place;
+
+    if (!is_due(self))
+        return DONE;
+    self->identity_next_ms = clock_ms() + AGAIN_MS;
+    self->is_identity_sought = true;
+    if (!read_file(self))
+        end_search(self, ask_machine(job));
+    self->is_identity_sought = false;
+    if (job->is_cancelled)
+        self->identity_next_ms = 0;
+    pool_wake_all(self);
+    return DONE;
 }
 
-void
-identity_turn(struct backend *self)
-{
-    if (is_due(self)) {
-        self->identity_next_ms = clock_ms() + AGAIN_MS;
-        if (!read_file(self))
-            ask_machine(self);
-    }
-    if (identity_is_sought(self))
-        http_turn(self->machine->http);
-}
-
-enum outcome
+static enum outcome
 identity_missing(const struct backend *self, struct report *report)
 {
     if (self->identity.access_key)
@@ -273,6 +198,22 @@ identity_missing(const struct backend *self, struct report *report)
         "%s: there is no access_key, neither the environment nor a credentials file has one, and "
         "this machine has no role that gives one",
         self->name);
+}
+
+/* Keys are renewed only while requests are sent. No request waits while the old keys are valid. */
+enum outcome
+identity_await(struct job *job)
+{
+    struct backend *self = job->place;
+
+    if (identity_is_known(self) && is_due(self) && self->renewal.state == JOB_IDLE)
+        job_start(self, &self->renewal, search_if_due, NULL);
+    if (!identity_is_known(self))
+        search_if_due(job);
+    while (!identity_is_known(self) && self->is_identity_sought)
+        if (job_wait(job, NO_DEADLINE) != DONE)
+            return RETRY;
+    return identity_is_known(self) ? DONE : identity_missing(self, &job->report);
 }
 
 static bool
@@ -296,6 +237,6 @@ identity_refused(struct backend *self, const struct ask *ask, const struct refus
         return false;
     if (ask->identity_number != self->identity_number || self->is_identity_refused)
         return true;
-    self->is_identity_refused = identity_is_sought(self) || clock_ms() >= self->identity_next_ms;
+    self->is_identity_refused = self->is_identity_sought || clock_ms() >= self->identity_next_ms;
     return self->is_identity_refused;
 }

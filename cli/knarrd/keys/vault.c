@@ -126,7 +126,7 @@ ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data
         OPENSSL_cleanse(body, strlen(body));
     if (call.answer.at)
         OPENSSL_cleanse(call.answer.at, call.answer.room);
-    bytes_free(&call.answer);
+    http_call_fini(&call);
     free(body);
     free(url);
     return outcome;

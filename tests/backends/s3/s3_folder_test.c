@@ -59,9 +59,9 @@ a_late_removal_for_a_directory_removes_nothing(void)
     late.loses_next = true;
     late.kind->begin(store, &change);
     late.kind->write(store, &change, "x", 1);
+    late_turns(store, TURN_MS);
+    check(!late.loses_next);
     late.kind->cancel(store, &change);
-    while (late.loses_next)
-        late_turns(store, TURN_MS);
     late.kind->close(&store);
     store = late_open(false);
     while (late_try(store, (struct change){ .kind = PUT, .size = 1 }, "2") != DONE)

@@ -157,7 +157,6 @@ what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
         .ended = late_ended };
     struct change removal = change_to(0);
     struct backend *store;
-    int timeout_ms = -1;
 
     late.holds_parts = true;
     store = late_open(false);
@@ -170,8 +169,6 @@ what_waits_for_an_upload_goes_on_when_that_is_cancelled(void)
     late_turns(store, 10 * TURN_MS);
     check(late.file == '1');
     late.kind->cancel(store, &upload);
-    late.kind->watch(store, NULL, 0, &timeout_ms);
-    check(timeout_ms == 0);
     late_turns(store, 10 * TURN_MS);
     check(late.file == 0);
     late.kind->close(&store);

@@ -1,10 +1,10 @@
 /*
- * How often and when the backend retries if a service closes every connection. The service is a
+ * How often the backend retries if a service closes every connection. The service is a
  * socket of the test, which counts and closes connections. Also: how long the backend waits for a
  * silent service.
  */
-#include "backends/s3/s3_internal.h"
-#include "base/clock.h"
+#include "backends/backend.h"
+#include "base/memory.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 enum { LOOKUPS = 40, TRIES_MAX = 5, REPEATS_MAX = 50, DESCRIPTORS = 64 };
-enum { WAITS = TRIES_MAX - 1, FIRST_WAIT_MS = 50, MS = 1000000 };
 enum { CONNECT_MS = 100, CONNECT_PATIENCE_S = 20 }; /* the timeout for a stall is longer */
 
 static int listener = -1;
@@ -127,71 +126,6 @@ all_handles_of_a_bucket_have_one_patience(void)
     bucket_free(&other);
 }
 
-/* ---- when ------------------------------------------------------------------------------------ */
-
-static uint64_t now_ns = MS;
-
-static uint64_t
-standing_ns(void)
-{
-    return now_ns;
-}
-
-/* Record a request's backoff after each try except the last. Only these waits advance the clock. */
-static void
-note_waits(const struct backend_kind *kind, struct backend *backend, uint64_t waits_ms[WAITS])
-{
-    struct lookup lookup = { .path = "/a", .ended = on_looked };
-    unsigned count = 0;
-
-    under_way = 1;
-    kind->lookup(backend, &lookup);
-    while (under_way > 0) {
-        turn(kind, backend);
-        if (!backend->resting)
-            continue;
-        check(count < WAITS);
-        waits_ms[count] = backend->resting->due_ms - clock_ms();
-        now_ns += waits_ms[count++] * MS;
-    }
-    check(count == WAITS);
-}
-
-static bool
-all_grow(const uint64_t waits_ms[WAITS])
-{
-    uint64_t least_ms = FIRST_WAIT_MS;
-    bool is_so = true;
-
-    for (unsigned i = 0; i < WAITS; i++, least_ms *= 2)
-        is_so &= waits_ms[i] >= least_ms && waits_ms[i] < 2 * least_ms;
-    return is_so;
-}
-
-/* Otherwise clients that lose their connections together also retry together. */
-static void
-waits_grow_and_differ(void)
-{
-    static const struct clock_source standing = { standing_ns, standing_ns };
-    const struct clock_source *usual = clock_source;
-    const struct backend_kind *kind = backend_kind_find("s3");
-    struct bucket *bucket = bucket_there();
-    const struct backend_args args = { .name = "store", .bucket = bucket, .is_reader = true };
-    uint64_t one[WAITS], other[WAITS];
-    struct backend *backend;
-    struct report report;
-
-    clock_source = &standing;
-    check(kind->open(&backend, &args, &report) == DONE);
-    note_waits(kind, backend, one);
-    note_waits(kind, backend, other);
-    kind->close(&backend);
-    clock_source = usual;
-    check(all_grow(one) && all_grow(other));
-    check(memcmp(one, other, sizeof one) != 0);
-    bucket_free(&bucket);
-}
-
 /* The service accepts the connection, but never answers the TLS handshake. */
 static void
 who_does_not_greet_is_given_up(void)
@@ -208,12 +142,35 @@ who_does_not_greet_is_given_up(void)
     close(silent);
 }
 
+/* The service accepts the request, but never answers. */
+static void
+closing_does_not_wait_for_the_service(void)
+{
+    const struct backend_kind *kind = backend_kind_find("s3");
+    unsigned short port;
+    struct pollfd silent = { .fd = listen_somewhere(&port), .events = POLLIN };
+    struct bucket *bucket = bucket_behind("http", port);
+    const struct backend_args args = { .name = "store", .bucket = bucket, .is_reader = true };
+    struct lookup lookup = { .path = "/a" }; /* never ends */
+    struct backend *backend;
+    struct report report;
+
+    alarm(CONNECT_PATIENCE_S);
+    check(kind->open(&backend, &args, &report) == DONE);
+    kind->lookup(backend, &lookup);
+    check(poll(&silent, 1, -1) == 1);
+    kind->close(&backend);
+    alarm(0);
+    bucket_free(&bucket);
+    close(silent.fd);
+}
+
 static const struct test tests[] = {
     { "a request without an answer is repeated", one_request_is_repeated },
     { "all handles of a bucket have one patience, and other buckets their own",
         all_handles_of_a_bucket_have_one_patience },
-    { "each time it waits longer, and not as long as others", waits_grow_and_differ },
     { "who takes a connection and does not greet is given up", who_does_not_greet_is_given_up },
+    { "closing does not wait for the service", closing_does_not_wait_for_the_service },
 };
 
 TEST_MAIN(tests)

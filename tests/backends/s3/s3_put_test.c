@@ -1,7 +1,7 @@
 /*
  * The maximum size of a file in a bucket.
  */
-#include "backends/s3/s3_internal.h"
+#include "backends/s3/s3_upload.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"

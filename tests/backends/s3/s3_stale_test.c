@@ -2,7 +2,6 @@
  * Uploads that may be abandoned. Only the service's own list of parts can decide.
  */
 #include "backends/s3/s3_internal.h"
-#include "backends/s3/s3_stale.h"
 #include "tests/backends/support/answers.h"
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
@@ -38,7 +37,9 @@ only_a_list_of_its_parts_ends_an_upload(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         list = rows[i].list;
         is_aborted = false;
-        stale_add(store, &(struct stale_upload){ .key = "a", .id = "u" });
+        pool_lock(store);
+        tidy_upload(store, "a", "u");
+        pool_unlock(store);
         answers_turns(store, 1000);
         check(is_aborted == rows[i].is_aborted);
     }

@@ -6,8 +6,6 @@
 #include "tests/backends/support/calls.h"
 #include "tests/check.h"
 
-#include <strings.h>
-
 enum { TURN_MS = 10, PATIENCE_MS = 600000 };
 
 struct answers answers = { .now_ms = 1000 };
@@ -34,38 +32,28 @@ take_body(struct http_call *call, struct view body)
     call->got = body.length;
 }
 
-void
-http_turn(struct http *http)
+enum outcome
+http_do(struct http *http, struct http_call *call, struct report *report)
 {
-    struct http_call *call;
+    const struct said said = answers.to(call);
+    char length[24];
 
-    while ((call = calls_take(http))) {
-        struct report report = { CAUSE_NONE, "" };
-        enum outcome outcome = DONE;
-
-        answers.asked++;
-        answers.last = answers.to(call);
-        call->status = answers.last.status;
-        if (answers.last.body)
-            take_body(call, view_of(answers.last.body));
-        if (call->status == 0)
-            outcome = report_set(&report, RETRY, CAUSE_NETWORK, "connection reset");
-        call->ended(call, outcome, &report);
-    }
-}
-
-const char *
-http_header(const struct http_call *call, const char *name)
-{
-    static char length[24];
-
-    (void) call;
-    snprintf(length, sizeof length, "%zu", answers.last.body ? strlen(answers.last.body) : 0);
-    return strcasecmp(name, "ETag") == 0          ? answers.last.tag
-        : strcasecmp(name, "Content-Type") == 0   ? answers.last.type
-        : strcasecmp(name, "Date") == 0           ? answers.last.date
-        : strcasecmp(name, "Content-Length") == 0 ? length
-                                                  : NULL;
+    answers.asked++;
+    http_call_reset(call);
+    call->sent = 1;
+    if (said.is_held)
+        return calls_hold(http, report);
+    if (said.status == 0)
+        return report_set(report, RETRY, CAUSE_NETWORK, "connection reset");
+    call->status = said.status;
+    if (said.body)
+        take_body(call, view_of(said.body));
+    snprintf(length, sizeof length, "%zu", said.body ? strlen(said.body) : 0);
+    http_header_add(call, "Content-Length", length);
+    http_header_add(call, "Content-Type", said.type);
+    http_header_add(call, "Date", said.date);
+    http_header_add(call, "ETag", said.tag);
+    return DONE;
 }
 
 int64_t
@@ -113,7 +101,7 @@ answers_turns(struct backend *store, uint64_t ms)
 {
     for (const uint64_t end_ms = answers.now_ms + ms; answers.now_ms < end_ms;
          answers.now_ms += TURN_MS)
-        kind()->turn(store);
+        calls_turn(store);
 }
 
 static bool is_over;

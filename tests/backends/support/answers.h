@@ -18,12 +18,12 @@ struct said {
     int status; /* 0: no response, the connection is lost */
     const char *tag, *type, *body;
     const char *date; /* in seconds since the epoch */
+    bool is_held;     /* no response, until the request is cancelled */
 };
 
 struct answers {
     struct said (*to)(const struct http_call *);
-    struct said last; /* read by http_header() */
-    unsigned asked;   /* the number of requests */
+    unsigned asked; /* the number of requests */
     uint64_t now_ms;
     struct report report; /* of the last finished request */
 };

@@ -1,6 +1,11 @@
 #include "tests/backends/support/calls.h"
 
 #include "base/memory.h"
+#include "tests/backends/support/turns.h"
+
+struct http {
+    bool is_cancelled;
+};
 
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
@@ -19,37 +24,30 @@ http_free(struct http **http)
 }
 
 void
-http_begin(struct http *http, struct http_call *call)
+http_cancel(struct http *http, struct http_call *call)
 {
-    call->answer.length = call->got = 0;
-    call->sent = 1;
-    call->of_http = http->calls;
-    http->calls = call;
+    (void) call;
+    http->is_cancelled = true;
+}
+
+enum outcome
+calls_hold(struct http *http, struct report *report)
+{
+    http->is_cancelled = false;
+    turns_await(&http->is_cancelled);
+    return report_set(report, RETRY, CAUSE_NETWORK, "cancelled");
 }
 
 void
-http_cancel(struct http *http, struct http_call *call)
+calls_turn(struct backend *store)
 {
-    struct http_call **at = &http->calls;
+    const struct backend_kind *kind = backend_kind_find("s3");
+    int timeout_ms;
 
-    while (*at != call)
-        at = (struct http_call **) &(*at)->of_http;
-    *at = call->of_http;
-}
-
-struct http_call *
-calls_take(struct http *http)
-{
-    struct http_call *call = http->calls;
-
-    if (call)
-        http->calls = call->of_http;
-    return call;
-}
-
-int
-http_watch(struct http *http, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    (void) http, (void) fds, (void) limit, (void) timeout_ms;
-    return 0;
+    do {
+        kind->turn(store);
+        turns_run();
+        timeout_ms = -1;
+        kind->watch(store, NULL, 0, &timeout_ms);
+    } while (timeout_ms == 0);
 }

@@ -2,17 +2,16 @@
 #define TESTS_BACKENDS_SUPPORT_CALLS_H
 
 /*
- * calls - backends/s3/request/http.h without a network: requests wait in a list.
- *
- * A fake service answers the requests and defines http_turn(), http_header() and http_date().
+ * calls - backends/s3/request/http.h without a network. A fake service defines http_do() and
+ * http_date().
  */
 
+#include "backends/backend.h"
 #include "backends/s3/request/http.h"
 
-struct http {
-    struct http_call *calls; /* a list, linked through of_http */
-};
-
-struct http_call *calls_take(struct http *); /* a waiting call, or NULL */
+/* For http_do(): send no response until the call is cancelled. */
+enum outcome calls_hold(struct http *, struct report *);
+/* Let the handle work until it needs more time. */
+void calls_turn(struct backend *);
 
 #endif

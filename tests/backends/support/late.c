@@ -219,28 +219,8 @@ answer(struct http_call *call, struct report *report)
 
 /* ---- backends/s3/request/http.h -------------------------------------------------------------- */
 
-void
-http_turn(struct http *http)
-{
-    struct http_call *held = NULL, *call;
-
-    while ((call = calls_take(http))) {
-        struct report report = { CAUSE_NONE, "" };
-
-        if (late.holds_parts && strstr(call->url, "partNumber=")) {
-            call->of_http = held;
-            held = call;
-        } else {
-            const enum outcome outcome = answer(call, &report);
-
-            call->ended(call, outcome, &report);
-        }
-    }
-    http->calls = held;
-}
-
-const char *
-http_header(const struct http_call *call, const char *name)
+static const char *
+header_of(const struct http_call *call, const char *name)
 {
     static char tag[] = "\"?\"", date[] = "now", date_before[] = "then";
 
@@ -248,7 +228,8 @@ http_header(const struct http_call *call, const char *name)
         return date;
     if (!is_of_file(call) && call->method == HTTP_PUT && strcasecmp(name, "ETag") == 0)
         return "\"note\"";
-    if (late.upload.parts > 0 && strcasecmp(name, "ETag") == 0)
+    if (late.upload.parts > 0 && strcasecmp(name, "ETag") == 0 &&
+        (late.upload.is_complete || strstr(call->url, "partNumber=")))
         return late.upload.is_complete ? late.upload.tag : late.upload.tags[part_of(call) - 1];
     if (late.upload.is_open && call->method == HTTP_PUT && strcasecmp(name, "ETag") == 0)
         return "\"note\"";
@@ -268,6 +249,23 @@ http_header(const struct http_call *call, const char *name)
         return NULL;
     tag[1] = late.file;
     return tag;
+}
+
+enum outcome
+http_do(struct http *http, struct http_call *call, struct report *report)
+{
+    static const char *const names[] = { "Content-Length", "Date", "ETag", "Last-Modified",
+        "x-amz-meta-knarr-part-bytes", "x-amz-meta-mode", "x-amz-meta-mtime", NULL };
+    enum outcome outcome;
+
+    http_call_reset(call);
+    call->sent = 1;
+    if (late.holds_parts && strstr(call->url, "partNumber="))
+        return calls_hold(http, report);
+    outcome = answer(call, report);
+    for (const char *const *name = names; outcome == DONE && *name; name++)
+        http_header_add(call, *name, header_of(call, *name));
+    return outcome;
 }
 
 int64_t
@@ -329,7 +327,7 @@ late_try(struct backend *store, struct change change, const char *content)
         late.kind->write(store, &change, content, change.size);
     for (; is_under_way; late_pass(TURN_MS)) {
         check(late.now_ms < begun_ms + (late.is_large ? 2 * COPY_MS : LONG_MS));
-        late.kind->turn(store);
+        calls_turn(store);
     }
     return last_outcome;
 }
@@ -351,5 +349,5 @@ void
 late_turns(struct backend *store, uint64_t ms)
 {
     for (const uint64_t end_ms = late.now_ms + ms; late.now_ms < end_ms; late_pass(TURN_MS))
-        late.kind->turn(store);
+        calls_turn(store);
 }

@@ -1,11 +1,11 @@
 /*
  * Replaces libcurl (backends/s3/request/http.c): requests to simulated object stores.
  *
- *     http_begin ──▶ in transit ──▶ executed ──▶ answered ──▶ ended
+ *     http_do ──▶ in transit ──▶ executed ──▶ answered
  *
  * Each request has its own timing, so requests overtake each other. After a failure, the sender
  * does not know whether the request was executed. The request may still be executed after newer
- * requests, but at most some seconds after the sender gave up. s3_task.c assumes this limit for
+ * requests, but at most some seconds after the sender gave up. s3_doubt.c assumes this limit for
  * services without conditional requests.
  */
 #include "tests/sim/bucket/http.h"
@@ -15,7 +15,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/runtime/clock.h"
-#include "tests/sim/runtime/threads.h"
+#include "tests/sim/runtime/waits.h"
 #include "tests/sim/world.h"
 
 #include <assert.h>
@@ -33,6 +33,7 @@ const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "
 
 struct http {
     uint64_t stall_ms;
+    uint64_t cancelled_ns; /* of the current call; NEVER: not cancelled */
 };
 
 struct request {
@@ -335,42 +336,10 @@ http_free(struct http **http)
 }
 
 void
-http_begin(struct http *http, struct http_call *call)
-{
-    struct request *request = memory_new(sizeof *request);
-
-    requests_pass();
-    call->of_http = request;
-    call->status = 0;
-    call->sent = 1;
-    call->got = 0;
-    call->answer.length = 0;
-    request->http = http;
-    request->call = call;
-    asked_read(&request->asked, call);
-    if (is_change(request) && sim_disk_at_change)
-        sim_disk_at_change(http_methods[call->method], call->url);
-    DL_APPEND(requests, request);
-    plan(request);
-}
-
-void
 http_cancel(struct http *http, struct http_call *call)
 {
-    (void) http;
-    requests_pass();
-    give_up(call->of_http);
-}
-
-const char *
-http_header(const struct http_call *call, const char *name)
-{
-    const struct request *request = call->of_http;
-
-    for (size_t i = 0; i < request->answer.field_count; i++)
-        if (strcasecmp(request->answer.fields[i].name, name) == 0)
-            return request->answer.fields[i].value;
-    return NULL;
+    call->is_cancelled = true;
+    http->cancelled_ns = sim_now_ns();
 }
 
 int64_t
@@ -391,6 +360,8 @@ take(const struct request *request, struct report *report)
     if (request->flaw)
         return report_set(report, RETRY, request->cause, "http://store: %s", request->flaw);
     call->status = request->answer.status;
+    for (size_t i = 0; i < request->answer.field_count; i++)
+        http_header_add(call, request->answer.fields[i].name, request->answer.fields[i].value);
     if (call->method == HTTP_HEAD || body->length == 0)
         return DONE;
     if (!call->into || call->status / 100 != 2) {
@@ -404,64 +375,40 @@ take(const struct request *request, struct report *report)
     return report_set(report, REFUSED, CAUSE_TOO_LARGE, "http://store: the answer is too long");
 }
 
-static void
-tell(struct request *request)
-{
-    struct http_call *call = request->call;
-    struct report report = { CAUSE_NONE, "" };
-    const enum outcome outcome = take(request, &report);
-
-    sim_trace("b%u: %d%s to %s %s", request->asked.place, call->status,
-        request->flaw ? " no answer" : "", http_methods[call->method], name_of(request));
-    request->ends_ns = NEVER;
-    call->ended(call, outcome, &report); /* may restart or free the call */
-    leave(request);
-}
-
 static struct request *
-next_end(const struct http *http)
+send_request(struct http *http, struct http_call *call)
 {
-    struct request *request, *next = NULL;
-
-    DL_FOREACH(requests, request)
-    {
-        if (request->http == http && request->ends_ns != NEVER &&
-            (!next || request->ends_ns < next->ends_ns))
-            next = request;
-    }
-    return next;
-}
-
-int
-http_watch(struct http *http, struct pollfd *fds, int limit, int *timeout_ms)
-{
-    const struct request *next = next_end(http);
-    const uint64_t now_ns = sim_now_ns();
-    uint64_t left_ms;
-
-    (void) fds, (void) limit;
-    if (!next)
-        return 0;
-    left_ms = next->ends_ns > now_ns ? (next->ends_ns - now_ns + MS_NS - 1) / MS_NS : 0;
-    if (*timeout_ms < 0 || left_ms < (uint64_t) *timeout_ms)
-        *timeout_ms = (int) left_ms;
-    return 0;
-}
-
-void
-http_turn(struct http *http)
-{
-    struct request *next;
+    struct request *request = memory_new(sizeof *request);
 
     requests_pass();
-    while ((next = next_end(http)) && next->ends_ns <= sim_now_ns())
-        tell(next);
+    http_call_reset(call);
+    call->sent = 1;
+    request->http = http;
+    request->call = call;
+    asked_read(&request->asked, call);
+    if (is_change(request) && sim_disk_at_change)
+        sim_disk_at_change(http_methods[call->method], call->url);
+    DL_APPEND(requests, request);
+    plan(request);
+    return request;
 }
 
-/* Only requests to the root key server use this function, and no world has a key server. */
 enum outcome
 http_do(struct http *http, struct http_call *call, struct report *report)
 {
-    (void) http;
-    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "nobody answers at %s", call->url);
+    struct request *request = send_request(http, call);
+    enum outcome outcome;
+
+    http->cancelled_ns = NEVER;
+    sim_await(&http->cancelled_ns, request->ends_ns);
+    requests_pass();
+    if (call->is_cancelled) {
+        give_up(request);
+        return report_set(report, RETRY, CAUSE_NETWORK, "http://store: cancelled");
+    }
+    outcome = take(request, report);
+    sim_trace("b%u: %d%s to %s %s", request->asked.place, call->status,
+        request->flaw ? " no answer" : "", http_methods[call->method], name_of(request));
+    leave(request);
+    return outcome;
 }

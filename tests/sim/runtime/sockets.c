@@ -5,7 +5,9 @@
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/mail.h"
 #include "tests/sim/runtime/network.h"
+#include "tests/sim/runtime/waits.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -301,13 +303,17 @@ find_socket(int fd)
 void
 sim_wait_fill(struct sim_wait *wait, struct pollfd *fds, int count, int timeout_ms)
 {
-    wait->count = 0;
+    wait->count = wait->time_count = 0;
     wait->until_ns = until_ns(timeout_ms);
     for (int i = 0; i < count; i++) {
         struct sim_socket *socket = find_socket(fds[i].fd);
+        const uint64_t *set_ns = sim_wakeup_time(fds[i].fd);
 
+        assert(!set_ns || wait->time_count < TIMES_MAX);
         if (socket)
             wait->on[wait->count++] = socket;
+        if (set_ns)
+            wait->times[wait->time_count++] = set_ns;
     }
 }
 
@@ -322,8 +328,10 @@ poll(struct pollfd *fds, nfds_t count, int timeout_ms)
     sim_wait(&wait);
     for (nfds_t i = 0; i < count; i++) {
         const struct sim_socket *socket = find_socket(fds[i].fd);
+        const uint64_t *set_ns = sim_wakeup_time(fds[i].fd);
 
-        fds[i].revents = socket && has_something(socket) ? POLLIN : 0;
+        fds[i].revents =
+            (socket && has_something(socket)) || (set_ns && *set_ns <= sim_now_ns()) ? POLLIN : 0;
         ready += fds[i].revents != 0;
     }
     return ready;

@@ -13,11 +13,12 @@
 #include <ucontext.h>
 #include <utlist.h>
 
-enum { STACK_BYTES = 1 << 20, TURN_NS = 3000 };
+enum { STACK_BYTES = 1 << 20, SMALL_STACK_BYTES = 256 << 10, TURN_NS = 3000 };
 
 struct sim_thread {
     struct sim_thread *next;
     ucontext_t context;
+    void *stack;
     void (*run)(void *);
     void *arg;
     unsigned site;
@@ -38,20 +39,45 @@ begin(void)
     sim_thread_yield();
 }
 
-struct sim_thread *
-sim_thread_own(void (*run)(void *), void *arg)
+static struct sim_thread *
+coroutine_new(void (*run)(void *), void *arg, size_t stack_bytes)
 {
     struct sim_thread *thread = memory_new(sizeof *thread);
-    void *stack = memory_resize(NULL, STACK_BYTES); /* freed with the process's heap */
 
+    thread->stack = memory_resize(NULL, stack_bytes); /* at the latest freed with the heap */
     thread->run = run;
     thread->arg = arg;
     getcontext(&thread->context);
     sigfillset(&thread->context.uc_sigmask); /* only the supervisor gets signals */
-    thread->context.uc_stack.ss_sp = stack;
-    thread->context.uc_stack.ss_size = STACK_BYTES;
+    thread->context.uc_stack.ss_sp = thread->stack;
+    thread->context.uc_stack.ss_size = stack_bytes;
     makecontext(&thread->context, begin, 0);
     return thread;
+}
+
+struct sim_thread *
+sim_thread_own(void (*run)(void *), void *arg)
+{
+    return coroutine_new(run, arg, STACK_BYTES);
+}
+
+struct sim_thread *
+sim_thread_small(void (*run)(void *), void *arg)
+{
+    struct sim_thread *thread = coroutine_new(run, arg, SMALL_STACK_BYTES);
+
+    thread->site = sim_site();
+    thread->busy_until_ns = sim_now_ns();
+    LL_APPEND(threads, thread);
+    return thread;
+}
+
+void
+sim_thread_free(struct sim_thread *thread)
+{
+    LL_DELETE(threads, thread);
+    free(thread->stack);
+    free(thread);
 }
 
 struct sim_thread *
@@ -101,6 +127,9 @@ sim_wait_due_ns(const struct sim_wait *wait)
         if (at_ns < due_ns)
             due_ns = at_ns;
     }
+    for (int i = 0; i < wait->time_count; i++)
+        if (*wait->times[i] < due_ns)
+            due_ns = *wait->times[i];
     return due_ns;
 }
 

@@ -8,7 +8,7 @@
  *     line ┼── each on its own stack, until it would sleep ──▶ the scheduler (host.c)
  *     ...  ┘
  *
- * The coroutines are the threads of libczmq (zactor_new) and the programs of workers. A call of
+ * The coroutines are the threads of libczmq (zactor_new) and of base/system/thread.h, and the programs of workers. A call of
  * poll() or zmq_poll() yields until a socket is readable or the timeout expires.
  */
 
@@ -18,17 +18,22 @@
 struct sim_socket;
 struct sim_thread;
 
-enum { WATCHED_MAX = 80, SITES_MAX = 9 };
+enum { WATCHED_MAX = 80, TIMES_MAX = 4, SITES_MAX = 9 };
 
-/* Wait until one of the sockets is readable, or until `until_ns`. */
+/* Wait until one of the sockets is readable, until one of the times, or until `until_ns`. */
 struct sim_wait {
     struct sim_socket *on[WATCHED_MAX];
     int count;
+    const uint64_t *times[TIMES_MAX]; /* in ns; other threads may change the values */
+    int time_count;
     uint64_t until_ns;
 };
 
 /* `site` is the machine of a worker; 0: the server's machine. */
 struct sim_thread *sim_thread_new(void (*run)(void *), void *arg, unsigned site);
+/* A thread with a small stack, at the running site. Free the thread after its end. */
+struct sim_thread *sim_thread_small(void (*run)(void *), void *arg);
+void sim_thread_free(struct sim_thread *);
 /* The site of the running thread. */
 unsigned sim_site(void);
 /* A thread that the caller schedules. sim_thread_go runs the thread until it sleeps or yields. */

@@ -1,7 +1,9 @@
-#include "backends/s3/s3_past.h"
+#include "backends/s3/directory/s3_past.h"
 
+#include "backends/request.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
+#include "base/names/past.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +15,7 @@
 enum { PAGES_MAX = 10000 /* of 1,000 versions */, ID_BYTES = 1025 };
 
 /* An older time would give only the files that have not changed since. */
-enum outcome
+static enum outcome
 past_check(const struct backend *self, uint64_t at_ns, struct report *report)
 {
     const uint64_t now_ns = clock_wall_ns();
@@ -29,6 +31,16 @@ past_check(const struct backend *self, uint64_t at_ns, struct report *report)
             " days. If the bucket has older versions, raise \"keep_days\"",
             self->name, self->keep_days);
     return DONE;
+}
+
+char *
+past_key(struct job *job, const char *path, bool is_directory, uint64_t *at_ns)
+{
+    *at_ns = past_time(view_of(path));
+    if (path_check(job->place->name, path, &job->report) != DONE ||
+        past_check(job->place, *at_ns, &job->report) != DONE)
+        return NULL;
+    return key_of(job->place, past_plain(view_of(path)).at, is_directory, &job->report);
 }
 
 /* ---- one page -------------------------------------------------------------------------------- */
@@ -109,15 +121,6 @@ version_free(struct version *version)
     free(version->id);
 }
 
-static bool
-is_candidate(const struct past *past, const struct listed *listed)
-{
-    const size_t length = strlen(past->prefix);
-
-    return listed->mtime_ns <= past->at_ns && strncmp(listed->key, past->prefix, length) == 0 &&
-        (!past->is_one_key || !listed->key[length]);
-}
-
 /* Swift does not encode the key for the next page, and always names the version "null". */
 static void
 decode_keys(struct page *page)
@@ -130,23 +133,6 @@ decode_keys(struct page *page)
         snprintf(page->next_id, sizeof page->next_id, "%s", last->id);
     else if (page->is_encoded)
         key_decode(page->next_key);
-}
-
-static void
-take_candidates(struct past *past, struct page *page)
-{
-    decode_keys(page);
-    past->found = memory_resize(past->found, (past->count + page->count + 1) * sizeof *past->found);
-    for (size_t i = 0; i < page->count; i++) {
-        struct version *version = &page->at[i];
-
-        version->number = past->count;
-        if (is_candidate(past, &version->listed))
-            past->found[past->count++] = *version;
-        else
-            version_free(version);
-    }
-    free(page->at);
 }
 
 /* ---- all pages ------------------------------------------------------------------------------- */
@@ -165,79 +151,94 @@ by_key_then_newest(const void *one, const void *other)
 }
 
 static void
-choose_versions(struct past *past)
+choose_versions(struct versions *versions)
 {
     size_t kept = 0, next;
 
-    qsort(past->found, past->count, sizeof *past->found, by_key_then_newest);
-    for (size_t i = 0; i < past->count; i = next) {
-        struct version *newest = &past->found[i];
+    qsort(versions->at, versions->count, sizeof *versions->at, by_key_then_newest);
+    for (size_t i = 0; i < versions->count; i = next) {
+        struct version *newest = &versions->at[i];
 
-        for (next = i + 1;
-             next < past->count && strcmp(past->found[next].listed.key, newest->listed.key) == 0;
+        for (next = i + 1; next < versions->count &&
+             strcmp(versions->at[next].listed.key, newest->listed.key) == 0;
              next++)
-            version_free(&past->found[next]);
+            version_free(&versions->at[next]);
         if (newest->is_removal)
             version_free(newest);
         else
-            past->found[kept++] = *newest;
+            versions->at[kept++] = *newest;
     }
-    past->count = kept;
+    versions->count = kept;
 }
 
-static void ask_page(struct backend *, struct past *, const char *key, const char *id);
-
-static void
-on_page(struct ask *ask, enum outcome outcome, const struct report *report)
+/* Replace the page by the next page; a zeroed page by the first page. */
+static enum outcome
+next_page(struct job *job, const char *prefix, bool is_one_key, struct page *page)
 {
-    struct past *past = (struct past *) ask;
+    const enum outcome outcome = ask_plain(job, HTTP_GET, NULL,
+        query_of("delimiter", "/", "encoding-type", "url", "key-marker",
+            *page->next_key ? page->next_key : NULL, "max-keys",
+            is_one_key ? VERSIONS_OF_ONE : NULL, "prefix", prefix, "version-id-marker",
+            *page->next_id ? page->next_id : NULL, "versions", "", (char *) NULL));
+
+    *page = (struct page){ .at = NULL };
+    if (outcome == DONE && !xml_read(ask_answer(&job->ask), on_element, page))
+        page->is_listing = false;
+    decode_keys(page);
+    return outcome;
+}
+
+/* Move the page's versions up to the time `at_ns` to `versions`, and free the rest. */
+static void
+take_candidates(struct versions *versions, struct page *page, const char *prefix, bool is_one_key,
+    uint64_t at_ns)
+{
+    const size_t length = strlen(prefix);
+
+    versions->at =
+        memory_resize(versions->at, (versions->count + page->count + 1) * sizeof *versions->at);
+    for (size_t i = 0; i < page->count; i++) {
+        struct version *version = &page->at[i];
+        const char *key = version->listed.key;
+
+        version->number = versions->count;
+        if (version->listed.mtime_ns <= at_ns && strncmp(key, prefix, length) == 0 &&
+            (!is_one_key || !key[length]))
+            versions->at[versions->count++] = *version;
+        else
+            version_free(version);
+    }
+    free(page->at);
+}
+
+enum outcome
+versions_find(struct job *job, const char *prefix, bool is_one_key, uint64_t at_ns,
+    struct versions *versions)
+{
     struct page page = { .at = NULL };
-    struct report told = *report;
-    const bool is_read = outcome == DONE && xml_read(ask_answer(ask), on_element, &page);
+    unsigned pages = 0;
 
-    take_candidates(past, &page);
-    if (outcome == DONE &&
-        (!is_read || !page.is_listing || (page.has_more && !*page.next_key) ||
-            ++past->pages > PAGES_MAX))
-        outcome = report_set(&told, RETRY, CAUSE_DAMAGED,
-            "%s: the service gives no complete list of the versions of %.200s", ask->place->name,
-            past->prefix);
-    if (outcome == DONE && page.has_more &&
-        (!past->is_one_key || (past->count == 0 && strcmp(page.next_key, past->prefix) == 0))) {
-        ask_page(ask->place, past, page.next_key, *page.next_id ? page.next_id : NULL);
-        return;
-    }
-    if (outcome == DONE)
-        choose_versions(past);
-    past->ended(past, outcome, &told);
-}
+    *versions = (struct versions){ NULL, 0 };
+    do {
+        const enum outcome outcome = next_page(job, prefix, is_one_key, &page);
 
-static void
-ask_page(struct backend *self, struct past *past, const char *key, const char *id)
-{
-    ask_end(&past->ask);
-    past->ask.method = HTTP_GET;
-    past->ask.query = query_of("delimiter", "/", "encoding-type", "url", "key-marker", key,
-        "max-keys", past->is_one_key ? VERSIONS_OF_ONE : NULL, "prefix", past->prefix,
-        "version-id-marker", id, "versions", "", (char *) NULL);
-    past->ask.heard = on_page;
-    ask_begin(self, &past->ask);
+        take_candidates(versions, &page, prefix, is_one_key, at_ns);
+        if (outcome != DONE)
+            return outcome;
+        if (!page.is_listing || (page.has_more && !*page.next_key) || ++pages > PAGES_MAX)
+            return report_set(&job->report, RETRY, CAUSE_DAMAGED,
+                "%s: the service gives no complete list of the versions of %.200s",
+                job->place->name, prefix);
+    } while (page.has_more &&
+        (!is_one_key || (versions->count == 0 && strcmp(page.next_key, prefix) == 0)));
+    choose_versions(versions);
+    return DONE;
 }
 
 void
-past_begin(struct backend *self, struct past *past, const char *prefix)
+versions_fini(struct versions *versions)
 {
-    past->prefix = memory_copy(prefix, strlen(prefix));
-    ask_page(self, past, NULL, NULL);
-}
-
-void
-past_end(struct past *past)
-{
-    ask_end(&past->ask);
-    for (size_t i = 0; i < past->count; i++)
-        version_free(&past->found[i]);
-    free(past->found);
-    free(past->prefix);
-    *past = (struct past){ .found = NULL };
+    for (size_t i = 0; i < versions->count; i++)
+        version_free(&versions->at[i]);
+    free(versions->at);
 }

@@ -1,0 +1,106 @@
+#ifndef BACKENDS_S3_REQUEST_S3_ASK_H
+#define BACKENDS_S3_REQUEST_S3_ASK_H
+
+/*
+ * s3_ask - one signed request to the service, with retries. A job has one request at a time:
+ *
+ *     ask_header(ask_next(job), "range", "bytes=0-9");
+ *     outcome = ask_send(job, HTTP_GET, key);      DONE for a 2xx response; else see job->report
+ *     ask_tag(&job->ask);                          valid until the job's next request
+ */
+
+#include "backends/s3/request/http.h"
+#include "backends/s3/request/s3_sign.h"
+
+struct backend;
+struct job;
+
+enum { CODE_BYTES = 64 };
+
+struct ask {
+    struct backend *place;
+    struct http_call http; /* the caller may set into, room and takes_start */
+
+    /* Optional, from the caller. */
+    char *query; /* owned by the ask */
+    struct view body;
+    char hash[S3_HASH_BYTES]; /* of the body; "": not computed yet */
+    /* The XML element that proves success in a 2xx response. NULL: a PUT needs an ETag header. */
+    const char *proof;
+    bool is_of_folder; /* creates a directory, which concerns other changes, too */
+
+    enum http_method method;
+    char *key;                 /* NULL: a request for the bucket */
+    uint64_t work_ms;          /* the service's work time, see ask_patiently() */
+    struct s3_header *headers; /* the caller's headers, plus the headers of this attempt */
+    size_t header_count;
+    char **lines; /* header lines of this attempt, NULL-terminated */
+    char *url;
+    unsigned identity_number; /* used to sign this attempt */
+    int64_t skew_s;           /* used to sign this attempt */
+    uint64_t number;          /* of this attempt */
+    unsigned tries, lost_tries;
+};
+
+/* Discard the job's last response, and return the empty next request. */
+struct ask *ask_next(struct job *);
+/* The first header with a name wins: the service would refuse a signature over duplicates. */
+void ask_header(struct ask *, const char *name, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
+void ask_patiently(struct ask *, uint64_t bytes);
+/* Send the request, again while a retry may help. `key` NULL: a request for the bucket. */
+enum outcome ask_send(struct job *, enum http_method, const char *key);
+/* Keep the response during further requests of the job. The caller must call ask_fini(). */
+struct ask ask_take(struct job *);
+void ask_fini(struct ask *);
+
+/* ask_next() and ask_send() in one call. For ask_find and ask_delete, a missing object is DONE. */
+enum outcome ask_plain(struct job *, enum http_method, const char *key, char *take_query);
+enum outcome ask_find(struct job *, enum http_method, const char *key, bool *is_there);
+enum outcome ask_delete(struct job *, const char *key);
+enum outcome ask_put(struct job *, const char *key, struct view body);
+
+/* The response body, unless `into` is set. */
+static inline struct view
+ask_answer(const struct ask *ask)
+{
+    return (struct view){ ask->http.answer.at, ask->http.answer.length };
+}
+
+/* The ETag of a successful response; else NULL. */
+static inline const char *
+ask_tag(const struct ask *ask)
+{
+    return ask->http.status / 100 == 2 ? http_header(&ask->http, "ETag") : NULL;
+}
+
+/* s3_answer.c: the meaning of an error response. */
+enum { AGAIN = 1, TOO_MUCH = 2, SKEWED = 4, SAYS_REGION = 8, EXPIRED = 16 };
+struct refusal {
+    char code[CODE_BYTES], message[160], region[CODE_BYTES]; /* from the service, or "" */
+    unsigned how;                                            /* flags: possible remedies */
+};
+/*
+ * False if the response is a success. A long response may start as a success and then end with an
+ * error, or be cut off. A response may also come from a proxy in front of the service.
+ */
+bool refusal_read(const struct ask *, struct refusal *);
+enum outcome refusal_tell(const struct backend *, const struct ask *, const struct refusal *,
+    struct report *);
+/* s3_right.c: append the missing permission, if any, to the report. */
+void right_tell(const struct ask *, const struct refusal *, struct report *);
+/* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
+bool refusal_sets_clock(struct backend *, const struct ask *);
+
+/* s3_identity.c: DONE when credentials are known. The job may have to search for credentials. */
+enum outcome identity_await(struct job *);
+/* Handle a refusal of the credentials. True: the next attempt may have new credentials. */
+bool identity_refused(struct backend *, const struct ask *, const struct refusal *);
+void identity_free(struct backend *);
+
+/* s3_aside.c: background requests, whose result is ignored. */
+void delete_aside(struct backend *, const char *key, char *take_query);
+void put_aside(struct backend *, const char *key, char *take_text);
+
+#endif

@@ -1,0 +1,85 @@
+#ifndef BACKENDS_S3_S3_UPLOAD_H
+#define BACKENDS_S3_S3_UPLOAD_H
+
+/*
+ * s3_upload - multipart uploads.
+ *
+ *     multipart_begin ──▶ multipart_send, in several jobs at once ──▶ multipart_complete
+ */
+
+#include "backends/s3/s3_internal.h"
+
+enum { S3_PARTS_MAX = 10000, UPLOAD_ID_BYTES = 512 };
+
+/* The parts of an upload that the service has. */
+struct parts {
+    char (*tags)[S3_TAG_BYTES]; /* by number - 1; "" for a missing part */
+    unsigned count;
+    uint64_t newest_ns; /* from a listing: upload time of the newest part; or 0 */
+    bool is_uncertain;  /* from a listing: a response was no list of parts */
+};
+
+void parts_set(struct parts *, unsigned number, const char *tag);
+enum outcome parts_list(struct job *, const char *key, const char *id, struct parts *);
+/* Is `tag` the ETag of an object that consists of the first `count` parts? */
+bool parts_make(const struct parts *, unsigned count, const char *tag);
+
+/* ---- single requests; the caller calls ask_next() first, and may add headers ---- */
+
+enum outcome upload_create(struct job *, const char *key, char id[UPLOAD_ID_BYTES]);
+/* Join the first `count` parts, which have `size` bytes. */
+enum outcome upload_join(struct job *, const char *key, const char *id, const struct parts *,
+    unsigned count, uint64_t size);
+/* The ETag in the response to a copy or to upload_join(); "" if absent. */
+void upload_tag(const struct ask *, char tag[S3_TAG_BYTES]);
+
+/* ---- notes, and uploads of all writers ---- */
+
+#define NOTES ".knarr-uploads"
+/*
+ * The key of the note for an object's upload. The suffix `what` distinguishes the notes of one
+ * object.
+ */
+char *note_key(const struct backend *, const char *key, const char *what);
+enum outcome note_write(struct job *, const char *note, const char *version, const char *id,
+    const char *key);
+/* Parse a note: returns the upload id and the object's key, or NULL if invalid. Free both. */
+char *note_read(struct view note, char **key);
+
+/* s3_tidy.c: call `found` for each note, or for each unfinished upload. `found` may send requests. */
+struct listed;
+struct unfinished {
+    char key[KEY_MAX + 1], id[UPLOAD_ID_BYTES];
+    uint64_t begun_ns;
+};
+enum outcome notes_each(struct job *, void (*found)(struct job *, const struct listed *));
+enum outcome uploads_each(struct job *, void (*found)(struct job *, const struct unfinished *));
+
+/* ---- the upload of a PUT ---- */
+
+struct multipart {
+    /* From the caller. */
+    const struct task *task;
+    uint64_t part_bytes;
+    bool is_sealed; /* the content is encrypted, even if the place has no keys */
+
+    char id[UPLOAD_ID_BYTES]; /* "": none */
+    char *note_key;
+    struct parts parts;
+    unsigned part_count; /* of multipart_add() */
+    uint64_t size;       /* of these parts */
+    struct blocks *blocks;
+    bool is_there;          /* the whole object exists: send no parts */
+    bool may_be_complete;   /* a completion was sent */
+    char tag[S3_TAG_BYTES]; /* of the object */
+};
+
+enum outcome multipart_begin(struct job *, struct multipart *); /* or resume */
+/* Count the next part, and return the part's number. Does not block. */
+unsigned multipart_add(struct multipart *, struct view bytes);
+enum outcome multipart_send(struct job *, struct multipart *, unsigned number, struct view bytes);
+enum outcome multipart_complete(struct job *, struct multipart *);
+void multipart_abort(struct multipart *); /* in the background */
+void multipart_release(struct multipart *);
+
+#endif
