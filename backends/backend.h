@@ -322,7 +322,13 @@ struct backend_kind {
     void (*turn)(struct backend *);
 };
 
-/* Look up a path. The kind must end lookups at once. If not DONE, the report says why. */
+/* For a kind that ends requests later: sleep until the handle has work, and do the work. */
+void backend_turn(const struct backend_kind *, struct backend *);
+/* Wait until a callback of the handle sets *has_ended. Other requests may end meanwhile. */
+void backend_await(const struct backend_kind *, struct backend *, const bool *has_ended);
+
+/* ---- Blocking calls for any kind. If the outcome is not DONE, the report says why. ---- */
+
 enum outcome backend_look(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct report *);
 
@@ -334,18 +340,17 @@ enum outcome backend_look_closely(const struct backend_kind *, struct backend *,
 enum outcome backend_describe(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct attributes *, struct report *);
 
-/* Apply a change with the complete content, if any. The kind must end changes at once. */
+/* Apply a change with the complete content, if any. */
 enum outcome backend_do(const struct backend_kind *, struct backend *, const struct change *,
     const void *content, struct report *);
 
-/* Read; the result is in the reading. The kind must end reads at once. */
+enum outcome backend_flush(const struct backend_kind *, struct backend *, struct report *);
+
+/* Read; the result is in the reading. */
 enum outcome backend_read(const struct backend_kind *, struct backend *, struct reading *,
     struct report *);
 
-/*
- * Call `found` for every name in a directory, until `found` returns false. The kind must end
- * listings at once.
- */
+/* Call `found` for every name in a directory, until `found` returns false. */
 enum outcome backend_each(const struct backend_kind *, struct backend *, const char *path,
     bool (*found)(void *context, const char *name, const struct entry *), void *context,
     struct report *);

@@ -9,7 +9,7 @@
 #define KIND(kind, ...) extern const struct backend_kind backend_##kind;
 #include "backends/kinds.def"
 
-enum { ALIASES_MAX = 4, PAGE_NAMES = 1000 };
+enum { ALIASES_MAX = 4, DESCRIPTORS = 8, PAGE_NAMES = 1000 };
 
 static const struct {
     const struct backend_kind *kind;
@@ -46,35 +46,72 @@ change_name(enum change_kind kind)
     return (unsigned) kind < CHANGE_KINDS ? change_names[kind] : "?";
 }
 
-struct looking {
-    struct lookup lookup; /* must be first: the callback casts the pointer */
+/* ---- waiting for a request ------------------------------------------------------------------ */
+
+void
+backend_turn(const struct backend_kind *kind, struct backend *backend)
+{
+    struct pollfd fds[DESCRIPTORS];
+    int timeout_ms = -1, count;
+
+    assert(!(kind->traits & ENDS_AT_ONCE));
+    count = kind->watch(backend, fds, DESCRIPTORS, &timeout_ms);
+    poll(fds, (nfds_t) count, timeout_ms);
+    kind->turn(backend);
+}
+
+void
+backend_await(const struct backend_kind *kind, struct backend *backend, const bool *has_ended)
+{
+    while (!*has_ended)
+        backend_turn(kind, backend);
+}
+
+/* Whether and how a request has ended. */
+struct answer {
+    bool has_ended;
     enum outcome outcome;
     struct report *report;
-    bool has_ended;
+};
+
+static void
+note(struct answer *answer, enum outcome outcome, const struct report *report)
+{
+    answer->has_ended = true;
+    answer->outcome = outcome;
+    if (outcome != DONE)
+        *answer->report = *report;
+}
+
+static enum outcome
+await(const struct backend_kind *kind, struct backend *backend, const struct answer *answer)
+{
+    backend_await(kind, backend, &answer->has_ended);
+    return answer->outcome;
+}
+
+struct looking {
+    struct lookup lookup; /* must be first: the callback casts the pointer */
+    struct answer answer;
 };
 
 static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
-    struct looking *looking = (struct looking *) lookup;
-
-    looking->outcome = outcome;
-    looking->has_ended = true;
-    if (outcome != DONE)
-        *looking->report = *report;
+    note(&((struct looking *) lookup)->answer, outcome, report);
 }
 
 static enum outcome
 look(const struct backend_kind *kind, struct backend *backend, struct lookup lookup,
     struct entry *entry, struct report *report)
 {
-    struct looking looking = { .lookup = lookup, .report = report };
+    struct looking looking = { lookup, { .report = report } };
 
     looking.lookup.ended = on_looked;
     kind->lookup(backend, &looking.lookup);
-    assert(looking.has_ended);
+    await(kind, backend, &looking.answer);
     *entry = looking.lookup.entry;
-    return looking.outcome;
+    return looking.answer.outcome;
 }
 
 enum outcome
@@ -105,66 +142,72 @@ backend_describe(const struct backend_kind *kind, struct backend *backend, const
 
 struct doing {
     struct change change; /* must be first */
-    enum outcome outcome;
-    struct report *report;
-    bool has_ended;
+    struct answer answer;
 };
 
 static void
 on_done(struct change *change, enum outcome outcome, const struct report *report)
 {
-    struct doing *doing = (struct doing *) change;
-
-    doing->outcome = outcome;
-    doing->has_ended = true;
-    if (outcome != DONE)
-        *doing->report = *report;
+    note(&((struct doing *) change)->answer, outcome, report);
 }
 
 enum outcome
 backend_do(const struct backend_kind *kind, struct backend *backend, const struct change *change,
     const void *content, struct report *report)
 {
-    struct doing doing = { .change = *change, .report = report };
+    struct doing doing = { *change, { .report = report } };
 
     doing.change.ended = on_done;
     doing.change.consumed = NULL;
     kind->begin(backend, &doing.change);
-    if (!doing.has_ended)
+    if (!doing.answer.has_ended && change->kind == PUT && change->size > 0)
         kind->write(backend, &doing.change, content, (size_t) change->size);
-    assert(doing.has_ended);
-    return doing.outcome;
+    return await(kind, backend, &doing.answer);
+}
+
+struct flushing {
+    struct flush flush; /* must be first */
+    struct answer answer;
+};
+
+static void
+on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
+{
+    note(&((struct flushing *) flush)->answer, outcome, report);
+}
+
+enum outcome
+backend_flush(const struct backend_kind *kind, struct backend *backend, struct report *report)
+{
+    struct flushing flushing = { { on_flushed }, { .report = report } };
+
+    kind->flush(backend, &flushing.flush);
+    return await(kind, backend, &flushing.answer);
 }
 
 struct fetching {
     struct reading reading; /* must be first */
-    enum outcome outcome;
-    struct report *report;
-    bool has_ended;
+    struct answer answer;
 };
 
 static void
 on_read(struct reading *reading, enum outcome outcome, const struct report *report)
 {
-    struct fetching *fetching = (struct fetching *) reading;
-
-    fetching->outcome = outcome;
-    fetching->has_ended = true;
-    if (outcome != DONE)
-        *fetching->report = *report;
+    note(&((struct fetching *) reading)->answer, outcome, report);
 }
 
 enum outcome
 backend_read(const struct backend_kind *kind, struct backend *backend, struct reading *reading,
     struct report *report)
 {
-    struct fetching fetching = { .reading = *reading, .report = report };
+    struct fetching fetching = { *reading, { .report = report } };
 
     fetching.reading.ended = on_read;
     kind->read(backend, &fetching.reading);
-    assert(fetching.has_ended);
+    await(kind, backend, &fetching.answer);
+    fetching.reading.ended = reading->ended;
     *reading = fetching.reading;
-    return fetching.outcome;
+    return fetching.answer.outcome;
 }
 
 struct gathering {
@@ -172,9 +215,8 @@ struct gathering {
     bool (*found)(void *, const char *, const struct entry *);
     void *context;
     char after[NAME_BYTES_MAX + 1];
-    bool wants_more, has_ended;
-    enum outcome outcome;
-    struct report *report;
+    bool wants_more;
+    struct answer answer;
 };
 
 static void
@@ -190,12 +232,7 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
 static void
 on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
 {
-    struct gathering *gathering = (struct gathering *) listing;
-
-    gathering->outcome = outcome;
-    gathering->has_ended = true;
-    if (outcome != DONE)
-        *gathering->report = *report;
+    note(&((struct gathering *) listing)->answer, outcome, report);
 }
 
 enum outcome
@@ -207,11 +244,10 @@ backend_each(const struct backend_kind *kind, struct backend *backend, const cha
         .found = found,
         .context = context,
         .wants_more = true,
-        .report = report,
     };
 
     do {
-        gathering.has_ended = false;
+        gathering.answer = (struct answer){ .report = report };
         gathering.listing = (struct listing){
             .path = path,
             .after = gathering.after,
@@ -220,9 +256,9 @@ backend_each(const struct backend_kind *kind, struct backend *backend, const cha
             .ended = on_listed,
         };
         kind->list(backend, &gathering.listing);
-        assert(gathering.has_ended);
-    } while (gathering.outcome == DONE && gathering.listing.has_more && gathering.wants_more);
-    return gathering.outcome;
+    } while (await(kind, backend, &gathering.answer) == DONE && gathering.listing.has_more &&
+        gathering.wants_more);
+    return gathering.answer.outcome;
 }
 
 void

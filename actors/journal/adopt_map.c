@@ -23,7 +23,6 @@
 
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/marker.h"
-#include "backends/waited.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -99,7 +98,7 @@ is_changed(const struct maps *self, const char *path)
 static bool
 open_backup(const struct journal_backup *backup, struct backend **backend)
 {
-    const struct backend_kind *kind = waited_kind(backup->kind);
+    const struct backend_kind *kind = backup->kind;
     struct backend_args args = backup->args;
     struct report report;
     struct entry marker;
@@ -115,7 +114,7 @@ static struct looking
 look_at_backup(struct maps *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
-    const struct backend_kind *kind = waited_kind(backup->kind);
+    const struct backend_kind *kind = backup->kind;
     struct catalog_lag lag;
 
     if (!self->backups[b] && !self->is_down[b])
@@ -316,7 +315,7 @@ maps_adopt_end(struct maps **maps)
         self->unread);
     for (unsigned b = 0; b < self->journal->backup_count; b++)
         if (self->backups[b])
-            waited_kind(self->journal->backups[b].kind)->close(&self->backups[b]);
+            self->journal->backups[b].kind->close(&self->backups[b]);
     json_decref(self->changed);
     free(self);
     *maps = NULL;

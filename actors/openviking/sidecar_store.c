@@ -119,6 +119,7 @@ stored_remove(const struct sidecar *self, struct report *report)
 struct stored_draft {
     struct change change; /* first */
     const struct sidecar_home *home;
+    size_t unconsumed; /* bytes of the caller that the backend still needs */
     bool has_ended;
     enum outcome outcome;
     struct report report;
@@ -132,6 +133,12 @@ on_ended(struct change *change, enum outcome outcome, const struct report *repor
     draft->has_ended = true;
     draft->outcome = outcome;
     draft->report = *report;
+}
+
+static void
+on_consumed(struct change *change, size_t bytes)
+{
+    ((struct stored_draft *) change)->unconsumed -= bytes;
 }
 
 static enum outcome
@@ -164,6 +171,7 @@ stored_begin(const struct sidecar *self, struct stored_draft **draft, struct rep
         .is_aside = true,
         .mode = SIDECAR_MODE,
         .ended = on_ended,
+        .consumed = on_consumed,
     };
     home->kind->begin(home->backend, &(*draft)->change);
     return has_failed(*draft, report);
@@ -172,8 +180,13 @@ stored_begin(const struct sidecar *self, struct stored_draft **draft, struct rep
 enum outcome
 stored_write(struct stored_draft *draft, struct view bytes, struct report *report)
 {
+    const struct sidecar_home *home = draft->home;
+
+    draft->unconsumed = bytes.length;
     if (!draft->has_ended && bytes.length > 0)
-        draft->home->kind->write(draft->home->backend, &draft->change, bytes.at, bytes.length);
+        home->kind->write(home->backend, &draft->change, bytes.at, bytes.length);
+    while (!draft->has_ended && draft->unconsumed > 0)
+        backend_turn(home->kind, home->backend);
     return has_failed(draft, report);
 }
 
@@ -182,6 +195,7 @@ stored_end(struct stored_draft *draft, struct report *report)
 {
     if (!draft->has_ended)
         draft->home->kind->finish(draft->home->backend, &draft->change);
+    backend_await(draft->home->kind, draft->home->backend, &draft->has_ended);
     return has_failed(draft, report);
 }
 

@@ -1,6 +1,5 @@
 #include "actors/place/place.h"
 
-#include "backends/waited.h"
 #include "base/crypto/seal.h"
 #include "base/disk.h"
 
@@ -17,19 +16,6 @@
 #define FLEETING "fleeting" /* replaces the first eight digits of an id */
 
 enum { MADE_MAX = 256 };
-
-struct answer {
-    enum outcome outcome;
-    struct report *report;
-};
-
-static void
-note(struct answer *answer, enum outcome outcome, const struct report *report)
-{
-    answer->outcome = outcome;
-    if (outcome != DONE)
-        *answer->report = *report;
-}
 
 static enum outcome
 put(const struct backend_kind *kind, struct backend *backend, const char *path, struct view bytes,
@@ -115,17 +101,6 @@ on_found(void *context, const char *name, const struct entry *entry)
     return *is_empty;
 }
 
-struct flush_answer {
-    struct flush flush; /* must be the first member */
-    struct answer answer;
-};
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    note(&((struct flush_answer *) flush)->answer, outcome, report);
-}
-
 static enum outcome
 read_seq(const struct backend_kind *kind, struct backend *backend, struct place *place,
     struct report *report)
@@ -182,7 +157,6 @@ place_look(const struct backend_kind *kind, const struct backend_args *args, str
     struct backend *backend;
     enum outcome outcome;
 
-    kind = waited_kind(kind);
     *place = (struct place){ .is_empty = true };
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;
@@ -201,7 +175,6 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
     struct backend *backend;
     enum outcome outcome;
 
-    kind = waited_kind(kind);
     outcome = open_reader(kind, &backend, args, report);
     if (outcome != DONE)
         return outcome;
@@ -280,18 +253,6 @@ new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *
 }
 
 static enum outcome
-flush(const struct backend_kind *kind, struct backend *backend, struct report *report)
-{
-    struct flush_answer flush = {
-        .flush = { .ended = on_flushed },
-        .answer = { .outcome = RETRY, .report = report },
-    };
-
-    kind->flush(backend, &flush.flush);
-    return flush.answer.outcome;
-}
-
-static enum outcome
 remove_guard(const struct backend_kind *kind, struct backend *backend, struct report *report)
 {
     return backend_do(kind, backend, &(struct change){ .kind = REMOVE, .path = GUARD, .seq = 1 },
@@ -352,7 +313,7 @@ write_marks(const struct backend_kind *kind, struct backend *backend,
         return outcome;
     outcome = put_guard(kind, backend, args, place, report);
     /* A lost guard that cannot be written again is not an error. */
-    return outcome == DONE || !is_first ? flush(kind, backend, report) : outcome;
+    return outcome == DONE || !is_first ? backend_flush(kind, backend, report) : outcome;
 }
 
 /*
@@ -388,7 +349,6 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     struct backend *backend;
     enum outcome outcome;
 
-    kind = waited_kind(kind);
     *place = (struct place){ .is_empty = true };
     if (!(kind->traits & KEEPS_OVER_RESTART))
         return DONE;

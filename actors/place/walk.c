@@ -204,6 +204,8 @@ list(struct walk *self)
     };
     self->is_listing = true;
     self->kind->list(self->backend, &self->listing);
+    while (self->is_listing && !self->ready)
+        backend_turn(self->kind, self->backend);
 }
 
 /* ---- stepping ----------------------------------------------------------------------- */

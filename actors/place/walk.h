@@ -36,7 +36,7 @@ struct walk {
     uint64_t depth; /* levels below the start; 0: all */
     bool wants_odd; /* as in a lookup */
     bool tells_closed;
-    void (*ready)(struct walk *);
+    void (*ready)(struct walk *); /* NULL: walk_next() waits for the backend */
 
     /* Valid after WALK_ENTRY, until the next call. */
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];

@@ -192,7 +192,7 @@ ask_next(struct ahead *ahead)
         .ended = on_looked };
     if (ahead->count == 1 && needs_attributes(ahead->request))
         ahead->lookup.attributes = &ahead->attributes;
-    self->slow_kind->lookup(self->slow, &ahead->lookup);
+    self->primary_kind->lookup(self->slow, &ahead->lookup);
 }
 
 static void
@@ -264,7 +264,7 @@ ahead_read(struct request *r, uint64_t size, void (*then)(struct request *))
         .into = memory_new(size),
         .length = (size_t) size,
         .ended = on_content };
-    self->slow_kind->read(self->slow, &ahead->reading);
+    self->primary_kind->read(self->slow, &ahead->reading);
 }
 
 static struct ahead *
@@ -311,10 +311,7 @@ ahead_probe(struct request *r, void (*then)(struct request *, bool has_names))
         .is_sample = true,
         .found = on_name,
         .ended = on_probed };
-    if (self->slow)
-        self->slow_kind->list(self->slow, &ahead->listing);
-    else
-        self->primary_kind->list(self->primary, &ahead->listing);
+    self->primary_kind->list(self->slow ? self->slow : self->primary, &ahead->listing);
 }
 
 void
@@ -329,7 +326,7 @@ void
 aheads_close(struct router *self)
 {
     if (self->slow)
-        self->slow_kind->close(&self->slow);
+        self->primary_kind->close(&self->slow);
     while (self->aheads) {
         if (self->aheads->request)
             self->aheads->request->ahead = NULL;

@@ -207,20 +207,6 @@ router_take_args(struct router *self)
 }
 
 static enum outcome
-open_slow(struct router *self, struct host *host, const struct router_args *args,
-    struct report *report)
-{
-    struct backend_args slow = args->slow;
-
-    if (!args->slow_kind || (args->slow_kind->traits & ENDS_AT_ONCE))
-        return DONE;
-    slow.is_reader = true;
-    self->slow_kind = args->slow_kind;
-    host_drive(host, self->slow_kind, &self->slow);
-    return self->slow_kind->open(&self->slow, &slow, report);
-}
-
-static enum outcome
 router_open(void *arg, struct host *host, const void *args, struct report *report)
 {
     const struct router_args *a = args;
@@ -230,8 +216,10 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
 
     primary.is_reader = true;
     outcome = a->primary_kind->open(&self->primary, &primary, report);
-    if (outcome == DONE)
-        outcome = open_slow(self, host, a, report);
+    if (outcome == DONE && !(a->primary_kind->traits & ENDS_AT_ONCE)) {
+        host_drive(host, a->primary_kind, &self->slow);
+        outcome = a->primary_kind->open(&self->slow, &primary, report);
+    }
     if (outcome != DONE) {
         a->primary_kind->close(&self->primary);
         return outcome;

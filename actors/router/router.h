@@ -38,8 +38,6 @@ struct router_args {
     const char *endpoint;
     const struct backend_kind *primary_kind;
     struct backend_args primary;
-    const struct backend_kind *slow_kind; /* the primary, for slow requests; or NULL */
-    struct backend_args slow;
     uint64_t targets;       /* set of backups that receive changes, by index */
     size_t connections_max; /* includes connections without a GREET */
     uint64_t run;           /* different at every start; part of the names of stages */

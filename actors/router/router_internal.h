@@ -170,11 +170,10 @@ struct router {
     const struct conf *conf;
     const struct backend_kind *primary_kind;
     struct backend *primary; /* for lookups and reads */
-    const struct backend_kind *slow_kind;
-    struct backend *slow;  /* a slow primary, for concurrent requests; else NULL */
-    struct ahead *aheads;  /* in progress */
-    struct ahead *at_hand; /* lookup results for the current request, or NULL */
-    const char *place;     /* the primary's place; hidden from clients */
+    struct backend *slow;    /* a slow primary, for concurrent requests; else NULL */
+    struct ahead *aheads;    /* in progress */
+    struct ahead *at_hand;   /* lookup results for the current request, or NULL */
+    const char *place;       /* the primary's place; hidden from clients */
     uint64_t directories[DIRECTORIES_REMEMBERED]; /* validate.c: by hash */
     struct claims *claims;
     struct session *sessions; /* by peer */

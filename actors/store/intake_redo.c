@@ -152,26 +152,9 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
     return outcome == DONE || is_moot(m->kind, outcome, report->cause) ? DONE : RETRY;
 }
 
-struct flushing {
-    struct flush flush; /* must be the first member */
-    enum outcome outcome;
-    struct report *report;
-};
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    struct flushing *flushing = (struct flushing *) flush;
-
-    flushing->outcome = outcome;
-    if (outcome != DONE)
-        *flushing->report = *report;
-}
-
 static enum outcome
 redo_all(struct redoing *self, const char *name, struct report *report)
 {
-    struct flushing flushing = { { on_flushed }, RETRY, report };
     enum outcome outcome = DONE;
     struct record *record, *next;
 
@@ -185,8 +168,7 @@ redo_all(struct redoing *self, const char *name, struct report *report)
     if (self->records)
         LOG(INFO, "intake_redone", "backup=%s changes=%u", log_quote(name),
             HASH_COUNT(self->records));
-    self->kind->flush(self->backend, &flushing.flush);
-    return flushing.outcome;
+    return backend_flush(self->kind, self->backend, report);
 }
 
 /* Add the backup's name to the report, and say that the log has acknowledged changes. */

@@ -6,7 +6,6 @@
 
 #include "actors/store/store_internal.h"
 
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -56,7 +55,7 @@ on_found(void *context, const char *name, const struct entry *entry)
 static enum outcome
 search_place(struct store *self, struct search *search, struct report *report)
 {
-    const struct backend_kind *kind = waited_kind(stored_kind(self));
+    const struct backend_kind *kind = stored_kind(self);
     struct backend_args args = self->opened;
     struct backend *place;
     enum outcome outcome;

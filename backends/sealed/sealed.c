@@ -1,6 +1,5 @@
 #include "backends/sealed/sealed_internal.h"
 
-#include "backends/waited.h"
 #include "base/memory.h"
 #include "base/names/past.h"
 
@@ -99,7 +98,7 @@ look(struct backend *self, const char *path, bool wants_odd, struct entry *entry
     int tries = 0;
 
     do {
-        outcome = backend_describe(self->reads_kind, self->reads, path, entry, attributes, report);
+        outcome = backend_describe(self->how.kind, self->reads, path, entry, attributes, report);
         if (outcome == DONE)
             outcome = sealed_resize(self, path, wants_odd, entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < SEALED_TRIES);
@@ -122,7 +121,8 @@ struct inner_listing {
     struct listing listing; /* first: the kind hands back a pointer to it */
     struct listing *outer;
     struct backend *place;
-    enum outcome outcome; /* of the first name whose size cannot be determined */
+    bool has_ended;
+    enum outcome outcome; /* of the listing, or of the first name whose size is unknown */
     struct report report;
 };
 
@@ -148,13 +148,13 @@ on_found(struct listing *listing, const char *name, const struct entry *entry)
 static void
 on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
 {
-    const struct inner_listing *inner = (struct inner_listing *) listing;
+    struct inner_listing *inner = (struct inner_listing *) listing;
 
-    inner->outer->has_more = listing->has_more;
-    if (outcome == DONE && inner->outcome != DONE)
-        inner->outer->ended(inner->outer, inner->outcome, &inner->report);
-    else
-        inner->outer->ended(inner->outer, outcome, report);
+    inner->has_ended = true;
+    if (outcome == DONE)
+        return;
+    inner->outcome = outcome;
+    inner->report = *report;
 }
 
 static void
@@ -164,7 +164,10 @@ sealed_list(struct backend *self, struct listing *listing)
 
     inner.listing.found = on_found;
     inner.listing.ended = on_listed;
-    self->reads_kind->list(self->reads, &inner.listing);
+    self->how.kind->list(self->reads, &inner.listing);
+    backend_await(self->how.kind, self->reads, &inner.has_ended);
+    listing->has_more = inner.listing.has_more;
+    listing->ended(listing, inner.outcome, &inner.report);
 }
 
 /* ---- calls that go to the wrapped kind --------------------------------------------------- */
@@ -177,7 +180,7 @@ sealed_close(struct backend **backend)
     if (!self)
         return;
     if (self->reads != self->inner)
-        self->reads_kind->close(&self->reads);
+        self->how.kind->close(&self->reads);
     self->how.kind->close(&self->inner);
     if (self->scratch.at)
         OPENSSL_cleanse(self->scratch.at, self->scratch.room);
@@ -194,13 +197,12 @@ open_reads(struct backend *self, const struct backend_args *args, struct report 
 {
     struct backend_args reader = *args;
 
-    self->reads_kind = waited_kind(self->how.kind);
     self->reads = self->inner;
-    if (self->reads_kind == self->how.kind)
+    if (self->how.kind->traits & ENDS_AT_ONCE)
         return DONE;
     reader.is_reader = true;
     self->reads = NULL;
-    return self->reads_kind->open(&self->reads, &reader, report);
+    return self->how.kind->open(&self->reads, &reader, report);
 }
 
 static enum outcome

@@ -24,8 +24,7 @@ struct backend {
     char *name;
     struct sealed_args how;
     struct backend *inner; /* for changes */
-    /* For all other requests, which end at once. Equal to `inner` if that kind ends at once. */
-    const struct backend_kind *reads_kind;
+    /* For all other requests, which block. Equal to `inner` if that kind ends at once. */
     struct backend *reads;
     struct task *tasks;   /* PUTs that are being encrypted or decrypted */
     struct bytes scratch; /* a read decrypts in place in this buffer */

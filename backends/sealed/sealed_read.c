@@ -29,7 +29,7 @@ sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t of
         .if_version = reading->if_version,
         .attributes = reading->attributes,
     };
-    enum outcome outcome = backend_read(self->reads_kind, self->reads, &raw, report);
+    enum outcome outcome = backend_read(self->how.kind, self->reads, &raw, report);
 
     *got = raw.got;
     *entry = raw.entry;
@@ -347,7 +347,8 @@ sealed_read(struct backend *self, struct reading *reading)
     reading->got = 0;
     reading->sealed_size = 0;
     if ((self->how.is_plain && !self->how.allows_other) || sealed_is_mark(reading->path)) {
-        self->reads_kind->read(self->reads, reading);
+        outcome = backend_read(self->how.kind, self->reads, reading, &report);
+        reading->ended(reading, outcome, &report);
         return;
     }
     /* Without if_version, the caller wants the current file: repeat after a CONFLICT. */

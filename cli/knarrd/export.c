@@ -5,7 +5,6 @@
 #include "actors/openviking/synclog.h"
 #include "actors/worker/remote.h"
 #include "backends/tiered/tiered.h"
-#include "backends/waited.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/places/identity.h"
@@ -23,15 +22,12 @@
 enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 
 struct exporting {
-    struct flush flush;     /* must come first: on_flushed() casts */
     struct restore places;  /* the workspace and the catalog */
     struct copier_side out; /* the primary, for changes */
     struct sidecar_home primary;
     char **accounts; /* the directories at the primary's root */
     size_t account_count;
     uint64_t redirected, last_kept;
-    enum outcome outcome; /* of a flush */
-    struct report *report;
 };
 
 /* ---- reasons to refuse ------------------------------------------------------------------- */
@@ -59,8 +55,8 @@ open_primary(struct exporting *self, struct report *report)
         strcmp(place.marker.id, self->places.id) != 0)
         return refuse_unfinished(report);
     backend_args_of(conf, &conf->primary, &args);
-    args.wraps = waited_kind(backend_kind_of(conf, &conf->primary));
-    return sidecar_open(&self->primary, &backend_tiered, &args, report);
+    args.wraps = backend_kind_of(conf, &conf->primary);
+    return sidecar_open(&self->primary, tiered_kind(args.wraps), &args, report);
 }
 
 /* global_read() would rename a file that a wrong key cannot decrypt. */
@@ -125,16 +121,6 @@ add_account(void *context, const char *name, const struct entry *entry)
     return true;
 }
 
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    struct exporting *self = (struct exporting *) flush;
-
-    self->outcome = outcome;
-    if (outcome != DONE)
-        *self->report = *report;
-}
-
 static enum outcome
 remove_durably(struct exporting *self, const char *path, struct report *report)
 {
@@ -146,12 +132,7 @@ remove_durably(struct exporting *self, const char *path, struct report *report)
         (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY))
         return DONE;
     outcome = backend_do(self->out.kind, self->out.backend, &change, NULL, report);
-    if (outcome != DONE)
-        return outcome;
-    self->flush.ended = on_flushed;
-    self->report = report;
-    self->out.kind->flush(self->out.backend, &self->flush);
-    return self->outcome;
+    return outcome == DONE ? backend_flush(self->out.kind, self->out.backend, report) : outcome;
 }
 
 /* The status goes first, so OpenViking never trusts the partitions of an interrupted export. */
@@ -159,8 +140,8 @@ static enum outcome
 remove_old_state(struct exporting *self, struct report *report)
 {
     const struct conf *conf = self->places.conf;
-    enum outcome outcome = restore_open(conf, &conf->primary,
-        waited_kind(backend_kind_of(conf, &conf->primary)), &self->out, report);
+    enum outcome outcome = restore_open(conf, &conf->primary, backend_kind_of(conf, &conf->primary),
+        &self->out, report);
 
     if (outcome == DONE)
         outcome = backend_each(self->out.kind, self->out.backend, "/", add_account, self, report);

@@ -2,7 +2,6 @@
 
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
-#include "backends/waited.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 
@@ -112,7 +111,7 @@ enum outcome
 forecast_make(struct forecast *self, const struct conf *was, const struct conf *is,
     struct report *report)
 {
-    const struct backend_kind *kind = waited_kind(backend_kind_of(was, &was->primary));
+    const struct backend_kind *kind = backend_kind_of(was, &was->primary);
     struct backend_args args;
     struct backend *primary;
     enum outcome outcome;

@@ -2,7 +2,6 @@
 
 #include "actors/store/absence.h"
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/extras.h"
@@ -15,7 +14,6 @@
 enum { PAGE = 1024 };
 
 struct pruning {
-    struct flush flush;       /* must come first: on_ended() casts */
     struct restore *places;   /* the backup, the workspace, and the catalog */
     struct catalog_backup id; /* of the backup, in the catalog */
     struct extras list;
@@ -26,6 +24,7 @@ struct pruning {
 
     struct copier_side primary, place;
     struct absence *absence; /* of the current file */
+    bool has_ended;          /* the absence */
     uint64_t removed;
     enum outcome outcome;
     struct report *report;
@@ -85,10 +84,8 @@ ask(void *context, const char *path)
 }
 
 static void
-on_ended(void *context, enum outcome outcome, const struct report *report)
+note_result(struct pruning *self, enum outcome outcome, const struct report *report)
 {
-    struct pruning *self = context;
-
     if (outcome == DONE || self->outcome != DONE)
         return;
     self->outcome = outcome;
@@ -96,9 +93,12 @@ on_ended(void *context, enum outcome outcome, const struct report *report)
 }
 
 static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
+on_ended(void *context, enum outcome outcome, const struct report *report)
 {
-    on_ended(flush, outcome, report);
+    struct pruning *self = context;
+
+    self->has_ended = true;
+    note_result(self, outcome, report);
 }
 
 static bool
@@ -121,7 +121,9 @@ remove_file(struct pruning *self, const char *path)
         return;
     self->absence = absence_new(self->place.kind, self->place.backend, path, self->removed + 1,
         true, true, &caller);
+    self->has_ended = false;
     absence_begin(self->absence);
+    backend_await(self->place.kind, self->place.backend, &self->has_ended);
     absence_free(&self->absence);
     if (self->outcome != DONE)
         return;
@@ -137,6 +139,7 @@ static void
 remove_page(struct pruning *self)
 {
     struct catalog *catalog = self->places->catalog;
+    struct report report;
 
     for (size_t i = 0; i < self->count; i++) {
         if (self->outcome == DONE)
@@ -144,8 +147,7 @@ remove_page(struct pruning *self)
         free(self->paths[i]);
     }
     self->count = 0;
-    self->flush.ended = on_flushed;
-    self->place.kind->flush(self->place.backend, &self->flush);
+    note_result(self, backend_flush(self->place.kind, self->place.backend, &report), &report);
     if (self->outcome == DONE)
         self->outcome = catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), self->report);
 }
@@ -159,7 +161,7 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct co
     backend_args_of(conf, backend, &args);
     args.keep_days = backend->keep_days;
     args.is_reader = backend == &conf->primary;
-    side->kind = waited_kind(backend_kind_of(conf, backend));
+    side->kind = backend_kind_of(conf, backend);
     return side->kind->open(&side->backend, &args, report);
 }
 

@@ -8,7 +8,6 @@
 #include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
 #include "backends/s3/s3.h"
-#include "backends/waited.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -37,7 +36,7 @@ struct look {
 
 /* One of the two trees. */
 struct place_side {
-    const struct backend_kind *kind, *waited;
+    const struct backend_kind *kind;
     struct backend *backend, *walked; /* of many lookups at once; of one request after the other */
     struct walk walk;
     bool has_next;
@@ -152,7 +151,7 @@ read_piece(const struct place_side *side, const char *path, uint64_t offset, cha
         .offset = offset,
         .into = into,
         .length = PIECE_BYTES };
-    const enum outcome outcome = backend_read(side->waited, side->walked, &reading, report);
+    const enum outcome outcome = backend_read(side->kind, side->walked, &reading, report);
 
     child_beat();
     *got = reading.got;
@@ -180,7 +179,7 @@ has_same_hash(struct comparison *self, const char *path, uint64_t version)
             .takes_sealed = backup->is_sealed };
 
         is_read =
-            backend_read(self->primary.waited, self->primary.walked, &reading, &untold) == DONE &&
+            backend_read(self->primary.kind, self->primary.walked, &reading, &untold) == DONE &&
             reading.got > 0;
         size = reading.sealed_size ? reading.sealed_size : reading.entry.size;
         etag = etag ? etag : s3_etag_new(backup->bucket, size);
@@ -359,7 +358,7 @@ pass_over_unknown(struct comparison *self)
     struct walk *walk = &self->copy.walk;
     uint64_t uncounted = 0;
 
-    if (!foreign_is(self->copy.waited, self->copy.walked, walk))
+    if (!foreign_is(self->copy.kind, self->copy.walked, walk))
         return false;
     tell(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
     walk_prune(walk);
@@ -370,7 +369,7 @@ pass_over_unknown(struct comparison *self)
 static void
 compare(struct comparison *self)
 {
-    verify_progress_measure(self->primary.waited, self->primary.walked);
+    verify_progress_measure(self->primary.kind, self->primary.walked);
     step(self, &self->primary);
     step(self, &self->copy);
     while (self->outcome == DONE && (self->primary.has_next || self->copy.has_next)) {
@@ -407,14 +406,13 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct pl
         return report_errno_at(report, errno, backend->place, "cannot open %.200s",
             backend->place); /* a look makes none */
     side->kind = backend_kind_of(conf, backend);
-    side->waited = waited_kind(side->kind);
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
     outcome = side->kind->open(&side->backend, &args, report);
     if (outcome == DONE)
-        outcome = side->waited->open(&side->walked, &args, report);
+        outcome = side->kind->open(&side->walked, &args, report);
     if (outcome == DONE)
-        walk_init(&side->walk, side->waited, side->walked, "/", view_of(""));
+        walk_init(&side->walk, side->kind, side->walked, "/", view_of(""));
     return outcome;
 }
 
@@ -425,7 +423,7 @@ close_side(struct place_side *side)
         return;
     if (side->walk.kind)
         walk_fini(&side->walk);
-    side->waited->close(&side->walked);
+    side->kind->close(&side->walked);
     side->kind->close(&side->backend);
 }
 

@@ -50,13 +50,13 @@ verify_progress_add(const struct entry *entry)
 }
 
 void
-verify_progress_measure(const struct backend_kind *waited, struct backend *backend)
+verify_progress_measure(const struct backend_kind *kind, struct backend *backend)
 {
     struct walk walk;
 
     if (!counts)
         return;
-    walk_init(&walk, waited, backend, "/", view_of(""));
+    walk_init(&walk, kind, backend, "/", view_of(""));
     while (walk_next(&walk) == WALK_ENTRY) {
         verify_progress_add(&walk.entry);
         child_beat();

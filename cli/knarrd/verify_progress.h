@@ -16,7 +16,7 @@ void verify_progress_draw(void);
 void verify_progress_clear(void); /* before other output */
 
 /* In the child: walks the primary for the totals, and counts an entry of the primary. */
-void verify_progress_measure(const struct backend_kind *waited, struct backend *);
+void verify_progress_measure(const struct backend_kind *, struct backend *);
 void verify_progress_add(const struct entry *);
 
 #endif

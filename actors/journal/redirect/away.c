@@ -372,7 +372,7 @@ away_load(struct journal *self, struct report *report)
 
     if (!self->moves.are_used || self->is_successor) /* the primary already knows the stubs */
         return DONE;
-    assert(self->primary_kind == &backend_tiered);
+    assert(self->primary_kind == tiered_kind(args.wraps));
     args.is_reader = true;
     outcome = self->primary_kind->open(&loading.primary, &args, report);
     if (outcome != DONE)

@@ -5,7 +5,6 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/disk.h"
 #include "base/memory.h"
 
@@ -261,7 +260,7 @@ look_at_one(struct subject *self)
     struct report report;
 
     look_at_mount(self->patient, &self->conf->location, label_of(self, "mount", label));
-    self->kind = waited_kind(backend_kind_of(self->patient->conf, self->conf));
+    self->kind = backend_kind_of(self->patient->conf, self->conf);
     backend_args_of(self->patient->conf, self->conf, &self->args);
     self->args.is_trial = true;
     if (is_directory_of_ours(self))

@@ -16,63 +16,13 @@
 #define PROBE_FILE PROBE_DIRECTORY "/probe"
 #define PROBE_RENAMED PROBE_DIRECTORY "/renamed"
 
-/* The kind must finish every request before the call returns (backends/waited.h). */
 struct probe {
     const struct backend_kind *kind;
     struct backend *backend;
     uint64_t seq;
-    enum outcome outcome; /* of the last request */
     struct report *report;
     bool has_found;
 };
-
-/* Requests with a pointer to the probe. */
-struct probe_reading {
-    struct reading reading;
-    struct probe *probe;
-};
-struct probe_listing {
-    struct listing listing;
-    struct probe *probe;
-};
-struct probe_flush {
-    struct flush flush;
-    struct probe *probe;
-};
-
-static void
-note(struct probe *probe, enum outcome outcome, const struct report *report)
-{
-    probe->outcome = outcome;
-    if (outcome != DONE)
-        *probe->report = *report;
-}
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    note(((struct probe_reading *) reading)->probe, outcome, report);
-}
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    (void) entry;
-    if (strcmp(name, strrchr(PROBE_RENAMED, '/') + 1) == 0)
-        ((struct probe_listing *) listing)->probe->has_found = true;
-}
-
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    note(((struct probe_listing *) listing)->probe, outcome, report);
-}
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    note(((struct probe_flush *) flush)->probe, outcome, report);
-}
 
 static enum outcome
 change(struct probe *self, enum change_kind kind, const char *path, const char *to,
@@ -92,18 +42,13 @@ static enum outcome
 read_back(struct probe *self, const char *path, const char *content)
 {
     char bytes[64];
-    struct probe_reading request = {
-        .reading = { .path = path, .into = bytes, .length = sizeof bytes, .ended = on_read },
-        .probe = self,
-    };
+    struct reading reading = { .path = path, .into = bytes, .length = sizeof bytes };
+    const enum outcome outcome = backend_read(self->kind, self->backend, &reading, self->report);
 
-    self->outcome = RETRY;
-    self->kind->read(self->backend, &request.reading);
-    if (self->outcome == DONE &&
-        !view_equal((struct view){ bytes, request.reading.got }, view_of(content)))
+    if (outcome == DONE && !view_equal((struct view){ bytes, reading.got }, view_of(content)))
         return report_set(self->report, REFUSED, CAUSE_DAMAGED,
             "what was read is not what was written");
-    return self->outcome;
+    return outcome;
 }
 
 static enum outcome
@@ -150,23 +95,25 @@ do_rename(struct probe *self)
     return outcome == DONE ? read_back(self, PROBE_RENAMED, "another one") : outcome;
 }
 
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
+{
+    struct probe *self = context;
+
+    (void) entry;
+    self->has_found = strcmp(name, strrchr(PROBE_RENAMED, '/') + 1) == 0;
+    return !self->has_found;
+}
+
 static enum outcome
 do_list(struct probe *self)
 {
-    struct probe_listing request = {
-        .listing = { .path = PROBE_DIRECTORY,
-            .after = "",
-            .limit = 16,
-            .found = on_found,
-            .ended = on_listed },
-        .probe = self,
-    };
+    const enum outcome outcome =
+        backend_each(self->kind, self->backend, PROBE_DIRECTORY, on_found, self, self->report);
 
-    self->outcome = RETRY;
-    self->kind->list(self->backend, &request.listing);
-    if (self->outcome == DONE && !self->has_found)
+    if (outcome == DONE && !self->has_found)
         return report_set(self->report, REFUSED, CAUSE_DAMAGED, "the file is not listed");
-    return self->outcome;
+    return outcome;
 }
 
 static enum outcome
@@ -180,11 +127,7 @@ do_delete(struct probe *self)
 static enum outcome
 do_flush(struct probe *self)
 {
-    struct probe_flush request = { .flush = { .ended = on_flushed }, .probe = self };
-
-    self->outcome = RETRY;
-    self->kind->flush(self->backend, &request.flush);
-    return self->outcome;
+    return backend_flush(self->kind, self->backend, self->report);
 }
 
 static const struct {

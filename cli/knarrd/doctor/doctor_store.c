@@ -5,7 +5,6 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "backends/s3/s3.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -164,7 +163,7 @@ open_store(const struct patient *patient, const struct conf_backend *conf)
     struct report report;
 
     backend_args_of(patient->conf, conf, &args);
-    waited_kind(backend_kind_of(patient->conf, conf))->open(&backend, &args, &report);
+    backend_kind_of(patient->conf, conf)->open(&backend, &args, &report);
     return backend;
 }
 
@@ -183,7 +182,7 @@ are_one_store(const struct patient *patient, const struct conf_backend *one,
     if (!one->bucket || !other->bucket || strcmp(one->bucket->name, other->bucket->name) != 0 ||
         strcmp(one->bucket->prefix, other->bucket->prefix) != 0)
         return false;
-    kind = waited_kind(backend_kind_of(patient->conf, one));
+    kind = backend_kind_of(patient->conf, one);
     here = open_store(patient, one);
     there = open_store(patient, other);
     is_one = backend_do(kind, here, &put, "", &report) == DONE &&

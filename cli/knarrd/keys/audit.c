@@ -10,7 +10,6 @@
 #include "actors/place/walk.h"
 #include "actors/store/store.h"
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/crypto/seal.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
@@ -135,7 +134,7 @@ count_all(struct audit *self, struct report *report)
 
     backend_args_of(self->conf, self->backend, &args);
     args.is_reader = true;
-    self->kind = waited_kind(place_kind(self->backend->kind));
+    self->kind = place_kind(self->backend->kind);
     outcome = self->kind->open(&self->handle, &args, report);
     if (outcome == DONE) {
         walk_init(walk, self->kind, self->handle, "/", view_of(""));

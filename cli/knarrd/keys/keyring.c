@@ -1,7 +1,6 @@
 #include "cli/knarrd/keys/keyring.h"
 
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/log.h"
 #include "cli/knarrd/keys/keeper.h"
 #include "cli/knarrd/places/identity.h"
@@ -27,7 +26,7 @@ find_shape(const struct backend_kind *kind, const struct backend_args *args, str
 static enum outcome
 check_unsealed(const struct conf *conf, const struct conf_backend *backend, struct report *report)
 {
-    const struct backend_kind *kind = waited_kind(place_kind(backend->kind));
+    const struct backend_kind *kind = place_kind(backend->kind);
     struct backend_args args;
     struct place place;
     enum outcome outcome;

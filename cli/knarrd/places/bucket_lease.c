@@ -1,7 +1,6 @@
 #include "cli/knarrd/places/bucket_lease.h"
 
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -121,7 +120,7 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     snprintf(self->run, sizeof self->run, "%.*s%016" PRIx64 "\n", TEXT_BYTES - 32, self->workspace,
         run);
     self->place = memory_copy(conf->primary.place, strlen(conf->primary.place));
-    self->kind = waited_kind(place_kind(conf->primary.kind));
+    self->kind = place_kind(conf->primary.kind);
     backend_args_of(conf, &conf->primary, &args);
     args.is_primary = false; /* do not wait for late requests: the next renewal comes soon */
     *lease = self;

@@ -3,7 +3,6 @@
 #include "actors/openviking/redirectmap.h"
 #include "actors/worker/remote.h"
 #include "backends/sealed/sealed.h"
-#include "backends/waited.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/patience.h"

@@ -2,7 +2,6 @@
 
 #include "actors/place/walk.h"
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -163,7 +162,7 @@ look(const struct conf *conf, const struct conf_backend *backend, const struct m
 static uint64_t
 count_files(const struct conf *conf, const struct conf_backend *backup, uint64_t until_ms)
 {
-    const struct backend_kind *kind = waited_kind(place_kind(backup->kind));
+    const struct backend_kind *kind = place_kind(backup->kind);
     struct walk *walk = memory_new(sizeof *walk);
     struct backend_args args;
     struct backend *backend;

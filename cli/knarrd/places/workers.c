@@ -1,7 +1,6 @@
 #include "cli/knarrd/places/workers.h"
 
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -44,7 +43,7 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
 static bool
 answers(const struct conf_backend *backup)
 {
-    const struct backend_kind *kind = waited_kind(&remote_kind);
+    const struct backend_kind *kind = &remote_kind;
     const struct backend_args args = { .name = backup->name, .is_reader = true };
     struct backend *backend;
     struct report report;

@@ -1,7 +1,6 @@
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -51,8 +50,7 @@ restore_open_source(const struct conf *conf, const struct conf_backend *backup,
 
     if (outcome == DONE)
         outcome = restore_open(conf, backup, kind, &copier->source, report);
-    return outcome == DONE ? restore_open(conf, backup, waited_kind(kind), &copier->listed, report)
-                           : outcome;
+    return outcome == DONE ? restore_open(conf, backup, kind, &copier->listed, report) : outcome;
 }
 
 static bool

@@ -12,7 +12,6 @@
 
 #include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/restore/restore_internal.h"
 

@@ -8,7 +8,6 @@
 #include "actors/journal/journal.h"
 #include "actors/store/intake.h"
 #include "actors/worker/remote.h"
-#include "backends/waited.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"

@@ -8,7 +8,6 @@
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
 #include "backends/tiered/tiered.h"
-#include "backends/waited.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/restore/foreign.h"
@@ -118,8 +117,8 @@ find_redirected(struct restore *self, const struct conf_backend *backup,
 {
     struct walk *walk = memory_new(sizeof *walk);
     struct copier_side side = { NULL, NULL };
-    enum outcome outcome = restore_open(self->conf, backup,
-        waited_kind(backend_kind_of(self->conf, backup)), &side, report);
+    enum outcome outcome =
+        restore_open(self->conf, backup, backend_kind_of(self->conf, backup), &side, report);
 
     if (outcome == DONE) {
         walk_init(walk, side.kind, side.backend, "/", view_of(""));
@@ -206,8 +205,8 @@ restore_redirects(struct restore *self, struct report *report)
     if (self->catalog ? !catalog_has_aways(self->catalog) : !self->conf->redirects)
         return DONE;
     backend_args_of(self->conf, backend, &args);
-    args.wraps = waited_kind(backend_kind_of(self->conf, backend));
-    outcome = sidecar_open(&primary, &backend_tiered, &args, report);
+    args.wraps = backend_kind_of(self->conf, backend);
+    outcome = sidecar_open(&primary, tiered_kind(args.wraps), &args, report);
     if (outcome == DONE)
         outcome = (self->catalog ? make_directories : make_maps)(self, &primary, report);
     sidecar_close(&primary);

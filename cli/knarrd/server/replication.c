@@ -77,7 +77,7 @@ start_journal(struct server *s, struct report *report)
 
     args->conf = s->conf;
     args->directory = s->workspace.directory;
-    args->primary_kind = &backend_tiered;
+    args->primary_kind = tiered_kind(s->primary.wraps);
     args->primary = s->primary;
     args->loan = &s->loan;
     args->is_marked = s->places.primary.id[0];

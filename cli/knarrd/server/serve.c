@@ -4,7 +4,6 @@
 #include "actors/reader/reader.h"
 #include "actors/store/store.h"
 #include "backends/tiered/tiered.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -35,18 +34,6 @@ enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
 
-/*
- * The primary for actors that continue during a slow request, for example to a bucket.  Other
- * actors use s->primary and wait.
- */
-static const struct backend_kind *
-slow_primary(const struct server *s, struct backend_args *args)
-{
-    *args = s->primary;
-    args->wraps = backend_kind_of(s->conf, &s->conf->primary);
-    return tiered_kind(args->wraps);
-}
-
 enum outcome
 server_start_store(struct server *s, size_t number, const struct conf_backend *backend,
     struct report *report)
@@ -66,14 +53,15 @@ server_start_store(struct server *s, size_t number, const struct conf_backend *b
         args.flush_items = conf->write_concurrency;
     if (number > 0) {
         args.places = backend->receives ? &s->places : NULL; /* no check without writes */
-        args.primary_kind = &backend_tiered;
+        args.primary_kind = tiered_kind(s->primary.wraps);
         args.primary = s->primary;
         args.has_replica = true;
         args.conf = conf;
         backend_args_of(conf, backend, &args.backend);
         args.backend.keep_days = backend->keep_days;
     } else {
-        args.kind = slow_primary(s, &args.backend);
+        args.kind = tiered_kind(s->primary.wraps);
+        args.backend = s->primary;
         args.loan = &s->loan;
     }
     store_name(name, number);
@@ -84,9 +72,8 @@ server_start_store(struct server *s, size_t number, const struct conf_backend *b
 static enum outcome
 start_reader(struct server *s, struct report *report)
 {
-    struct reader_args args;
+    struct reader_args args = { .kind = tiered_kind(s->primary.wraps), .backend = s->primary };
 
-    args.kind = slow_primary(s, &args.backend);
     args.backend.is_reader = true;
     s->reader = actor_start(&reader_actor, "reader", &args, report);
     return s->reader ? DONE : REFUSED;
@@ -141,11 +128,10 @@ start_router(struct server *s, struct report *report)
 {
     s->router_args = (struct router_args){
         .endpoint = s->conf->endpoint,
-        .primary_kind = &backend_tiered,
+        .primary_kind = tiered_kind(s->primary.wraps),
         .primary = s->primary,
         .run = s->workspace.run,
     };
-    s->router_args.slow_kind = slow_primary(s, &s->router_args.slow);
     server_set_router_args(s);
     s->router = actor_start(&router_actor, "router", &s->router_args, report);
     return s->router ? DONE : REFUSED;
@@ -366,7 +352,7 @@ server_new(struct conf *conf, const char *named)
     s->conf = conf;
     s->named = named;
     backend_args_of(conf, &conf->primary, &s->primary);
-    s->primary.wraps = waited_kind(backend_kind_of(conf, &conf->primary));
+    s->primary.wraps = backend_kind_of(conf, &conf->primary);
     keys_hold(s->primary.sealed.keys);
     s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));

@@ -6,7 +6,6 @@
 #include "actors/worker/hub.h"
 #include "actors/worker/remote_internal.h"
 #include "actors/worker/worker.h"
-#include "backends/waited.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -66,7 +65,7 @@ worker_end(void)
 static void
 await_worker(const struct backend_args *args)
 {
-    const struct backend_kind *kind = waited_kind(&remote_kind);
+    const struct backend_kind *kind = &remote_kind;
     const uint64_t until_ms = clock_ms() + 10000;
     struct backend *backend;
     struct report report;
