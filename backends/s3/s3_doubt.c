@@ -108,7 +108,7 @@ doubt_folder(struct backend *self, const struct ask *ask)
     free(nameless);
 }
 
-/* A lost copy request may continue, and finish long after the retry. */
+/* A lost copy or batch delete may continue, and finish long after the retry. */
 void
 doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
 {
@@ -117,15 +117,15 @@ doubt_lost(struct backend *self, struct ask *ask, enum outcome outcome)
     self->losses++;
     ask->lost_tries++;
     doubt_folder(self, ask);
-    if (ask->work_ms > 0 && !ask->query)
-        add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
+    if (ask->work_ms > 0 && (ask->tree || !ask->query))
+        add_doubt(self, ask->tree ? ask->tree : ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }
 
 /* An upload completes only once. So a completion can be late only if no attempt was confirmed. */
 void
 doubt_given_up(struct backend *self, const struct ask *ask)
 {
-    if (ask->lost_tries > 0 && ask->work_ms > 0 && ask->method == HTTP_POST &&
+    if (ask->lost_tries > 0 && ask->work_ms > 0 && ask->method == HTTP_POST && !ask->tree &&
         ask->http.status != 404)
         add_doubt(self, ask->key, clock_ms() + DOUBT_MS + ask->work_ms);
 }

@@ -10,6 +10,9 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+/* Swift deletes the keys of a batch one by one, and sends nothing meanwhile. */
+enum { DELETE_MS_PER_KEY = 100 };
+
 /* A sweep in progress. */
 struct sweeping {
     struct sweep *sweep;
@@ -116,13 +119,15 @@ add_to_batch(struct bytes *body, const char *key)
 }
 
 static enum outcome
-delete_batch(struct job *job, struct bytes *body)
+delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t count)
 {
     struct ask *ask = ask_next(job);
     struct undeleted found = { "", "", "" };
     enum outcome outcome;
 
     bytes_add(body, view_of("</Delete>"));
+    ask->tree = prefix;
+    ask_allow_work(ask, count * DELETE_MS_PER_KEY);
     ask->proof = "DeleteResult";
     ask->query = query_of("delete", "", (char *) NULL);
     ask->body = (struct view){ body->at, body->length };
@@ -143,7 +148,7 @@ delete_one(struct job *job, size_t index, void *keys)
 }
 
 static enum outcome
-delete_page(struct job *job, const struct listed_page *page)
+delete_page(struct job *job, const char *prefix, const struct listed_page *page)
 {
     char **singles = memory_new((page->count + 1) * sizeof *singles);
     struct bytes batch = { NULL, 0, 0 };
@@ -155,7 +160,7 @@ delete_page(struct job *job, const struct listed_page *page)
             add_to_batch(&batch, page->at[i].key);
         else
             singles[count++] = page->at[i].key;
-    outcome = batch.length > 0 ? delete_batch(job, &batch) : DONE;
+    outcome = batch.length > 0 ? delete_batch(job, prefix, &batch, page->count - count) : DONE;
     if (outcome == DONE)
         outcome = job_for_each(job, count, delete_one, singles);
     for (size_t i = 0; i < page->count && outcome == DONE; i++)
@@ -230,7 +235,7 @@ sweep_run(struct job *job, struct sweep *sweep)
     do {
         outcome = list_page(job, &self, &after);
         if (outcome == DONE)
-            outcome = sweep->to ? copy_page(job, &self) : delete_page(job, &self.page);
+            outcome = sweep->to ? copy_page(job, &self) : delete_page(job, self.prefix, &self.page);
     } while (outcome == DONE && self.page.has_more);
     listed_free(&self.page);
     free(self.prefix);

@@ -377,8 +377,7 @@ hash_body(struct ask *ask)
 
     if (!*ask->hash)
         s3_hash(ask->body, ask->hash);
-    if (ask->method == HTTP_PUT ? ask->place->keep_days > 0
-                                : ask->method == HTTP_POST && !ask->key) {
+    if (ask->tree || (ask->method == HTTP_PUT && ask->place->keep_days > 0)) {
         s3_md5_base64(ask->body, md5);
         ask_header(ask, "content-md5", "%s", md5);
     }
@@ -433,10 +432,16 @@ ask_fini(struct ask *ask)
 }
 
 void
+ask_allow_work(struct ask *ask, uint64_t work_ms)
+{
+    ask->work_ms = work_ms;
+    ask->http.stall_ms = ask->place->bucket->stall_ms + work_ms;
+}
+
+void
 ask_patiently(struct ask *ask, uint64_t bytes)
 {
-    ask->work_ms = bytes / WORK_BYTES_PER_MS;
-    ask->http.stall_ms = ask->place->bucket->stall_ms + ask->work_ms;
+    ask_allow_work(ask, bytes / WORK_BYTES_PER_MS);
 }
 
 /* ---- common requests ------------------------------------------------------------------------ */

@@ -27,6 +27,7 @@ struct ask {
     char hash[S3_HASH_BYTES]; /* of the body; "": not computed yet */
     /* The XML element that proves success in a 2xx response. NULL: a PUT needs an ETag header. */
     const char *proof;
+    const char *tree;  /* of a batch delete: the prefix of all keys */
     bool is_of_folder; /* creates a directory, which concerns other changes, too */
 
     enum http_method method;
@@ -49,6 +50,7 @@ void ask_header(struct ask *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Extend the timeout by the time that the service needs to copy or join `bytes` bytes. */
 void ask_patiently(struct ask *, uint64_t bytes);
+void ask_allow_work(struct ask *, uint64_t work_ms); /* the same for other work */
 /* Send the request, again while a retry may help. `key` NULL: a request for the bucket. */
 enum outcome ask_send(struct job *, enum http_method, const char *key);
 /* Keep the response during further requests of the job. The caller must call ask_fini(). */

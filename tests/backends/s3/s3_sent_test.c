@@ -5,7 +5,10 @@
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
+#include <stdio.h>
+
 enum { TRIES_MAX = 5, WAITS = TRIES_MAX - 1, FIRST_WAIT_MS = 50 };
+enum { BATCH_KEYS = 100, BATCH_MS = 10000 };
 
 static unsigned count;
 static uint64_t sent_ms[TRIES_MAX];
@@ -84,9 +87,44 @@ waits_grow_and_differ(void)
     answers_close(&store);
 }
 
+/* The directory "d" has BATCH_KEYS objects. The first batch delete gets no response. */
+static struct said
+lose_first_batch(const struct http_call *call)
+{
+    static char page[BATCH_KEYS * 64];
+    char *end = stpcpy(page, "<ListBucketResult><IsTruncated>false</IsTruncated>");
+
+    for (unsigned i = 0; i < BATCH_KEYS && count == 0 && strstr(call->url, "prefix=d%2F"); i++)
+        end += sprintf(end, "<Contents><Key>d/%03u</Key></Contents>", i);
+    strcpy(end, "</ListBucketResult>");
+    if (call->method != HTTP_POST)
+        return (struct said){ .status = 200, .tag = "\"1\"", .body = page };
+    check(call->stall_ms >= BATCH_MS && has_line(call, "content-md5: ") && count < TRIES_MAX);
+    sent_ms[count++] = answers.now_ms;
+    return (struct said){ .status = count > 1 ? 200 : 0, .body = "<DeleteResult></DeleteResult>" };
+}
+
+/* A slow service may still work on the lost batch, and delete a new object. */
+static void
+a_batch_gets_time_for_each_key(void)
+{
+    struct backend *store = answers_open(bucket_at("http://store", "", "key", "secret"));
+
+    answers.to = lose_first_batch;
+    count = 0;
+    check(answers_do(store, (struct change){ .kind = REMOVE_TREE, .path = "/d" }, NULL) == DONE);
+    check(count == 2);
+    check(answers_do(store, (struct change){ .kind = PUT, .path = "/d/099", .size = 1 }, "x") ==
+        DONE);
+    check(answers.now_ms >= sent_ms[0] + BATCH_MS);
+    answers_close(&store);
+}
+
 static const struct test tests[] = {
     { "a body goes with its hash, which is signed", a_body_goes_with_its_hash },
     { "each time it waits longer, and not as long as others", waits_grow_and_differ },
+    { "a batch delete gets time for each key, also after a lost response",
+        a_batch_gets_time_for_each_key },
 };
 
 TEST_MAIN(tests)
