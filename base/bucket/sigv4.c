@@ -4,8 +4,27 @@
 
 #include <inttypes.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
+#include <openssl/params.h>
+#include <pthread.h>
 #include <time.h>
+
+/* OpenSSL's one-shot functions look their algorithm up in every call, under a lock. */
+static EVP_MD *sha256;
+static EVP_MAC_CTX *hmac; /* with SHA-256; each use gives a copy its own key */
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+static void
+fetch_algorithms(void)
+{
+    const OSSL_PARAM digest[] = { OSSL_PARAM_utf8_string("digest", "SHA256", 6), OSSL_PARAM_END };
+    EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+
+    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+    hmac = mac ? EVP_MAC_CTX_new(mac) : NULL;
+    if (!sha256 || !hmac || EVP_MAC_init(hmac, (const uint8_t *) "", 1, digest) != 1)
+        memory_exhausted();
+    EVP_MAC_free(mac);
+}
 
 void
 sigv4_time(uint64_t time_s, char text[SIGV4_TIME_BYTES])
@@ -22,7 +41,8 @@ sigv4_hash(struct view bytes, char hash[SIGV4_HEX_BYTES])
 {
     uint8_t digest[SIGV4_KEY_BYTES];
 
-    if (EVP_Digest(bytes.at, bytes.length, digest, NULL, EVP_sha256(), NULL) != 1)
+    pthread_once(&once, fetch_algorithms);
+    if (EVP_Digest(bytes.at, bytes.length, digest, NULL, sha256, NULL) != 1)
         memory_exhausted();
     hex_write(hash, digest, sizeof digest);
 }
@@ -30,8 +50,15 @@ sigv4_hash(struct view bytes, char hash[SIGV4_HEX_BYTES])
 static void
 authenticate(const void *key, size_t length, struct view text, uint8_t mac[SIGV4_KEY_BYTES])
 {
-    if (!HMAC(EVP_sha256(), key, (int) length, (const uint8_t *) text.at, text.length, mac, NULL))
+    EVP_MAC_CTX *context;
+
+    pthread_once(&once, fetch_algorithms);
+    context = EVP_MAC_CTX_dup(hmac);
+    if (!context || EVP_MAC_init(context, key, length, NULL) != 1 ||
+        EVP_MAC_update(context, (const uint8_t *) text.at, text.length) != 1 ||
+        EVP_MAC_final(context, mac, NULL, SIGV4_KEY_BYTES) != 1)
         memory_exhausted();
+    EVP_MAC_CTX_free(context);
 }
 
 void

@@ -21,7 +21,7 @@ enum {               /* flags of an operation */
     COPIES = 4,      /* fits only with the header x-amz-copy-source */
     JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
     TAKES_LONG = 16, /* the client gets blanks until the document is ready */
-    READS_PLAIN = 32 /* the HTTP thread tries first, without a session */
+    IS_QUICK = 32    /* the HTTP thread tries first, without a session */
 };
 
 /* A bucket and its directory. */
@@ -54,6 +54,7 @@ struct call {
     struct root bucket;               /* .name is NULL at the level SERVICE */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
+    struct source *source;  /* of PutObject, on the heap */
     struct knarr_wish wish; /* the backups to wait for */
     uint64_t began_ns;      /* since the epoch */
     struct knarr *knarr;
@@ -83,6 +84,12 @@ static inline const char *
 call_header(const struct call *call, const char *name)
 {
     return head_header(&call->head, name);
+}
+
+static inline bool
+call_has_condition(const struct call *call)
+{
+    return call_header(call, "if-match") || call_header(call, "if-none-match");
 }
 
 /* "" without the parameter. */

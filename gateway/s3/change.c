@@ -2,8 +2,10 @@
  * PutObject, DeleteObject and DeleteObjects.
  */
 
+#include "gateway/quick.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
+#include "gateway/server/plain.h"
 
 enum { REMOVALS_MAX = 1000 };
 
@@ -13,7 +15,7 @@ put_object_may_begin(struct call *call)
     char attributes[KNARR_ATTRIBUTES_BYTES + 1] = "";
     struct object old = { .exists = false };
     const bool may_begin = object_key_fits(call) && metadata_add_headers(call, attributes) &&
-        (call_header(call, "if-match") || call_header(call, "if-none-match")
+        (call_has_condition(call)
                 ? object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)
                 : root_exists(call, &call->bucket));
 
@@ -21,15 +23,52 @@ put_object_may_begin(struct call *call)
     return may_begin;
 }
 
+/* Without an answer, a job deals with the names that are in the way. */
+static void
+end_quick_put(struct request *request, const char *uri, struct knarr_result *result)
+{
+    struct call *call = request->state;
+
+    (void) uri;
+    if (result_is(result, CAUSE_IS_A_DIRECTORY) || result_is(result, CAUSE_NOT_A_DIRECTORY)) {
+        knarr_result_clear(result);
+        return;
+    }
+    if (call_changed(call, result))
+        source_reply(call, call->source);
+    call_answer(call);
+}
+
+/* In the HTTP thread. */
+static void
+put_quickly(struct call *call)
+{
+    struct knarr_wish wish = call->wish;
+    char *uri = call->bucket.is_mapped || call_has_condition(call)
+        ? NULL
+        : object_uri(&call->bucket, view_of(call->key), false, &call->refusal);
+
+    wish.attributes = call->source->attributes;
+    if (uri && plain_look(call->request, call->bucket.uri) == IS_DIRECTORY)
+        quick_write(call->request, uri, bytes_view(&call->body->buffer), &wish, end_quick_put);
+    free(uri);
+}
+
 bool
 put_object(struct call *call)
 {
-    struct source source;
+    struct source *source = call->source = memory_resize(call->source, sizeof *source);
 
-    source_of_body(&source, call);
-    if (!metadata_add_headers(call, source.attributes) || !object_store(call, &source))
+    source_of_body(source, call);
+    if (!metadata_add_headers(call, source->attributes))
         return false;
-    source_reply(call, &source);
+    if (!call->knarr) {
+        put_quickly(call);
+        return false;
+    }
+    if (!object_store(call, source))
+        return false;
+    source_reply(call, source);
     return true;
 }
 

@@ -372,7 +372,7 @@ try_store(struct call *call, struct source *source, struct knarr_result *result)
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)) {
-        if (call_header(call, "if-match") || call_header(call, "if-none-match")) {
+        if (call_has_condition(call)) {
             wish.how = old.exists ? KNARR_REPLACE : KNARR_CREATE;
             wish.version = old.exists ? old.version : 0;
         }
@@ -436,6 +436,21 @@ remove_parents(struct call *call, char *uri)
     }
 }
 
+/* A quick PUT or another client may hide a file that is aside.  That file must not come back. */
+static void
+remove_hidden(struct call *call, const char *key, const struct object *visible)
+{
+    struct refusal impossible = { S3_NO_ERROR };
+    char *aside = object_uri(&call->bucket, view_of(key), true, &impossible);
+    struct knarr_result result;
+
+    if (aside && !call->bucket.is_mapped && strcmp(aside, visible->uri) != 0) {
+        knarr_remove(call->knarr, aside, false, &without_waiting, &result);
+        knarr_result_clear(&result);
+    }
+    free(aside);
+}
+
 static bool
 meets(struct call *call, const struct object *old, const struct removal *removal)
 {
@@ -470,6 +485,7 @@ try_remove(struct call *call, const struct removal *removal, struct knarr_result
         if (result_is(result, CAUSE_DIRECTORY_NOT_EMPTY))
             result->outcome = KNARR_DONE; /* the objects below stay, as in S3 */
     } else {
+        remove_hidden(call, removal->key, &old);
         wish.version = old.version;
         knarr_remove(call->knarr, old.uri, false, &wish, result);
     }

@@ -50,6 +50,7 @@ end(struct request *request)
     head_fini(&self->head);
     payload_fini(&self->payload);
     root_fini(&self->bucket);
+    free(self->source);
     reply_clear(&self->reply);
     bytes_free(&self->refusal.details);
     free(self);
@@ -243,7 +244,7 @@ take(struct request *request)
         call_answer(self);
 }
 
-/* With READS_PLAIN, the first call has no session and may give no answer. */
+/* With IS_QUICK, the first call has no session and may give no answer. */
 static void
 handle(struct request *request)
 {
@@ -283,14 +284,13 @@ understand(struct call *self)
     if (!authenticate(self) || !find_bucket(self) || !find_operation(self))
         return false;
     flags = self->operation->flags;
-    exchange->route = flags & READS_PLAIN ? &quick
-        : flags & TAKES_LONG              ? &own_session
-                                          : &with_session;
+    exchange->route = flags & IS_QUICK ? &quick : flags & TAKES_LONG ? &own_session : &with_session;
     return (!(flags & WRITES) || read_wish(self)) &&
         payload_init(&self->payload, &self->head, &self->signature,
-            flags & HAS_CONTENT ? FOR_OBJECT
-                : flags & JOINS ? FOR_PARTS
-                                : FOR_DOCUMENT,
+            flags & HAS_CONTENT  ? FOR_OBJECT
+                : flags & JOINS  ? FOR_PARTS
+                : flags & WRITES ? FOR_DOCUMENT
+                                 : FOR_NOTHING,
             &self->refusal);
 }
 

@@ -44,6 +44,7 @@ def objects_are_plain_files(place):
     reply = s3.do("GET", "/photos/notes.txt")
     same((reply.headers["Content-Type"], reply.headers["ETag"][-3:]), ("text/plain", '-0"'))
     same(s3.do("GET", "/photos", query={"prefix": "n"}).text("Contents/ETag"), reply.headers["ETag"])
+    place.write("s3://photos/%=notes.txt", "hidden by the first name")
     s3.ask("DELETE", "/photos").fails(409, "BucketNotEmpty")
     body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%s</Key></Object>" % key for key in (
         b"2024/a b+c#.jpg", b"large", b"empty", b"notes.txt", b"never"))

@@ -103,6 +103,10 @@ payload_init(struct payload *self, const struct head *head, struct signature *si
         .has_md5 = md5 };
     if (md5 && !checksum_parse(&checksum_md5, view_of(md5), self->given_md5))
         return refuse(refusal, S3_INVALID_DIGEST, "Content-MD5 is not an MD5 in base64.");
+    if (!md5 && use == FOR_NOTHING && strcmp(signature->payload, EMPTY_HASH) == 0) {
+        self->most = 0; /* the usual read: there is nothing to hash */
+        return true;
+    }
     if (md5 || use == FOR_OBJECT)
         checksum_begin(&self->md5, &checksum_md5);
     return read_framing(self, refusal) && read_length(self, head, use, refusal) &&

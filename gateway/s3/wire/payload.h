@@ -47,6 +47,7 @@ struct payload {
 
 enum payload_use {
     FOR_OBJECT,   /* any size, but the client must say where the body ends */
+    FOR_NOTHING,  /* the operation ignores the body */
     FOR_DOCUMENT, /* XML, or no body */
     FOR_PARTS     /* the same, but x-amz-checksum-... describes the object, not the body */
 };

@@ -4,8 +4,6 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-
 enum { SKEW_SECONDS = 15 * 60, SCOPE_PARTS = 4, REGION_BYTES_MAX = 64, SHA1_BYTES = 20 };
 
 /* ---- the form ---------------------------------------------------------------------------- */
@@ -337,7 +335,7 @@ find_key(struct signature *self, const char *secret)
     memcpy(scope, self->time, SIGV4_DATE_BYTES);
     memcpy(scope + SIGV4_DATE_BYTES, self->region.at, self->region.length);
     memcpy(scope + SIGV4_DATE_BYTES + REGION_BYTES_MAX, secret, length);
-    if (CRYPTO_memcmp(scope, last.scope, sizeof scope) != 0) {
+    if (memcmp(scope, last.scope, sizeof scope) != 0) {
         sigv4_key(secret, self->time, self->region, last.key);
         memcpy(last.scope, scope, sizeof scope);
     }

@@ -14,6 +14,8 @@
 #include "gateway/s3/wire/document.h"
 #include "gateway/s3/wire/head.h"
 
+#define EMPTY_HASH "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
 enum signature_kind { IN_HEADER, IN_LINK, IN_OLD_LINK };
 
 struct signature { /* the views point into the head */
