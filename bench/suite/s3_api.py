@@ -110,8 +110,8 @@ def small_writes(bench, server, ceph):
 
 
 def large(bench, server, place):
-    """The hash is MD5, as in the ETag. The copy and its hash run at the same time. An upload is
-    durable, so its baseline ends with an fsync."""
+    """The hash is MD5, as in the ETag. It follows the copy, or runs beside the copy in a pipe. An
+    upload is durable, so its baseline ends with an fsync."""
     mebibytes = bench.many(1024)
     source, copy = os.path.join(place, 'source'), os.path.join(place, 'copy')
     call('dd', 'if=/dev/urandom', 'of=' + source, 'bs=1M', f'count={mebibytes}', 'status=none')
@@ -139,16 +139,18 @@ def large(bench, server, place):
         server.ask('DELETE', path)
         settle()
 
-    def upload(_):
-        return timed(curl('PUT', '-i', '-T', source))
+    def compare(what, before, ours, theirs):
+        results = interleave(bench.rounds(3), before, lambda _: timed(ours), lambda _: timed(theirs))
+        return row('G4', what, results, number('bytes_rate'), 0.8)
 
-    local = f'< {shlex.quote(source)} {hashed}'
-    results = interleave(bench.rounds(5), settle_without_object, upload,
-                         lambda _: timed(f'{local} && sync {shlex.quote(copy)}'))
-    yield row('G4', f'PutObject of {mebibytes:,} MiB, bytes/s ÷ a copy with MD5 and fsync', results,
-              number('bytes_rate'), 0.8)
-    upload(0)
-    results = interleave(bench.rounds(5), settle, lambda _: timed(f'{curl("GET")} | {hashed}'),
-                         lambda _: timed(local))
-    yield row('G4', f'GetObject of {mebibytes:,} MiB into a file, with MD5, bytes/s ÷ a copy with MD5',
-              results, number('bytes_rate'), 0.8)
+    put, get, size = curl('PUT', '-i', '-T', source), curl('GET'), f'{mebibytes:,} MiB'
+    piped = f'< {shlex.quote(source)} {hashed}'
+    md5sum, sync = shlex.join(['md5sum', copy]), shlex.join(['sync', copy])
+    copied = f'{shlex.join(["cp", source, copy])} && {md5sum}'
+    yield compare(f'PutObject of {size}, bytes/s ÷ cp, md5sum, fsync', settle_without_object, put,
+                  f'{copied} && {sync}')
+    yield compare('the same ÷ tee into md5sum, fsync', settle_without_object, put, f'{piped} && {sync}')
+    timed(put)
+    yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', settle,
+                  f'{get} > {shlex.quote(copy)} && {md5sum}', copied)
+    yield compare('the same with tee into md5sum on both sides', settle, f'{get} | {hashed}', piped)
