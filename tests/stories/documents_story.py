@@ -94,7 +94,8 @@ def unplugged(place):
         shell.compare(document("README.md"))
 
 
-REFERENCE = "README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md"
+REFERENCE = ("README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md",
+             "docs/INTERNALS.md")
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
 SHORT = "plan", "restore", "restore --missing"  # knarrd only prints its usage
 STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
