@@ -122,6 +122,35 @@ def a_bucket_is_a_dictionary(place):
     same(tree(place.path("data/viking/default/buckets/photos")), {})
 
 
+def backups_follow_through_faults(place):
+    """Few names, so that files and directories often take each other's place."""
+    control, chance, model = place.say("control", ""), random.Random(1), {}
+    s3 = with_bucket(place, items=[backup("b1", place.path("b1")), flaky("b2", place.path("b2"), control)])
+    for step in range(300):
+        luck = chance.random()
+        key = chance.choice(sorted(model)) if model and chance.random() < 0.6 else "/".join(chance.choices("abc", k=chance.randint(1, 3)))
+        if step % 100 == 60:
+            place.stop(signal.SIGKILL)
+            s3 = after(place, place.start)
+        elif luck < 0.04:
+            place.say("control", chance.choice(["", "put fail retry io"]))
+        elif luck < 0.5:
+            s3.do("DELETE", "/photos/" + key)
+            model.pop(key, None)
+        else:
+            model[key] = s3.do("PUT", "/photos/" + key, chance.randbytes(chance.choice([0, 10, 100000]))).headers["ETag"]
+    place.say("control", "")
+    place.knarr("sync", "retry")
+    place.in_sync()
+    same({key: md5(s3.do("GET", "/photos/" + key).body) for key in s3.pages("photos")}, model)
+    for name in ("b1", "b2"):
+        for path, content in tree(place.path("data/viking/default/buckets")).items():
+            copy = place.path(name, "default/buckets", os.fsdecode(path))
+            if content is not None:
+                same(content_of(copy) == content, True, copy)
+                has(os.getxattr(copy, "user.knarr").decode(), md5(content).strip('"'))
+
+
 def one_of_many_writers_wins(place):
     """Two gateways, as during a reload: only the server can decide."""
     s3 = with_bucket(place)
@@ -376,6 +405,7 @@ main([
     ("objects are plain files on the primary and on the backup", objects_are_plain_files),
     ("reads have ranges and conditions", reads_have_ranges_and_conditions),
     ("a bucket is a dictionary, for any keys, and lists them in order", a_bucket_is_a_dictionary),
+    ("backups get every object and its ETag through kills and failures", backups_follow_through_faults),
     ("of many conditional writers, one wins", one_of_many_writers_wins),
     ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
     ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
