@@ -167,6 +167,9 @@ find_operation(struct call *self)
     if (self->operation->flags & WRITES && self->access->is_read_only)
         return refuse(&self->refusal, S3_ACCESS_DENIED, "The key '%s' is read-only.",
             self->access->access_key);
+    /* In a link of version 2, "partNumber=1%26uploadId=X" has the signature of a part's link. */
+    if (self->operation->flags & WRITES && !resource && head_query(&self->head, "partNumber"))
+        return refuse(&self->refusal, S3_INVALID_ARGUMENT, "partNumber needs an uploadId.");
     if (*call_query(self, "versionId") && strcmp(call_query(self, "versionId"), "null") != 0)
         return refuse(&self->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.");
     return true;

@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import hashlib
+import hmac
 import os
 import random
 import signal
@@ -241,6 +242,17 @@ def old_parts_do_not_stay(place):
     until(lambda: s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/Key") == ["a"], "the old upload is removed")
 
 
+def a_link_for_a_part_writes_no_object(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos/a", b"old")
+    target = "/photos/a?partNumber=1&uploadId=" + s3.begin_upload("/photos/a")
+    signature = hmac.digest(ALL["secret_key"].encode(), b"PUT\n\n\n9999999999\n" + target.encode(), "sha1")
+    rest = "&AWSAccessKeyId=all&Expires=9999999999&Signature=" + urllib.parse.quote(base64.b64encode(signature))
+    same(s3.send("PUT", target + rest, b"part").status, 200)
+    s3.send("PUT", target.replace("&", "%26") + rest, b"forged").fails(400, "InvalidArgument")
+    same(s3.do("GET", "/photos/a").body, b"old")
+
+
 def copies_keep_or_replace_metadata(place):
     s3 = with_bucket(place)
     content = os.urandom(6 * MIB)
@@ -409,6 +421,7 @@ main([
     ("of many conditional writers, one wins", one_of_many_writers_wins),
     ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
     ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
+    ("a link for a part cannot replace the object", a_link_for_a_part_writes_no_object),
     ("copies keep or replace metadata", copies_keep_or_replace_metadata),
     ("receipts name the copies", receipts_name_the_copies),
     ("a long operation is not silent", a_long_operation_is_not_silent),
