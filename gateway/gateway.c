@@ -99,6 +99,7 @@ gateway_buffer_bytes(const struct gateway *self)
 void
 gateway_leave(struct gateway *self)
 {
+    self->is_leaving = true;
     for (size_t i = 0; i < HTTP_THREADS; i++)
         loop_leave(self->loops[i]);
     close(self->listener);

@@ -37,6 +37,7 @@ struct gateway {
     char url[LISTENER_URL_BYTES];
     int listener;
     struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
+    atomic_bool is_leaving;           /* every answer ends its connection */
     atomic_size_t requests;           /* under way */
     atomic_size_t waits;              /* requests that wait for backups */
     atomic_size_t buffered;           /* bytes of content in memory, of all requests */

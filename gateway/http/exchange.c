@@ -231,7 +231,7 @@ respond(struct exchange *self)
     enum MHD_Result result;
 
     self->protocol->finish(&self->request);
-    if (framing_is_chunked(self->connection))
+    if (framing_is_chunked(self->connection) || self->request.gateway->is_leaving)
         answer_header(&self->request, "Connection", "close");
     response = answer_response(&self->answer);
     MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);

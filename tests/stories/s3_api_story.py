@@ -345,6 +345,18 @@ def keys_have_their_rights(place):
         assert secret not in place.said()
 
 
+def a_reload_ends_old_connections(place):
+    """A request under way keeps the old gateway alive."""
+    s3 = with_bucket(place)
+    slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
+    configure(place, {"keys": [{**ALL, "secret_key": "another secret"}]})
+    after(place, lambda: place.knarr("reload"))
+    until(lambda: s3.ask("GET", "/photos").status == 403, "the old secret is refused")
+    slow.write(b"slow")
+    slow.flush()
+    has((slow.readline() + slow.readline()).decode(), "200 OK")
+
+
 def a_bucket_stands_for_a_directory(place):
     s3 = serve(place, {"buckets": {"docs": "viking://resources"}})
     same((s3.do("GET", "/").texts("Buckets/Bucket/Name"), s3.pages("docs")), (["docs"], []))
@@ -426,6 +438,7 @@ main([
     ("receipts name the copies", receipts_name_the_copies),
     ("a long operation is not silent", a_long_operation_is_not_silent),
     ("keys have their accounts, buckets and rights", keys_have_their_rights),
+    ("a reload ends an old secret on open connections, too", a_reload_ends_old_connections),
     ("a bucket stands for a directory of OpenViking", a_bucket_stands_for_a_directory),
     ("bad requests get their errors and store nothing", bad_requests_store_nothing),
     ("the API has TLS", the_api_has_tls),
