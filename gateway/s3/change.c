@@ -122,6 +122,8 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
         : object_remove(call, &(struct removal){ row[KEY], row[ETAG], row[SIZE], row[TIME] });
     const char *element = is_removed ? "Deleted" : "Error";
 
+    if (call->refusal.error == S3_UNAVAILABLE)
+        call->wish.timeout_ms = 1; /* or an absent backup would cost the full time for each key */
     if (is_removed && is_quiet)
         return;
     document_open(document, element);

@@ -9,6 +9,7 @@ import random
 import signal
 import socket
 import subprocess
+import time
 import urllib.parse
 import zlib
 
@@ -296,6 +297,20 @@ def receipts_name_the_copies(place):
     s3.ask("PUT", "/photos/d", b"", {"x-knarr-acks": "3"}).fails(400, "InvalidArgument")
 
 
+def a_batch_waits_once(place):
+    s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], knarr={"durability": "process"})
+    keys = range(min(2 * PATIENCE_SECONDS, 1000))  # a wait for each key would take too long
+    for key in keys:
+        s3.do("PUT", "/photos/%d" % key)
+    place.in_sync()
+    place.say("control", "all down")
+    body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%d</Key></Object>" % key for key in keys)
+    began = time.monotonic()
+    reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": "500"}, {"delete": ""})
+    assert time.monotonic() - began < PATIENCE_SECONDS
+    same((reply.texts("Error/Code"), s3.pages("photos")), (["ServiceUnavailable"] * len(keys), []))
+
+
 def a_long_operation_is_not_silent(place):
     s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))])
     s3.do("PUT", "/photos/a", b"content", {"x-knarr-acks": "1"})
@@ -436,6 +451,7 @@ main([
     ("a link for a part cannot replace the object", a_link_for_a_part_writes_no_object),
     ("copies keep or replace metadata", copies_keep_or_replace_metadata),
     ("receipts name the copies", receipts_name_the_copies),
+    ("a batch of deletions waits only once for an absent backup", a_batch_waits_once),
     ("a long operation is not silent", a_long_operation_is_not_silent),
     ("keys have their accounts, buckets and rights", keys_have_their_rights),
     ("a reload ends an old secret on open connections, too", a_reload_ends_old_connections),
