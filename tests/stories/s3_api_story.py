@@ -153,6 +153,17 @@ def backups_follow_through_faults(place):
                 has(os.getxattr(copy, "user.knarr").decode(), md5(content).strip('"'))
 
 
+def a_removed_key_stays_away(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos/a", b"stepped aside")
+    s3.do("PUT", "/photos/a/b")
+    s3.do("DELETE", "/photos/a/b")
+    place.write("s3://photos/a", "new")
+    same((s3.pages("photos"), s3.do("GET", "/photos/a").body), (["a"], b"new"))
+    s3.do("DELETE", "/photos/a")
+    s3.ask("GET", "/photos/a").fails(404, "NoSuchKey")
+
+
 def one_of_many_writers_wins(place):
     """Two gateways, as during a reload: only the server can decide."""
     s3 = with_bucket(place)
@@ -445,6 +456,7 @@ main([
     ("reads have ranges and conditions", reads_have_ranges_and_conditions),
     ("a bucket is a dictionary, for any keys, and lists them in order", a_bucket_is_a_dictionary),
     ("backups get every object and its ETag through kills and failures", backups_follow_through_faults),
+    ("a removal brings no older object back", a_removed_key_stays_away),
     ("of many conditional writers, one wins", one_of_many_writers_wins),
     ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
     ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
