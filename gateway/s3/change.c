@@ -44,7 +44,7 @@ static void
 put_quickly(struct call *call)
 {
     struct knarr_wish wish = call->wish;
-    char *uri = call->bucket.is_mapped || call_has_condition(call)
+    char *uri = call->bucket.is_mapped || call_has_condition(call) || call->body->stored > 0
         ? NULL
         : object_uri(&call->bucket, view_of(call->key), false, &call->refusal);
 

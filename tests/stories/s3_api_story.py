@@ -437,6 +437,9 @@ def bad_requests_store_nothing(place):
     same(s3.send("PUT", target, iter([chunks[:7], chunks[7:]]), headers).status, 200)  # without Content-Length
     reply = s3.do("GET", "/photos/a", headers={"x-amz-checksum-mode": "ENABLED"})
     same((reply.body == content, reply.headers["Content-Encoding"], reply.headers["x-amz-checksum-crc32"]), (True, "gzip", crc.decode()))
+    tiny = b"1;%s\r\nx\r\n" % (b"-" * 90) * 10830 + b"0\r\n\r\n"  # a small object, but more than a buffer
+    s3.do("PUT", "/photos/a", tiny, {"x-amz-content-sha256": chunked["x-amz-content-sha256"], "x-amz-decoded-content-length": 10830})
+    same(len(s3.do("GET", "/photos/a").body), 10830)
     deep = "./" * 511 + "a"
     s3.do("PUT", "/photos/" + deep, b"deep")
     same(s3.pages("photos"), [deep, "a"])
