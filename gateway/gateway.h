@@ -21,7 +21,7 @@
 
 #include <stdatomic.h>
 
-enum { HTTP_THREADS = 2 };
+enum { HTTP_THREADS = 2, WAITS_MAX = 256 /* each wait occupies a job thread */ };
 
 struct gateway {
     const struct conf *conf;

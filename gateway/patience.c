@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <string.h>
 
-enum { WAITS_MAX = 256, LOOK_AGAIN_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
+enum { LOOK_AGAIN_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
 
 bool
 patience_read(struct request *request, struct patience *self)

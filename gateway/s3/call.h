@@ -61,6 +61,7 @@ struct call {
     struct reply reply;
     struct refusal refusal;
     bool is_checked, is_received;
+    bool is_waiting; /* counts in the gateway's `waits` */
 };
 
 struct operation {

@@ -197,6 +197,26 @@ add_sizes(struct completion *self)
 
 /* ---- the operation ---------------------------------------------------------------------------- */
 
+/* The headers about the whole object, except for the checksum of the upload's own kind. */
+static bool
+meets_headers(const struct completion *self)
+{
+    const char *given = call_header(self->call, "x-amz-mp-object-size");
+    struct refusal *refusal = &self->call->refusal;
+    uint64_t size = 0, expected;
+
+    for (const struct checksum_kind *kind = checksum_kinds; kind->name; kind++)
+        if (kind != self->upload.sum_kind && call_header(self->call, kind->header))
+            return refuse(refusal, S3_INVALID_REQUEST,
+                "%s cannot be checked: the upload did not begin with this algorithm.",
+                kind->header);
+    for (size_t i = 0; i < self->count; i++)
+        size += self->pieces[i].length;
+    return !given || (text_to_number(given, &expected) && expected == size) ||
+        refuse(refusal, S3_INVALID_REQUEST,
+            "The parts have %" PRIu64 " bytes, not the number in x-amz-mp-object-size.", size);
+}
+
 static bool
 join_parts(struct completion *self, const char *etag)
 {
@@ -249,7 +269,7 @@ complete(struct completion *self)
         return false;
     make_etag(self, etag);
     if (multipart_find(call, &self->upload)
-            ? !find_parts(self) || !join_parts(self, etag)
+            ? !find_parts(self) || !meets_headers(self) || !join_parts(self, etag)
             : call->refusal.error != S3_NO_SUCH_UPLOAD || !was_completed(self, etag))
         return false;
     document_begin(document, "CompleteMultipartUploadResult");

@@ -47,6 +47,7 @@ end(struct request *request)
 
     if (!self)
         return;
+    atomic_fetch_sub(&request->gateway->waits, self->is_waiting);
     head_fini(&self->head);
     payload_fini(&self->payload);
     root_fini(&self->bucket);
@@ -230,6 +231,10 @@ read_wish(struct call *self)
             wish->timeout_ms > WAIT_MS_MAX))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-timeout-ms must be between 1 and %d.", WAIT_MS_MAX);
+    self->is_waiting = acks || timeout;
+    if (self->is_waiting && atomic_fetch_add(&self->service->gateway->waits, 1) >= WAITS_MAX)
+        return refuse(&self->refusal, S3_SLOW_DOWN, "%d requests wait for backups already.",
+            WAITS_MAX);
     while (head_next(&self->head, &header))
         if (!is_supported(self, &header))
             return false;

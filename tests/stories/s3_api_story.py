@@ -212,6 +212,8 @@ def an_upload_survives_a_crash(place):
     for parts, code in (([(7, etags[7]), (1, etags[1])], "InvalidPartOrder"), ([(1, etags[2])], "InvalidPart"),
                         ([(2, etags[2]), (7, etags[7])], "EntityTooSmall"), ([], "MalformedXML")):
         same(s3.complete("/photos/film", upload, parts).text("Code"), code)
+    for header in {"x-amz-checksum-crc32": "AAAAAA=="}, {"x-amz-mp-object-size": "8"}:
+        same(s3.complete("/photos/film", upload, [(7, etags[7])], header).text("Code"), "InvalidRequest")
     same(s3.complete("/photos/other", upload, [(1, etags[1])]).text("Code"), "NoSuchUpload")
     etag = md5(hashlib.md5(contents[1]).digest() + hashlib.md5(contents[7]).digest())[:-1] + '-2"'
     for _ in range(2):
@@ -306,6 +308,8 @@ def receipts_name_the_copies(place):
     assert int(late.headers["x-knarr-seq"]) > int(reply.headers["x-knarr-seq"])
     same(s3.do("GET", "/photos/c").body, b"late")
     s3.ask("PUT", "/photos/d", b"", {"x-knarr-acks": "3"}).fails(400, "InvalidArgument")
+    waiting = [begin_request(s3, "PUT", "/photos/e", b"x", {"x-knarr-acks": "1"}) for _ in range(257)]
+    same((b" 100 " in waiting[0][1], b" 503 " in waiting[-1][1]), (True, True), "the number of waits is limited")
 
 
 def a_batch_waits_once(place):
