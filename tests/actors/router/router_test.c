@@ -141,7 +141,7 @@ those_that_have_gone_make_room_first(void)
     server_begin("\"clients_max\": 16");
     idle = client_greeted();
     for (int i = 0; i < 3 * ROOM; i++)
-        client_hang_up(client_greeted());
+        client_visits();
     client_say(idle, ping(1));
     check(client_answer(idle)->outcome == DONE);
     server_end();

@@ -188,15 +188,19 @@ client_greeted(void)
     return client;
 }
 
+/* zmq_close() leaves the work to other threads. Only the end of a context waits for them. */
 void
-client_hang_up(void *client)
+client_visits(void)
 {
-    size_t i = 0;
+    void *shared = context;
 
-    while (clients[i] != client)
-        i++;
-    zmq_close(client);
-    clients[i] = clients[--client_count];
+    context = zmq_ctx_new();
+    check(context);
+    client_greeted();
+    envelope_close(&heard);
+    zmq_close(clients[--client_count]);
+    zmq_ctx_term(context);
+    context = shared;
 }
 
 void

@@ -36,8 +36,8 @@ void client_say_with(void *client, struct message, const void *bytes, size_t len
 /* Send `count` frames unchanged. A NULL frame is empty. */
 void client_say_raw(void *client, const struct view *frames, size_t count);
 
-/* Disconnect like a client that has ended. */
-void client_hang_up(void *client);
+/* A client greets and ends. Its connection is closed when the call returns. */
+void client_visits(void);
 
 /* The next message, which must arrive. Valid until the next call. */
 const struct message *client_hear(void *client);
