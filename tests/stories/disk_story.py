@@ -171,6 +171,15 @@ def few_descriptors(place):
         same(tree(place.path("b%d/default/resources/many" % i)), tree(place.path("source")))
 
 
+def descriptors_of_buckets(place):
+    """Two handles with 200 connections each, and three descriptors for a connection."""
+    place.configure([{"name": "store", "backend": "s3", "s3": {
+        "endpoint": "http://127.0.0.1:1", "bucket": "bucket", "region": "here", "access_key": "key",
+        "secret_key": "secret", "connections": 200}}])
+    refused = place.run(name="knarrd", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100)))
+    has(refused.stderr.decode(), "need %d file descriptors" % (128 + 2 * 200 * 3))
+
+
 def every_descriptor_limit(place):
     """Served, or refused with a sentence; never an abort."""
     limits = [*range(8, 132), *range(132, 257, 8)]
@@ -244,6 +253,7 @@ stories = [
     ("a full workspace refuses writes, and loses none that was answered", workspace_full),
     ("a large file that does not fit leaves the old one and no stage", large_file_on_full_disk),
     ("few file descriptors are survived", few_descriptors),
+    ("the connections to a bucket count as file descriptors", descriptors_of_buckets),
     ("every limit of descriptors is enough or refused", every_descriptor_limit),
 ]
 

@@ -8,6 +8,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
+#include "cli/knarrd/server/server.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,11 +22,7 @@ enum { OTHERS = 067 }; /* forbidden for others; the group may enter, to reach th
 static const uint64_t first_second = 1704067200; /* of 2024: an earlier time is wrong */
 static const uint64_t least_free_bytes = 1000000000;
 
-enum {
-    OWN_FILES = 128,  /* journal, catalog, sockets */
-    STORE_FILES = 64, /* of one backend: open directories, and changes under way */
-    LEAST_PERCENT = 5,
-};
+enum { LEAST_PERCENT = 5 };
 
 static void
 look_at_clock(struct patient *self)
@@ -44,7 +41,7 @@ look_at_clock(struct patient *self)
 static void
 look_at_file_limit(struct patient *self)
 {
-    const uint64_t needed = OWN_FILES + STORE_FILES * (1 + (uint64_t) self->conf->backup_count);
+    const uint64_t needed = server_descriptors_needed(self->conf);
     struct rlimit limit;
 
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0)

@@ -33,6 +33,9 @@ enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
 
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
+enum { DESCRIPTORS_PER_S3_CONNECTION = 3 }; /* the socket, and libcurl's pair for a wake-up */
+/* Handles with their own connections: the store and the reader; for the primary also the router. */
+enum { BACKUP_HANDLES = 2, PRIMARY_HANDLES = 3 };
 
 enum outcome
 server_start_store(struct server *s, size_t number, const struct conf_backend *backend,
@@ -80,9 +83,20 @@ start_reader(struct server *s, struct report *report)
 }
 
 static uint64_t
-descriptors_needed(const struct conf *conf)
+descriptors_of(const struct conf_backend *place, uint64_t handles)
 {
-    return DESCRIPTORS + DESCRIPTORS_PER_PLACE * (1 + conf->backup_count);
+    return DESCRIPTORS_PER_PLACE +
+        (place->bucket ? handles * place->bucket->connections * DESCRIPTORS_PER_S3_CONNECTION : 0);
+}
+
+uint64_t
+server_descriptors_needed(const struct conf *conf)
+{
+    uint64_t needed = DESCRIPTORS + descriptors_of(&conf->primary, PRIMARY_HANDLES);
+
+    for (size_t i = 0; i < conf->backup_count; i++)
+        needed += descriptors_of(&conf->backups[i], BACKUP_HANDLES);
+    return needed;
 }
 
 /*
@@ -92,7 +106,7 @@ descriptors_needed(const struct conf *conf)
 static size_t
 connections_max(const struct conf *conf)
 {
-    uint64_t needed = descriptors_needed(conf), most = 2 * conf->settings.clients_max;
+    uint64_t needed = server_descriptors_needed(conf), most = 2 * conf->settings.clients_max;
     struct rlimit limit;
 
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < needed + 2 * most)
@@ -218,7 +232,7 @@ run(struct server *s, struct report *report)
 enum outcome
 server_check_descriptors(const struct conf *conf, struct report *report)
 {
-    uint64_t needed = descriptors_needed(conf);
+    uint64_t needed = server_descriptors_needed(conf);
     struct rlimit limit;
 
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= needed)

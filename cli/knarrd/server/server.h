@@ -70,6 +70,8 @@ enum outcome server_hear(struct server *, int timeout_ms, struct envelope **, st
 enum outcome server_start_store(struct server *, size_t number, const struct conf_backend *,
     struct report *);
 void server_set_router_args(struct server *);
+/* The file descriptors for all places, without those for clients. */
+uint64_t server_descriptors_needed(const struct conf *);
 /* REFUSED: the limit of file descriptors is too low. */
 enum outcome server_check_descriptors(const struct conf *, struct report *);
 
