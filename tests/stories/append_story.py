@@ -16,6 +16,7 @@ def begin(place, fault=""):
     place.configure(knarr={"checkpoint_interval_ms": 600000, "journal_segment_bytes": 4 << 20})
     place.server_environment = {"KNARR_FAULT": fault} if fault else {}
     place.start()
+    place.in_sync()  # the first comparison must not find the log, and copy the log again
     put(place, "log", LOG)
 
 
@@ -55,6 +56,7 @@ def cost(place):
     same(repair(place), {})
     same(place.stop(), 0)
     place.start()
+    put(place, "other", b"x")  # a backup that is not open yet would get the whole log later
     place.in_sync()
     before = written(place)
     append(place, "more")

@@ -178,7 +178,7 @@ def not_copied(place):
     place.configure([backup("b1", place.path("b1")), flaky("b2", place.path("b2"), place.say("control", ""))])
     place.start()
     fill(place)
-    restart(place)
+    restart(place, "b1", "b2")
     before = [os.stat(at(place, where, "d/large")) for where in (PRIMARY, "b1", "b2")]
     same(replace(place, "d/large", "etag: later\n"), "none")
     after = [os.stat(at(place, where, "d/large")) for where in (PRIMARY, "b1", "b2")]
