@@ -244,6 +244,28 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
     return outcome;
 }
 
+/*
+ * Recovery may find the mode of a later CHMOD, and repeats that CHMOD afterwards. That mode may
+ * forbid reading, and a copy may not fit on the disk. After a failure here, the copy is tried.
+ */
+static void
+undo_later_mode(const struct backend *self, const struct extension *e, int dir)
+{
+    const mode_t mode = e->change->mode & MODE_MASK;
+    struct stat found;
+    int fd;
+
+    if (!self->is_primary || self->keeps.has_no_modes)
+        return;
+    fd = disk->openat(dir, name_of(e->path), O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+    if (disk->stat(fd, &found) == 0 && S_ISREG(found.st_mode) && found.st_nlink == 1 &&
+        mode_of(&found) != mode)
+        disk->chmod(fd, mode);
+    disk->close(fd);
+}
+
 enum outcome
 local_extend(struct backend *self, int dir, const char *name, const struct change *change,
     struct report *report)
@@ -258,6 +280,7 @@ local_extend(struct backend *self, int dir, const char *name, const struct chang
 
     if (outcome != DONE)
         return outcome;
+    undo_later_mode(self, &e, parent->fd);
     e.tail = disk->openat(dir, name, flags, 0);
     head = e.tail < 0 ? -1 : disk->openat(parent->fd, name_of(e.path), flags, 0);
     if (head < 0)

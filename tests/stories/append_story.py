@@ -115,6 +115,22 @@ def replay(place):
     same(os.stat(at(place, PRIMARY, "log")).st_mode & 0o777, 0o400)
 
 
+def later_mode(place):
+    if os.geteuid() == 0:
+        place.nobody()  # root may read every file
+    begin(place)
+    same(place.stop(), 0)
+    place.start()
+    append(place, "one", "--wait")
+    place.knarr("chmod", "200", ROOT + "log", "--wait")
+    before = inodes(place)[0]
+    start_again(place)
+    found = os.stat(at(place, PRIMARY, "log"))
+    same((found.st_mode & 0o777, found.st_ino), (0o200, before))
+    place.knarr("chmod", "600", ROOT + "log")
+    same(content_of(at(place, PRIMARY, "log")) == LOG + b"one", True)
+
+
 def dies_in_append(fault):
     def story(place):
         begin(place, fault)
@@ -177,6 +193,7 @@ stories = [
     ("a backup with another start of the file gets the whole file", wrong_head),
     ("another file with the same size and time gets its own hash", same_size_and_time),
     ("a start repeats no append in a file that came later", replay),
+    ("a start repeats an append to a file that has become unreadable", later_mode),
     ("a start completes a torn append", dies_in_append("call=copy when=2 do=kill;call=copy when=1 do=short")),
     ("an append that cannot be undone ends the server, and the start completes the append",
      dies_in_append("call=copy when=2 do=EIO;call=copy when=1 do=short;call=truncate path=resources/log do=EIO")),
