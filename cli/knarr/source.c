@@ -102,9 +102,28 @@ starts_with(struct source *self, uint64_t size, const uint8_t *hash)
     return content_hash_is(self->hash, hash);
 }
 
-/* Another client may have changed the file since the record, so the receipt must have our hash. */
 static bool
-put_tail(struct source *self, uint64_t head, struct knarr *knarr, const char *uri,
+keep_entry(void *context, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) context = *entry;
+    return true;
+}
+
+/* The version comes first: a change between the two requests makes the server refuse the tail. */
+static bool
+find_head(struct knarr *knarr, const char *uri, struct knarr_entry *head, uint8_t *hash)
+{
+    struct knarr_result result;
+    const bool is_there = knarr_describe(knarr, uri, keep_entry, head, &result) == KNARR_DONE;
+    uint64_t size;
+
+    knarr_result_clear(&result);
+    return is_there && checked_hash(knarr, uri, &size, hash) && size == head->size;
+}
+
+/* The server's file may differ from its record, so the receipt must have our hash. */
+static bool
+put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knarr, const char *uri,
     const struct knarr_wish *wish, struct knarr_result *result)
 {
     struct knarr_wish append = *wish;
@@ -112,9 +131,10 @@ put_tail(struct source *self, uint64_t head, struct knarr *knarr, const char *ur
     char text[sizeof result->hash];
 
     append.how = KNARR_APPEND;
-    self->size -= head;
+    append.version = head->version;
+    self->size -= head->size;
     source_put(self, knarr, uri, &append, result);
-    self->size += head;
+    self->size += head->size;
     content_hash_write(hash, XXH3_128bits_digest(self->hash));
     hex_write(text, hash, sizeof hash);
     if (result->seq > 0 && strcmp(text, result->hash) == 0)
@@ -128,18 +148,18 @@ source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
     const struct knarr_wish *wish, struct knarr_result *result)
 {
     uint8_t hash[CONTENT_HASH_BYTES];
-    uint64_t head;
+    struct knarr_entry head = { .size = 0 };
     bool is_sent;
 
-    if (self->size == KNARR_SIZE_UNKNOWN || !checked_hash(knarr, uri, &head, hash) ||
-        head >= self->size)
+    if (self->size == KNARR_SIZE_UNKNOWN || !find_head(knarr, uri, &head, hash) ||
+        head.size >= self->size)
         return source_put(self, knarr, uri, wish, result);
     self->hash = content_hash_new();
-    is_sent = starts_with(self, head, hash) && put_tail(self, head, knarr, uri, wish, result);
+    is_sent = starts_with(self, head.size, hash) && put_tail(self, &head, knarr, uri, wish, result);
     XXH3_freeState(self->hash);
     self->hash = NULL;
     if (is_sent && self->whole)
-        progress_add(self->whole, head);
+        progress_add(self->whole, head.size);
     if (is_sent)
         return result->outcome;
     lseek(self->fd, 0, SEEK_SET); /* a regular file */

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """An append to a large file writes only the new bytes, and harms no other content."""
 
+import json
 import os
 import signal
 
@@ -187,6 +188,22 @@ def imported(place):
     send(b"x" + LOG + b"line two")
 
 
+def imported_after_change(place):
+    """The record no longer describes the file, as after the import of a second client."""
+    def seq():
+        return json.loads(place.write(ROOT + "other", "x", "--json"))["seq"]
+
+    begin(place)
+    os.mkdir(place.path("source"))
+    with open(place.path("source/log"), "wb") as source, open(at(place, PRIMARY, "log"), "ab") as log:
+        source.write(LOG + b"one two")
+        log.write(b"one")
+    before = seq()
+    has(place.knarr("import", "source", ROOT[:-1]), "1 sent")
+    same(seq() - before, 2, "no change gave the file a wrong end")
+    everywhere(place, LOG + b"one two")
+
+
 stories = [
     ("ten lines cost less than one copy of the log, and the recorded hash stays right", cost),
     ("a second name of the file keeps its content", other_names),
@@ -200,6 +217,7 @@ stories = [
     ("a full disk in the middle of an append leaves the old file", full_disk),
     ("a backup gets a log that grows faster than the copy", grows_during_copy),
     ("import sends only the new end of a log, if the start is equal", imported),
+    ("import appends nothing to a file that has changed since its record", imported_after_change),
 ]
 
 if __name__ == "__main__":
