@@ -154,3 +154,7 @@ def large(bench, server, place):
     yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', settle,
                   f'{get} > {shlex.quote(copy)} && {md5sum}', copied)
     yield compare('the same with tee into md5sum on both sides', settle, f'{get} | {hashed}', piped)
+    root = os.path.join(server.workspace, 'viking/default/buckets')
+    with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
+        yield compare('the same ÷ the same client with nginx', settle, f'{get} | {hashed}',
+                      f'curl -sSf {nginx.url}{path} | {hashed}')
