@@ -39,6 +39,8 @@ struct put {
     bool has_begun, is_complete;
     int got; /* of put_look: the results of message_receive */
     struct envelope *received;
+    enum outcome outcome;       /* of put_open and put_add */
+    struct knarr_result result; /* likewise */
 };
 
 static size_t
@@ -197,20 +199,29 @@ cancel(struct put *self)
 }
 
 static enum outcome
-run(struct put *self)
+connect_put(struct put *self)
 {
-    enum outcome outcome = session_open(self->session, &self->ending.report);
+    const enum outcome outcome = session_open(self->session, &self->ending.report);
 
-    if (outcome != DONE)
-        return outcome;
     self->id = session_id(self->session);
     self->credit = self->session->credit_bytes;
-    while (outcome == DONE && !self->ending.is_told) {
-        if (!self->is_complete && self->credit > 0)
-            outcome = send_chunk(self);
-        if (outcome == DONE)
-            outcome = listen(self);
-    }
+    return outcome;
+}
+
+static enum outcome
+step(struct put *self)
+{
+    const enum outcome outcome = !self->is_complete && self->credit > 0 ? send_chunk(self) : DONE;
+
+    return outcome == DONE ? listen(self) : outcome;
+}
+
+/* `outcome` is that of the steps so far. */
+static enum outcome
+run(struct put *self, enum outcome outcome)
+{
+    while (outcome == DONE && !self->ending.is_told)
+        outcome = step(self);
     if (outcome != DONE)
         cancel(self);
     return outcome;
@@ -232,7 +243,7 @@ knarr_put(struct knarr *session, const char *uri, uint64_t size,
     };
 
     result_init(result);
-    return result_end(&self.ending, run(&self));
+    return result_end(&self.ending, run(&self, connect_put(&self)));
 }
 
 static ssize_t
@@ -324,4 +335,60 @@ put_end(struct put **put, struct knarr_result *result)
     free(self);
     *put = NULL;
     return result->outcome;
+}
+
+/* ---- in pieces --------------------------------------------------------------------------- */
+
+struct put *
+put_open(struct knarr *session, const char *uri, const struct knarr_wish *wished)
+{
+    struct put *self = memory_new(sizeof *self);
+
+    *self = (struct put){ .session = session,
+        .ending = { .result = &self->result },
+        .uri = uri,
+        .wish = wish_of(wished),
+        .wished = wished,
+        .size = KNARR_SIZE_UNKNOWN };
+    result_init(&self->result);
+    self->outcome = connect_put(self);
+    return self;
+}
+
+bool
+put_add(struct put *self, struct view bytes)
+{
+    self->source = (struct source){ .more = more_of_view, .context = &bytes, .left = bytes.length };
+    while (bytes.length > 0 && self->outcome == DONE && !self->ending.is_told)
+        self->outcome = step(self);
+    return self->outcome == DONE && !self->ending.is_told;
+}
+
+enum knarr_outcome
+put_close(struct put **put, struct view last, struct knarr_result *result)
+{
+    struct put *self = *put;
+
+    self->source = (struct source){ .more = more_of_view, .context = &last, .left = UINT64_MAX };
+    result_end(&self->ending, run(self, self->outcome));
+    *result = self->result;
+    free(self);
+    *put = NULL;
+    return result->outcome;
+}
+
+bool
+put_cancel(struct put **put)
+{
+    struct put *self = *put;
+    const struct message message = { .tag = CANCEL, .cancel = { .id = self->id } };
+    struct body none;
+    bool is_sent;
+
+    body_init(&none);
+    is_sent = !self->has_begun || session_try(self->session, &message, &none);
+    knarr_result_clear(&self->result);
+    free(self);
+    *put = NULL;
+    return is_sent;
 }

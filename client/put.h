@@ -2,7 +2,7 @@
 #define CLIENT_PUT_H
 
 /*
- * put - a small write in steps, for an event loop.  Not part of the installed library.
+ * put - writes in steps, for an event loop.  Not part of the installed library.  A small write:
  *
  *     put_begin ──▶ put_look ──PUT_ANSWERED──▶ put_end, which does not wait
  *                    ▲    │ └───PUT_DISTURBED─▶ put_end, which may wait
@@ -32,5 +32,16 @@ int put_descriptor(const struct put *);
 
 /* The result is the same as from knarr_write.  Another thread may make this call. */
 enum knarr_outcome put_end(struct put **, struct knarr_result *);
+
+/*
+ * A large write in pieces, without a thread between the calls.  The URI and the wish must be valid
+ * until the end; put_close reads the attributes.  The server drops a write after 60 s of silence.
+ */
+struct put *put_open(struct knarr *, const char *uri, const struct knarr_wish *);
+/* May wait for credit.  False: the write has failed, and put_close has the reason. */
+bool put_add(struct put *, struct view bytes);
+enum knarr_outcome put_close(struct put **, struct view last_bytes, struct knarr_result *);
+/* Never waits.  False: the server was not told, so close the connection. */
+bool put_cancel(struct put **);
 
 #endif

@@ -9,7 +9,8 @@
 
 enum {
     JSON_BYTES_MAX = 32 << 20,
-    JSON_WEIGHT_MAX = 4 << 20,  /* more than ten times the largest batch */
+    JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
+    BUFFERED_MS_MAX = 10000,
     QUICK_BYTES_MAX = 16 << 10, /* of a body that the HTTP thread handles */
 };
 
@@ -214,7 +215,7 @@ run_store(struct job *job)
     self->buffered = 0;
     if (self->protocol->take)
         self->protocol->take(&self->request);
-    if (self->answer.status == 0 &&
+    if (self->answer.status == 0 && upload->buffer.length > 0 &&
         upload_store(upload, self->request.gateway->uploads, &report) != DONE)
         answer_error(&self->request, report.cause, NULL, "%s", report.text);
     self->is_answered = self->answer.status != 0;
@@ -269,6 +270,16 @@ begin(struct exchange *self, const char *method, const char *version)
     return MHD_YES;
 }
 
+/* A protocol may pass the body on to the server, which drops a silent upload. */
+static bool
+is_overdue(struct exchange *self)
+{
+    if (self->buffered == 0)
+        self->buffered_ms = clock_ms();
+    return self->buffered > 0 && self->protocol->take &&
+        clock_ms() - self->buffered_ms > BUFFERED_MS_MAX;
+}
+
 /*
  * If the buffer is full, the connection is suspended until a job has moved the buffer to the file.
  * The library keeps the remaining bytes.  Otherwise it would continue with the next chunk in the
@@ -279,7 +290,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
 {
     struct gateway *gateway = self->request.gateway;
     struct bytes *buffer = &self->request.upload.buffer;
-    const size_t most = gateway_buffer_bytes(gateway);
+    const size_t most = is_overdue(self) ? 0 : gateway_buffer_bytes(gateway);
     const size_t room = buffer->length < most ? most - buffer->length : 0;
     const size_t taken = *length < room ? *length : room;
     const char *problem = framing_chunk_problem(self->connection, bytes);

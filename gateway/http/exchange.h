@@ -46,11 +46,12 @@ struct exchange {
     struct job job;
     struct quick *quick; /* a write under way, or NULL: loop.c */
     struct answer answer;
-    size_t buffered;  /* bytes that count in the gateway's sum */
-    bool drains;      /* after a refusal, read the body to its end before the answer */
-    bool has_begun;   /* the headers are checked */
-    bool is_answered; /* by the handler */
-    int status;       /* the sent status, or 0 */
+    size_t buffered;      /* bytes that count in the gateway's sum */
+    uint64_t buffered_ms; /* arrival of the first of these bytes */
+    bool drains;          /* after a refusal, read the body to its end before the answer */
+    bool has_begun;       /* the headers are checked */
+    bool is_answered;     /* by the handler */
+    int status;           /* the sent status, or 0 */
     uint64_t began_ns;
     atomic_uint users;
 };

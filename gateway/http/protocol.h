@@ -21,7 +21,7 @@ struct protocol {
      */
     bool (*admit)(struct request *);
     void (*look)(struct request *);
-    /* Sees a full buffer of the body before the buffer goes to the file; may answer.  Or NULL. */
+    /* Gets a full buffer of the body, and may answer.  The remaining bytes go to the file.  Or NULL. */
     void (*take)(struct request *);
     /* Answers with an error in the protocol's form.  NULL: OpenViking's JSON. */
     void (*fail)(struct request *, enum cause, const char *message);

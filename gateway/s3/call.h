@@ -54,6 +54,7 @@ struct call {
     struct root bucket;               /* .name is NULL at the level SERVICE */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
+    struct relay *relay;    /* not NULL: `body` has only the end of the content */
     struct source *source;  /* of PutObject, on the heap */
     struct knarr_wish wish; /* the backups to wait for */
     uint64_t began_ns;      /* since the epoch */
@@ -75,9 +76,21 @@ struct operation {
 #define OPERATION(method, level, resource, function, flags) bool function(struct call *);
 #include "gateway/s3/operations.def"
 
+/* The file for the content of a call, and the conditions of the write. */
+struct destination {
+    char *uri; /* on the heap, or NULL; free it also after a refusal */
+    struct knarr_wish wish;
+};
+
 /* The checks of put_object() or upload_part() that need no body. */
-bool put_object_may_begin(struct call *);
-bool upload_part_may_begin(struct call *);
+bool object_destination(struct call *, struct destination *);
+bool part_destination(struct call *, struct destination *);
+
+static inline bool
+call_find_destination(struct call *call, struct destination *to)
+{
+    return call->operation->resource ? part_destination(call, to) : object_destination(call, to);
+}
 
 /* ---- call.c: the request ------------------------------------------------------------------- */
 

@@ -9,20 +9,6 @@
 
 enum { REMOVALS_MAX = 1000 };
 
-bool
-put_object_may_begin(struct call *call)
-{
-    char attributes[KNARR_ATTRIBUTES_BYTES + 1] = "";
-    struct object old = { .exists = false };
-    const bool may_begin = object_key_fits(call) && metadata_add_headers(call, attributes) &&
-        (call_has_condition(call)
-                ? object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)
-                : root_exists(call, &call->bucket));
-
-    object_fini(&old);
-    return may_begin;
-}
-
 /* Without an answer, a job deals with the names that are in the way. */
 static void
 end_quick_put(struct request *request, const char *uri, struct knarr_result *result)
@@ -44,7 +30,8 @@ static void
 put_quickly(struct call *call)
 {
     struct knarr_wish wish = call->wish;
-    char *uri = call->bucket.is_mapped || call_has_condition(call) || call->body->stored > 0
+    char *uri = call->bucket.is_mapped || call_has_condition(call) || call->relay ||
+            call->payload.size > call->body->buffer.length
         ? NULL
         : object_uri(&call->bucket, view_of(call->key), false, &call->refusal);
 

@@ -5,6 +5,7 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "gateway/s3/metadata.h"
+#include "gateway/s3/relay.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -285,7 +286,7 @@ more_of_body(void *source, void *into, size_t room)
 void
 source_of_body(struct source *self, struct call *call)
 {
-    *self = (struct source){ .size = upload_size(call->body),
+    *self = (struct source){ .size = call->payload.size,
         .begin = rewind_body,
         .more = more_of_body,
         .context = call };
@@ -307,6 +308,10 @@ source_put(struct call *call, struct source *self, const char *uri, struct knarr
     struct knarr_result *result)
 {
     wish.attributes = self->attributes;
+    if (call->relay) {
+        relay_finish(call, uri, &wish, result);
+        return;
+    }
     self->begin(self);
     knarr_put(call->knarr, uri, self->size, self->more, self, &wish, result);
 }
@@ -315,22 +320,21 @@ source_put(struct call *call, struct source *self, const char *uri, struct knarr
 static bool
 step_aside(struct call *call, struct view key)
 {
-    char *aside = object_uri(&call->bucket, key, true, &call->refusal);
     struct knarr_result result = { .outcome = KNARR_DONE };
     struct object found = { .exists = false };
     struct key_lock held;
-    bool has_looked;
+    char *aside = NULL;
 
-    if (!aside)
-        return false;
     lock(call, &held, key);
-    has_looked = object_look(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
+    object_look(call, object_uri(&call->bucket, key, false, &call->refusal), &found);
     if (found.exists && !found.is_directory)
+        aside = object_uri(&call->bucket, key, true, &call->refusal);
+    if (aside)
         knarr_move(call->knarr, found.uri, aside, &without_waiting, &result);
     key_unlock(call->service, &held);
     object_fini(&found);
     free(aside);
-    return call_succeeded(call, &result) && has_looked;
+    return call_succeeded(call, &result) && !call->refusal.error;
 }
 
 static bool
@@ -363,25 +367,47 @@ make_directory(struct call *call, const struct source *source, const struct obje
         knarr_mkdir(call->knarr, old->uri, &call->wish, result);
 }
 
+static struct knarr_wish
+wish_after(const struct call *call, const struct object *old)
+{
+    struct knarr_wish wish = call->wish;
+
+    if (call_has_condition(call)) {
+        wish.how = old->exists ? KNARR_REPLACE : KNARR_CREATE;
+        wish.version = old->exists ? old->version : 0;
+    }
+    return wish;
+}
+
 /* Leaves a refusal in the call, or the outcome in the result. */
 static void
 try_store(struct call *call, struct source *source, struct knarr_result *result)
 {
-    struct knarr_wish wish = call->wish;
     struct object old;
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old)) {
-        if (call_has_condition(call)) {
-            wish.how = old.exists ? KNARR_REPLACE : KNARR_CREATE;
-            wish.version = old.exists ? old.version : 0;
-        }
         if (names_directory(&call->bucket, call->key))
             make_directory(call, source, &old, result);
         else
-            source_put(call, source, old.uri, wish, result);
+            source_put(call, source, old.uri, wish_after(call, &old), result);
     }
     object_fini(&old);
+}
+
+/* A relay has only one attempt, so the files in its way step aside first. */
+bool
+object_destination(struct call *call, struct destination *to)
+{
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1] = "";
+    struct object old = { .exists = false };
+    const bool is_found = object_key_fits(call) && metadata_add_headers(call, attributes) &&
+        object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old) &&
+        (!call->relay || old.exists || call->bucket.is_mapped || make_way(call));
+
+    *to = (struct destination){ old.uri, wish_after(call, &old) };
+    free(old.attributes);
+    return is_found;
 }
 
 bool

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "gateway/http/exchange.h"
-#include "gateway/s3/call.h"
+#include "gateway/s3/relay.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -48,6 +48,7 @@ end(struct request *request)
     if (!self)
         return;
     atomic_fetch_sub(&request->gateway->waits, self->is_waiting);
+    relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
     root_fini(&self->bucket);
@@ -248,8 +249,11 @@ take(struct request *request)
 {
     struct call *self = request->state;
 
-    if (!payload_take(&self->payload, &request->upload.buffer, &self->refusal))
-        call_answer(self);
+    if (payload_take(&self->payload, &request->upload.buffer, &self->refusal) &&
+        (!(self->operation->flags & HAS_CONTENT) || relay_take(self)))
+        return;
+    relay_free(self);
+    call_answer(self);
 }
 
 /* With IS_QUICK, the first call has no session and may give no answer. */
@@ -328,10 +332,12 @@ static void
 check_early(void *context)
 {
     struct call *self = context;
+    struct destination to;
 
     self->knarr = self->request->knarr;
-    if (!(self->operation->resource ? upload_part_may_begin(self) : put_object_may_begin(self)))
+    if (!call_find_destination(self, &to))
         call_answer(self);
+    free(to.uri);
 }
 
 static void

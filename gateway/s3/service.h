@@ -24,6 +24,7 @@ struct s3_service {
     struct gateway *gateway;
     char **secrets; /* for each key of the configuration; NULL: the key is not usable */
     struct job sweeper;
+    atomic_size_t relays; /* gateway/s3/relay.h */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;
     struct key_lock *locks;

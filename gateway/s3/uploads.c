@@ -197,6 +197,12 @@ part_number(struct call *call, uint64_t *number)
             PARTS_MAX);
 }
 
+static char *
+part_uri(const struct multipart *upload, uint64_t number)
+{
+    return memory_print("%s/%05" PRIu64, upload->uri, number);
+}
+
 /* A client repeats a slow request.  The old request must not replace the part afterwards. */
 static bool
 store_unless_newer(struct call *call, char *take_uri, struct source *source)
@@ -229,8 +235,7 @@ part_store(struct call *call, const struct multipart *upload, struct source *sou
     uint64_t number;
     char *key;
 
-    if (!part_number(call, &number) ||
-        !store_unless_newer(call, memory_print("%s/%05" PRIu64, upload->uri, number), source))
+    if (!part_number(call, &number) || !store_unless_newer(call, part_uri(upload, number), source))
         return false;
     key = read_key(call, upload->uri);
     if (key || call->refusal.error) {
@@ -252,14 +257,15 @@ part_note_start(const struct call *call, struct source *source)
 }
 
 bool
-upload_part_may_begin(struct call *call)
+part_destination(struct call *call, struct destination *to)
 {
     struct multipart upload = { .uri = NULL };
     uint64_t number;
-    const bool may_begin = part_number(call, &number) && multipart_find(call, &upload);
+    const bool is_found = part_number(call, &number) && multipart_find(call, &upload);
 
+    *to = (struct destination){ is_found ? part_uri(&upload, number) : NULL, without_waiting };
     multipart_fini(&upload);
-    return may_begin;
+    return is_found;
 }
 
 bool

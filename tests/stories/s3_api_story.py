@@ -240,6 +240,41 @@ def begin_request(s3, method, path, body, headers=None, query=None):
     return connection, connection.readline()
 
 
+def large_bodies_pass_through(place):
+    s3, content = with_bucket(place), os.urandom(4 * MIB)
+
+    def stages():
+        return [name for _, _, names in os.walk(place.path("data/viking/.knarr-stage")) for name in names]
+
+    def begin(path, headers=None):
+        known = set(stages())
+        connection, _ = begin_request(s3, "PUT", path, content, headers)
+        connection.write(content[:-1])
+        connection.flush()
+        return connection, until(lambda: set(stages()) - known, "the server has the start of the body")
+
+    def end(connection):
+        connection.write(content[-1:])
+        connection.flush()
+        return (connection.readline() + connection.readline()).decode()
+
+    s3.do("PUT", "/photos/a", b"in the way")
+    connection, _ = begin("/photos/a/b")
+    s3.ask("GET", "/photos/a/b").fails(404, "NoSuchKey")
+    has(end(connection), "200 OK")
+    same((s3.do("GET", "/photos/a/b").body == content, s3.do("GET", "/photos/a").body), (True, b"in the way"))
+    connection, _ = begin("/photos/c", {"If-None-Match": "*"})
+    s3.do("PUT", "/photos/c", b"faster")
+    has(end(connection), "412")
+    connection, _ = begin("/photos/d")
+    s3.do("PUT", "/photos/d/e", b"takes the name")
+    has(end(connection), "503")
+    connection, stage = begin("/photos/c")
+    connection.close()
+    until(lambda: not stage & set(stages()), "the server drops the upload of a client that has left")
+    same((s3.pages("photos"), s3.do("GET", "/photos/c").body), (["a", "a/b", "c", "d/e"], b"faster"))
+
+
 def old_parts_do_not_stay(place):
     s3 = with_bucket(place)
     upload = s3.begin_upload("/photos/a")
@@ -466,6 +501,7 @@ main([
     ("a removal brings no older object back", a_removed_key_stays_away),
     ("of many conditional writers, one wins", one_of_many_writers_wins),
     ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
+    ("a large body passes through to the server, and counts only at its end", large_bodies_pass_through),
     ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
     ("a link for a part cannot replace the object", a_link_for_a_part_writes_no_object),
     ("copies keep or replace metadata", copies_keep_or_replace_metadata),
