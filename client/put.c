@@ -41,6 +41,8 @@ struct put {
     struct envelope *received;
     enum outcome outcome;       /* of put_open and put_add */
     struct knarr_result result; /* likewise */
+    bool holds_byte;
+    char held_byte;
 };
 
 static size_t
@@ -340,7 +342,7 @@ put_end(struct put **put, struct knarr_result *result)
 /* ---- in pieces --------------------------------------------------------------------------- */
 
 struct put *
-put_open(struct knarr *session, const char *uri, const struct knarr_wish *wished)
+put_open(struct knarr *session, const char *uri, uint64_t size, const struct knarr_wish *wished)
 {
     struct put *self = memory_new(sizeof *self);
 
@@ -349,7 +351,7 @@ put_open(struct knarr *session, const char *uri, const struct knarr_wish *wished
         .uri = uri,
         .wish = wish_of(wished),
         .wished = wished,
-        .size = KNARR_SIZE_UNKNOWN };
+        .size = size };
     result_init(&self->result);
     self->outcome = connect_put(self);
     return self;
@@ -358,6 +360,10 @@ put_open(struct knarr *session, const char *uri, const struct knarr_wish *wished
 bool
 put_add(struct put *self, struct view bytes)
 {
+    if (bytes.length > 0 && self->sent + bytes.length == self->size) {
+        self->holds_byte = true; /* the last byte would commit the write */
+        self->held_byte = bytes.at[--bytes.length];
+    }
     self->source = (struct source){ .more = more_of_view, .context = &bytes, .left = bytes.length };
     while (bytes.length > 0 && self->outcome == DONE && !self->ending.is_told)
         self->outcome = step(self);
@@ -369,6 +375,8 @@ put_close(struct put **put, struct view last, struct knarr_result *result)
 {
     struct put *self = *put;
 
+    if (self->holds_byte)
+        last = (struct view){ &self->held_byte, 1 };
     self->source = (struct source){ .more = more_of_view, .context = &last, .left = UINT64_MAX };
     result_end(&self->ending, run(self, self->outcome));
     *result = self->result;

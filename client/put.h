@@ -35,9 +35,10 @@ enum knarr_outcome put_end(struct put **, struct knarr_result *);
 
 /*
  * A large write in pieces, without a thread between the calls.  The URI and the wish must be valid
- * until the end; put_close reads the attributes.  The server drops a write after 60 s of silence.
+ * until the end.  Only put_close commits, and reads the attributes.  `size` is as in knarr_put, and
+ * the pieces must not exceed it.  The server drops a write after 60 s of silence.
  */
-struct put *put_open(struct knarr *, const char *uri, const struct knarr_wish *);
+struct put *put_open(struct knarr *, const char *uri, uint64_t size, const struct knarr_wish *);
 /* May wait for credit.  False: the write has failed, and put_close has the reason. */
 bool put_add(struct put *, struct view bytes);
 enum knarr_outcome put_close(struct put **, struct view last_bytes, struct knarr_result *);

@@ -25,7 +25,7 @@ open_relay(struct call *call)
     call->knarr = self->knarr;
     if (!call_find_destination(call, &self->to))
         return false;
-    self->put = put_open(self->knarr, self->to.uri, &self->to.wish);
+    self->put = put_open(self->knarr, self->to.uri, call->payload.expected, &self->to.wish);
     return true;
 }
 

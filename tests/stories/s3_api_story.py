@@ -448,6 +448,7 @@ def bad_requests_store_nothing(place):
     content = os.urandom(2 * MIB)
     crc = base64.b64encode(zlib.crc32(content).to_bytes(4, "big"))
     chunks = b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n" % (len(content), content, crc)
+    exact = b"fffe8\r\n%s\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n" % content[:0xfffe8]  # the content ends in the first MiB
     chunked = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": "x-amz-checksum-crc32",
                "x-amz-decoded-content-length": len(content), "Content-Encoding": "gzip, aws-chunked"}
     for body, headers, status, code in (
@@ -456,6 +457,7 @@ def bad_requests_store_nothing(place):
             (b"x", {"Content-MD5": "?"}, 400, "InvalidDigest"),
             (b"x", {"x-amz-checksum-crc32": crc.decode()}, 400, "BadDigest"),
             (chunks.replace(crc + b"\r\n\r\n", b"AAAAAA==\r\n\r\n"), chunked, 400, "BadDigest"),
+            (exact, {**chunked, "x-amz-decoded-content-length": 0xfffe8}, 400, "BadDigest"),
             (chunks[:MIB], chunked, 400, "IncompleteBody"),
             (b"fffffffffffffff\r\n" + content, chunked, 400, "IncompleteBody"),
             (b"x", {"x-amz-meta-a": "x" * 1700}, 400, "MetadataTooLarge"),
