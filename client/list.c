@@ -10,6 +10,13 @@ struct finder {
     uint64_t limit, count; /* limit 0: all entries */
 };
 
+/* An absent text stays valid after the callback, so a caller may keep a copy of a plain entry. */
+static const char *
+add_detail(struct texts *texts, struct view text)
+{
+    return text.length > 0 ? texts_add(texts, text) : "";
+}
+
 static enum reading
 on_entry(void *context, const struct message *message)
 {
@@ -26,9 +33,9 @@ on_entry(void *context, const struct message *message)
         .mode = (uint32_t) message->entry.mode & 07777,
         .size = message->entry.size,
         .mtime_ns = message->entry.mtime_ns,
-        .name = texts_add(&texts, message->entry.name),
+        .name = add_detail(&texts, message->entry.name),
         .version = message->entry.version,
-        .attributes = texts_add(&texts, message->entry.attributes),
+        .attributes = add_detail(&texts, message->entry.attributes),
     };
     is_wanted = finder->found(finder->context, &entry);
     texts_free(&texts);
