@@ -18,8 +18,8 @@ from support import PATIENCE_SECONDS, main, same
 
 OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))
 # The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else.  What is kept in memory for each file
-# would be beyond it.  With 100,000 files it is 62 MiB.
-MEMORY_KB = 64 << 10
+# would be beyond it.  The 40 threads of the bucket's pool add about 10 MiB, for any number of files.
+MEMORY_KB = 74 << 10
 GIB = float(os.environ.get("KNARR_STORY_GIB", 0.5))
 LARGE_MEMORY_KB = 128 << 10  # whatever its size
 PREFIX = "openviking/default/resources/many/"
