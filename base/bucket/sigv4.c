@@ -1,30 +1,14 @@
+/* EVP allocates a context for each hash, and that costs several times the hash of a request. */
+#define OPENSSL_SUPPRESS_DEPRECATED
+
 #include "base/bucket/sigv4.h"
 
 #include "base/hex.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
-#include <openssl/params.h>
-#include <pthread.h>
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
 #include <time.h>
-
-/* OpenSSL's one-shot functions look their algorithm up in every call, under a lock. */
-static EVP_MD *sha256;
-static EVP_MAC_CTX *hmac; /* with SHA-256; each use gives a copy its own key */
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-
-static void
-fetch_algorithms(void)
-{
-    const OSSL_PARAM digest[] = { OSSL_PARAM_utf8_string("digest", "SHA256", 6), OSSL_PARAM_END };
-    EVP_MAC *mac = EVP_MAC_fetch(NULL, "HMAC", NULL);
-
-    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
-    hmac = mac ? EVP_MAC_CTX_new(mac) : NULL;
-    if (!sha256 || !hmac || EVP_MAC_init(hmac, (const uint8_t *) "", 1, digest) != 1)
-        memory_exhausted();
-    EVP_MAC_free(mac);
-}
 
 void
 sigv4_time(uint64_t time_s, char text[SIGV4_TIME_BYTES])
@@ -36,29 +20,45 @@ sigv4_time(uint64_t time_s, char text[SIGV4_TIME_BYTES])
         *text = '\0';
 }
 
+static void
+hash_both(struct view first, struct view second, uint8_t digest[SHA256_DIGEST_LENGTH])
+{
+    SHA256_CTX context;
+
+    SHA256_Init(&context);
+    SHA256_Update(&context, first.at, first.length);
+    SHA256_Update(&context, second.at, second.length);
+    SHA256_Final(digest, &context);
+}
+
 void
 sigv4_hash(struct view bytes, char hash[SIGV4_HEX_BYTES])
 {
-    uint8_t digest[SIGV4_KEY_BYTES];
+    uint8_t digest[SHA256_DIGEST_LENGTH];
 
-    pthread_once(&once, fetch_algorithms);
-    if (EVP_Digest(bytes.at, bytes.length, digest, NULL, sha256, NULL) != 1)
-        memory_exhausted();
+    hash_both(bytes, view_of(""), digest);
     hex_write(hash, digest, sizeof digest);
 }
 
+/* HMAC-SHA256 (RFC 2104). `mac` may be the key. */
 static void
 authenticate(const void *key, size_t length, struct view text, uint8_t mac[SIGV4_KEY_BYTES])
 {
-    EVP_MAC_CTX *context;
+    enum { INNER_PAD = 0x36, OUTER_PAD = 0x5c };
+    uint8_t block[SHA256_CBLOCK] = { 0 };
+    const struct view padded = { (const char *) block, sizeof block };
 
-    pthread_once(&once, fetch_algorithms);
-    context = EVP_MAC_CTX_dup(hmac);
-    if (!context || EVP_MAC_init(context, key, length, NULL) != 1 ||
-        EVP_MAC_update(context, (const uint8_t *) text.at, text.length) != 1 ||
-        EVP_MAC_final(context, mac, NULL, SIGV4_KEY_BYTES) != 1)
-        memory_exhausted();
-    EVP_MAC_CTX_free(context);
+    if (length > sizeof block)
+        hash_both((struct view){ key, length }, view_of(""), block);
+    else
+        memcpy(block, key, length);
+    for (size_t i = 0; i < sizeof block; i++)
+        block[i] ^= INNER_PAD;
+    hash_both(padded, text, mac);
+    for (size_t i = 0; i < sizeof block; i++)
+        block[i] ^= INNER_PAD ^ OUTER_PAD;
+    hash_both(padded, (struct view){ (const char *) mac, SIGV4_KEY_BYTES }, mac);
+    OPENSSL_cleanse(block, sizeof block);
 }
 
 void

@@ -2,6 +2,8 @@
 
 #include "tests/check.h"
 
+#include <openssl/hmac.h>
+
 /* botocore made the expected link. */
 static void
 a_link_is_that_of_botocore(void)
@@ -36,7 +38,29 @@ only_unreserved_signs_stay(void)
     bytes_free(&encoded);
 }
 
+/* A key of more than one block is hashed first. */
+static void
+a_key_is_that_of_openssl_for_every_length_of_a_secret(void)
+{
+    static const char *const scope[] = { "20260102", "eu", "s3", "aws4_request" };
+    char first[160] = "AWS4";
+
+    for (size_t length = 4; length + 1 < sizeof first; length++) {
+        uint8_t ours[SIGV4_KEY_BYTES], theirs[SIGV4_KEY_BYTES];
+
+        first[length] = (char) ('a' + length % 26);
+        sigv4_key(first + 4, "20260102T030405Z", view_of("eu"), ours);
+        for (size_t i = 0; i < sizeof scope / sizeof *scope; i++)
+            HMAC(EVP_sha256(), i ? theirs : (uint8_t *) first,
+                (int) (i ? sizeof theirs : strlen(first)), (const uint8_t *) scope[i],
+                strlen(scope[i]), theirs, NULL);
+        check(memcmp(ours, theirs, sizeof ours) == 0);
+    }
+}
+
 static const struct test tests[] = {
+    { "a key is that of OpenSSL for every length of a secret",
+        a_key_is_that_of_openssl_for_every_length_of_a_secret },
     { "a link is that of botocore", a_link_is_that_of_botocore },
     { "only unreserved signs stay", only_unreserved_signs_stay },
 };
