@@ -18,6 +18,7 @@
 
 #include "gateway/http/exchange.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -35,7 +36,7 @@ static bool
 is_token(const char *name, size_t length)
 {
     for (size_t i = 0; i < length; i++)
-        if (name[i] <= ' ' || name[i] > '~' || strchr("\"(),/:;<=>?@[\\]{}", name[i]))
+        if (!isalnum((unsigned char) name[i]) && (!name[i] || !strchr("-!#$%&'*+.^_`|~", name[i])))
             return false;
     return length > 0;
 }

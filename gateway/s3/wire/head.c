@@ -5,6 +5,12 @@
 
 enum { USUAL_BYTES = 1024, DIGITS_MAX = 18 };
 
+static uint64_t
+length_bit(size_t length)
+{
+    return UINT64_C(1) << length % 64;
+}
+
 void
 head_init(struct head *self, const char *method, const struct target *target)
 {
@@ -24,6 +30,7 @@ head_add(struct head *self, const char *name, const char *value)
     for (size_t i = 0; i < name_bytes; i++)
         lower[i] = name[i] >= 'A' && name[i] <= 'Z' ? (char) (name[i] | 32) : name[i];
     self->headers.length += name_bytes;
+    self->name_lengths |= length_bit(name_bytes - 1);
     while (trimmed.length > 0 && isblank((unsigned char) trimmed.at[trimmed.length - 1]))
         trimmed.length--;
     bytes_add(&self->headers, trimmed);
@@ -68,6 +75,8 @@ head_header(const struct head *self, const char *name)
 {
     struct parameter header = { NULL, NULL };
 
+    if (!(self->name_lengths & length_bit(strlen(name))))
+        return NULL;
     while (head_next(self, &header))
         if (strcmp(header.name, name) == 0)
             return header.value;

@@ -17,6 +17,7 @@ struct head {
     const struct target *target; /* belongs to the caller */
     struct view host_bucket;     /* the bucket in the name of the host, or empty */
     struct bytes headers;        /* "name\0value\0...": names in lower case, values trimmed */
+    uint64_t name_lengths;       /* bit N % 64 for a name of N bytes: most searches end here */
 };
 
 void head_init(struct head *, const char *method, const struct target *);

@@ -33,12 +33,26 @@ parse_credential(struct signature *self, struct view rest)
     return NULL;
 }
 
+/* The requests of one second usually have the same text. */
 static bool
 parse_time(struct signature *self, const char *text)
 {
-    if (!text || !text_to_time(text, &self->time_s) || self->time_s < 0)
+    static _Thread_local struct {
+        char text[SIGV4_TIME_BYTES];
+        int64_t seconds;
+    } last;
+    int64_t time_s;
+
+    if (!text || !*text)
         return false;
-    sigv4_time((uint64_t) self->time_s, self->time);
+    if (strcmp(text, last.text) != 0) {
+        if (!text_to_time(text, &time_s) || time_s < 0)
+            return false;
+        last.seconds = time_s;
+        sigv4_time((uint64_t) time_s, last.text);
+    }
+    self->time_s = last.seconds;
+    memcpy(self->time, last.text, sizeof self->time);
     return *self->time;
 }
 
