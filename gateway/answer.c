@@ -1,4 +1,5 @@
 #include "base/memory.h"
+#include "base/names/percent.h"
 #include "gateway/http/exchange.h"
 #include "gateway/text.h"
 
@@ -144,18 +145,12 @@ answer_headers(struct request *request, struct view headers)
 void
 answer_attachment(struct request *request, const char *name)
 {
-    char encoded[3 * 255 + 1];
-    size_t length = 0;
+    struct bytes encoded = { NULL, 0, 0 };
 
-    for (const char *at = name; *at && length + 3 < sizeof encoded; at++)
-        length += (size_t) snprintf(encoded + length, sizeof encoded - length,
-            strchr("-._~", *at) || (*at >= '0' && *at <= '9') ||
-                    ((*at | 32) >= 'a' && (*at | 32) <= 'z')
-                ? "%c"
-                : "%%%02X",
-            (unsigned char) *at);
-    encoded[length] = '\0';
-    answer_header(request, "Content-Disposition", "attachment; filename*=UTF-8''%s", encoded);
+    percent_encode(&encoded, (struct view){ name, strnlen(name, NAME_BYTES_MAX) }, "");
+    answer_header(request, "Content-Disposition", "attachment; filename*=UTF-8''%s",
+        bytes_text(&encoded));
+    bytes_free(&encoded);
 }
 
 /* ---- errors ------------------------------------------------------------------------------ */

@@ -4,6 +4,7 @@
 #include "base/bucket/sigv4.h"
 
 #include "base/hex.h"
+#include "base/names/percent.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -99,33 +100,6 @@ sigv4_add_string(struct bytes *string, const char *time, struct view region, str
     bytes_add_text(string, hash);
 }
 
-static bool
-is_unreserved(unsigned char c)
-{
-    return (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || c == '-' || c == '.' ||
-        c == '_' || c == '~';
-}
-
-void
-sigv4_add_encoded(struct bytes *into, struct view text, const char *kept)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    char *end = bytes_more(into, 3 * text.length + 1);
-
-    for (size_t i = 0; i < text.length; i++) {
-        const unsigned char c = (unsigned char) text.at[i];
-
-        if (is_unreserved(c) || (c && strchr(kept, c))) {
-            *end++ = (char) c;
-        } else {
-            *end++ = '%';
-            *end++ = digits[c >> 4];
-            *end++ = digits[c & 15];
-        }
-    }
-    into->length = (size_t) (end - into->at);
-}
-
 void
 sigv4_add_link(struct bytes *into, const struct sigv4_link *link)
 {
@@ -135,8 +109,8 @@ sigv4_add_link(struct bytes *into, const struct sigv4_link *link)
     uint8_t key[SIGV4_KEY_BYTES];
 
     sigv4_time(link->time_s, time);
-    sigv4_add_encoded(&path, link->object, "/");
-    sigv4_add_encoded(&name, view_of(link->access_key), "");
+    percent_encode(&path, link->object, "/");
+    percent_encode(&name, view_of(link->access_key), "");
     query = memory_print("X-Amz-Algorithm=" SIGV4_ALGORITHM
                          "&X-Amz-Credential=%s%%2F%.8s%%2F%.*s%%2Fs3%%2Faws4_request"
                          "&X-Amz-Date=%s&X-Amz-Expires=%" PRIu64 "&X-Amz-SignedHeaders=host",

@@ -37,9 +37,6 @@ void sigv4_sign(const uint8_t key[SIGV4_KEY_BYTES], struct view text,
 /* Append the string to sign for a canonical request. */
 void sigv4_add_string(struct bytes *, const char *time, struct view region, struct view canonical);
 
-/* Append the text, with %HH for all bytes except letters, digits, "-._~" and the signs in `kept`. */
-void sigv4_add_encoded(struct bytes *, struct view text, const char *kept);
-
 /* A presigned GET in path style, for the region us-east-1. */
 struct sigv4_link {
     const char *access_key, *secret;

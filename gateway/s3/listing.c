@@ -3,6 +3,7 @@
  */
 
 #include "gateway/s3/listing.h"
+#include "base/names/percent.h"
 
 enum { KEYS_MAX = 1000 };
 
@@ -79,7 +80,7 @@ listing_add_key(const struct listing *self, struct bytes *into, const char *name
         return;
     }
     document_open(into, name);
-    sigv4_add_encoded(into, view_of(key), "/");
+    percent_encode(into, view_of(key), "/");
     document_close(into, name);
 }
 
@@ -148,7 +149,7 @@ add_version_2(const struct listing *self, struct bytes *document)
     if (!self->is_truncated)
         return;
     document_open(document, "NextContinuationToken");
-    sigv4_add_encoded(document, bytes_view(&self->last), "");
+    percent_encode(document, bytes_view(&self->last), "");
     document_close(document, "NextContinuationToken");
 }
 

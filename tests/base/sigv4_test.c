@@ -1,5 +1,6 @@
 #include "base/bucket/sigv4.h"
 
+#include "base/names/percent.h"
 #include "tests/check.h"
 
 #include <openssl/hmac.h>
@@ -31,9 +32,9 @@ only_unreserved_signs_stay(void)
     static const char text[] = "aZ09-._~/ +%@[`{\xc3\xa4"; /* and the NUL */
     struct bytes encoded = { NULL, 0, 0 };
 
-    sigv4_add_encoded(&encoded, (struct view){ text, sizeof text }, "/");
-    sigv4_add_encoded(&encoded, view_of(""), "");
-    sigv4_add_encoded(&encoded, view_of("/"), "");
+    percent_encode(&encoded, (struct view){ text, sizeof text }, "/");
+    percent_encode(&encoded, view_of(""), "");
+    percent_encode(&encoded, view_of("/"), "");
     check(view_is(bytes_view(&encoded), "aZ09-._~/%20%2B%25%40%5B%60%7B%C3%A4%00%2F"));
     bytes_free(&encoded);
 }

@@ -1,5 +1,7 @@
 #include "gateway/s3/wire/signature.h"
 
+#include "base/names/percent.h"
+
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -195,9 +197,9 @@ add_query(struct bytes *into, const struct target *target)
     for (size_t i = 0; i < target->count; i++) {
         if (strcmp(target->parameters[i].name, "X-Amz-Signature") == 0)
             continue;
-        sigv4_add_encoded(&encoded, view_of(target->parameters[i].name), "");
+        percent_encode(&encoded, view_of(target->parameters[i].name), "");
         bytes_add(&encoded, (struct view){ "", 1 });
-        sigv4_add_encoded(&encoded, view_of(target->parameters[i].value), "");
+        percent_encode(&encoded, view_of(target->parameters[i].value), "");
         bytes_add(&encoded, (struct view){ "", 1 });
         count++;
     }
@@ -260,7 +262,7 @@ add_canonical(struct bytes *into, const struct signature *self, const struct hea
 
     bytes_add_text(into, head->method);
     bytes_add_text(into, "\n");
-    sigv4_add_encoded(into, view_of(head->target->path), "/");
+    percent_encode(into, view_of(head->target->path), "/");
     bytes_add_text(into, "\n");
     add_query(into, head->target);
     bytes_add_text(into, "\n");

@@ -1,0 +1,28 @@
+#include "base/names/percent.h"
+
+static bool
+is_unreserved(unsigned char c)
+{
+    return (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') || c == '-' || c == '.' ||
+        c == '_' || c == '~';
+}
+
+void
+percent_encode(struct bytes *into, struct view text, const char *kept)
+{
+    static const char digits[] = "0123456789ABCDEF";
+    char *end = bytes_more(into, 3 * text.length + 1);
+
+    for (size_t i = 0; i < text.length; i++) {
+        const unsigned char c = (unsigned char) text.at[i];
+
+        if (is_unreserved(c) || (c && strchr(kept, c))) {
+            *end++ = (char) c;
+        } else {
+            *end++ = '%';
+            *end++ = digits[c >> 4];
+            *end++ = digits[c & 15];
+        }
+    }
+    into->length = (size_t) (end - into->at);
+}
