@@ -19,3 +19,13 @@ utf8_length(const char *text)
         return 0;
     return length;
 }
+
+bool
+utf8_is_valid(struct view text)
+{
+    size_t length = 1;
+
+    for (size_t at = 0; at < text.length && length > 0; at += length)
+        length = utf8_length(text.at + at);
+    return length > 0;
+}

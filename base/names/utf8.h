@@ -1,9 +1,12 @@
 #ifndef BASE_NAMES_UTF8_H
 #define BASE_NAMES_UTF8_H
 
-#include <stddef.h>
+#include "base/view.h"
 
 /* The length of the well-formed UTF-8 character at `text`, or 0 (RFC 3629). */
 size_t utf8_length(const char *text);
+
+/* The text must be a part of a string with a final NUL. */
+bool utf8_is_valid(struct view text);
 
 #endif

@@ -97,4 +97,5 @@ const struct protocol api_protocol = {
     .admit = admit,
     .look = identity_look,
     .finish = finish,
+    .has_metrics = true,
 };

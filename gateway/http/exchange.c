@@ -68,7 +68,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     if (!self)
         return;
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
-    if (self->has_begun && self->protocol == &api_protocol)
+    if (self->has_begun && self->protocol->has_metrics)
         traffic_end(self->route, self->status, clock_ns() - self->began_ns);
     exchange_drop(self);
     *exchange = NULL;
@@ -262,7 +262,7 @@ begin(struct exchange *self, const char *method, const char *version)
     }
     self->has_begun = true;
     self->request.upload.expected = framing_length(self->connection);
-    if (self->protocol == &api_protocol)
+    if (self->protocol->has_metrics)
         traffic_begin(self->route);
     self->is_answered = self->answer.status != 0;
     if (problem || (self->is_answered && !self->drains && framing_has_body(self->connection)))

@@ -29,6 +29,7 @@ struct protocol {
     void (*finish)(struct request *);
     /* Frees request->state, after the last job.  Or NULL. */
     void (*end)(struct request *);
+    bool has_metrics; /* gateway/metrics/traffic.h counts the requests */
 };
 
 extern const struct protocol api_protocol, s3_protocol;

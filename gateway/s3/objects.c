@@ -14,7 +14,7 @@
 
 enum { ATTEMPTS = 16 }; /* of a change, while other writers change the same names */
 
-static const struct knarr_wish without_waiting = { .acks = 0 };
+const struct knarr_wish without_waiting = { .acks = 0 };
 
 /* ---- names ---------------------------------------------------------------------------------- */
 
@@ -24,10 +24,7 @@ is_key(struct view key, struct refusal *refusal)
     if (key.length > OBJECT_KEY_BYTES_MAX)
         return refuse(refusal, S3_KEY_TOO_LONG, "A key may have at most %d bytes.",
             OBJECT_KEY_BYTES_MAX);
-    for (size_t i = 0; i < key.length; i += utf8_length(key.at + i))
-        if (utf8_length(key.at + i) == 0)
-            return refuse(refusal, S3_INVALID_ARGUMENT, "A key must be UTF-8.");
-    return true;
+    return utf8_is_valid(key) || refuse(refusal, S3_INVALID_ARGUMENT, "A key must be UTF-8.");
 }
 
 static bool

@@ -15,6 +15,9 @@
 
 enum { ETAG_BYTES = 48 };
 
+/* For a change that the client has not asked for. */
+extern const struct knarr_wish without_waiting;
+
 struct object {
     bool exists;
     bool is_directory; /* only in a mapped bucket */

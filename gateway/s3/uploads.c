@@ -16,8 +16,6 @@
 
 enum { ID_DIGITS = 32, TIME_DIGITS = 16, KEPT_DAYS = 7, LISTED_MAX = 1000 };
 
-static const struct knarr_wish without_waiting = { .acks = 0 };
-
 static bool
 is_id(const char *id)
 {

@@ -87,14 +87,6 @@ hold(struct directory *self, struct item item)
     items_insert(&self->held, low, item);
 }
 
-static bool
-is_utf8(const char *text)
-{
-    while (*text && utf8_length(text) > 0)
-        text += utf8_length(text);
-    return !*text;
-}
-
 /* False: no key leads to the entry. */
 static bool
 item_init(struct item *item, const struct directory *self, const struct knarr_entry *entry)
@@ -111,7 +103,8 @@ item_init(struct item *item, const struct directory *self, const struct knarr_en
         has_key = object_add_part(&key, name) &&
             !(entry->is_directory && view_begins(name, OBJECT_ASIDE));
     bytes_add_text(&key, entry->is_directory ? "/" : "");
-    if (!has_key || key.length > OBJECT_KEY_BYTES_MAX || !is_utf8(bytes_text(&key))) {
+    if (!has_key || key.length > OBJECT_KEY_BYTES_MAX ||
+        !utf8_is_valid(view_of(bytes_text(&key)))) {
         bytes_free(&key);
         return false;
     }
