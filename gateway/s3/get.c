@@ -5,51 +5,58 @@
  * For other files, the server reads only the described version.
  */
 
-#include "base/attributes.h"
 #include "base/disk.h"
 #include "gateway/http/range.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
 #include "gateway/s3/uploads.h"
+#include "gateway/server/cache.h"
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 enum { AT_ONCE_BYTES = 256 << 10, ATTEMPTS = 16 };
 
-/* False: only the server can answer. */
 static bool
-open_plain(struct call *call, struct object *self)
+is_get(const struct call *call)
 {
-    char attributes[ATTRIBUTES_BYTES + 1];
-    struct refusal impossible = { S3_NO_ERROR };
-    struct stat stat;
-    ssize_t got = -1;
-    int fd = -1;
+    return strcmp(call->head.method, "GET") == 0;
+}
 
-    *self =
-        (struct object){ .uri = object_uri(&call->bucket, view_of(call->key), false, &impossible) };
-    if (self->uri && self->uri[strlen(self->uri) - 1] != '/')
-        fd = plain_open(call->request, self->uri, &stat);
-    if (fd >= 0)
-        got = disk->getxattr(fd, ATTRIBUTES_XATTR, attributes, ATTRIBUTES_BYTES);
-    if (fd < 0 || (got < 0 && errno != ENODATA && errno != ENOTSUP)) {
-        if (fd >= 0)
-            disk->close(fd);
+/* Sets either *content or the fd of the reply.  False: only the server can answer. */
+static bool
+open_plain(struct call *call, struct object *self, const char **content)
+{
+    struct refusal impossible = { S3_NO_ERROR };
+    char *uri = object_uri(&call->bucket, view_of(call->key), false, &impossible);
+    const bool is_file = uri && uri[strlen(uri) - 1] != '/';
+    const struct cached_file *cached =
+        is_file && is_get(call) && !call->knarr ? cache_read(call->request, uri) : NULL;
+    struct stat stat;
+
+    *self = (struct object){ .exists = true, .uri = uri };
+    if (cached) {
+        stat = cached->stat;
+        *content = cached->content;
+        self->attributes = view_dup(view_of(cached->attributes));
+    } else if (is_file) {
+        call->reply.fd = plain_open(call->request, uri, &stat);
+        self->attributes = call->reply.fd >= 0 ? plain_attributes(call->reply.fd) : NULL;
+    }
+    if (!self->attributes) {
+        if (call->reply.fd >= 0)
+            disk->close(call->reply.fd);
+        call->reply.fd = -1;
         object_fini(self);
         return false;
     }
-    self->exists = true;
-    self->attributes = memory_copy(attributes, got < 0 ? 0 : (size_t) got);
     object_from_entry(self,
         &(struct knarr_entry){ .size = (uint64_t) stat.st_size,
             .mtime_ns =
                 (uint64_t) stat.st_mtim.tv_sec * 1000000000 + (uint64_t) stat.st_mtim.tv_nsec,
             .attributes = self->attributes });
-    call->reply.fd = fd;
     return true;
 }
 
@@ -178,11 +185,12 @@ try_get(struct call *call, struct object *object)
     struct reply *reply = &call->reply;
     const bool has_need =
         call_header(call, "x-knarr-consistency") || call_header(call, "x-knarr-min-seq");
+    const char *content = NULL;
 
     reply_clear(reply);
     if (!read_need(call, &reply->part))
         return false;
-    if ((has_need || !open_plain(call, object)) &&
+    if ((has_need || !open_plain(call, object, &content)) &&
         (!call->knarr || !object_need(call, &call->bucket, call->key, object)))
         return false;
     if (!describe(call, object))
@@ -190,9 +198,12 @@ try_get(struct call *call, struct object *object)
     reply->part.version = object->version;
     if (reply->status == 304 || reply->part.length == 0)
         return true;
-    if (reply->fd >= 0)
+    if (content)
+        bytes_add(&reply->body,
+            (struct view){ content + reply->part.offset, (size_t) reply->part.length });
+    if (content || reply->fd >= 0)
         reply_header(call, "x-knarr-source", view_of("primary"));
-    else if (strcmp(call->head.method, "GET") == 0 && !read_first(call, object))
+    else if (is_get(call) && !read_first(call, object))
         return false;
     if (reply->body.length < reply->part.length) {
         reply->uri = object->uri;

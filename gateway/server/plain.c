@@ -1,9 +1,12 @@
 #include "gateway/server/plain.h"
 
+#include "base/attributes.h"
 #include "base/disk.h"
+#include "base/memory.h"
 #include "base/names/uri.h"
 #include "gateway/gateway.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <sys/syscall.h>
@@ -71,23 +74,38 @@ plain_open(const struct request *request, const char *uri, struct stat *stat)
     return fd;
 }
 
+char *
+plain_attributes(int fd)
+{
+    char text[ATTRIBUTES_BYTES];
+    const ssize_t got = disk->getxattr(fd, ATTRIBUTES_XATTR, text, sizeof text);
+
+    if (got < 0 && errno != ENODATA && errno != ENOTSUP)
+        return NULL;
+    return memory_copy(text, got < 0 ? 0 : (size_t) got);
+}
+
+bool
+plain_stat(const struct request *request, const char *uri, struct stat *stat)
+{
+    char path[PATH_BYTES_MAX + 1];
+    const int fd =
+        find_path(request, uri, path) ? open_path(request, path, O_PATH | O_CLOEXEC) : -1;
+    const bool is_found = fd >= 0 && disk->stat(fd, stat) == 0;
+
+    if (fd >= 0)
+        disk->close(fd);
+    return is_found;
+}
+
 enum presence
 plain_look(const struct request *request, const char *uri)
 {
-    enum presence presence = IS_UNKNOWN;
-    char path[PATH_BYTES_MAX + 1];
     struct stat stat;
-    int fd;
 
-    if (!find_path(request, uri, path))
+    if (!plain_stat(request, uri, &stat))
         return IS_UNKNOWN;
-    fd = open_path(request, path, O_PATH | O_CLOEXEC);
-    if (fd < 0)
-        return IS_UNKNOWN;
-    if (disk->stat(fd, &stat) == 0 && (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode)))
-        presence = S_ISDIR(stat.st_mode) ? IS_DIRECTORY : IS_FILE;
-    disk->close(fd);
-    return presence;
+    return S_ISDIR(stat.st_mode) ? IS_DIRECTORY : S_ISREG(stat.st_mode) ? IS_FILE : IS_UNKNOWN;
 }
 
 ssize_t

@@ -23,10 +23,12 @@ int plain_root(const struct conf *);
  */
 int plain_open(const struct request *, const char *uri, struct stat *);
 
-/*
- * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a session,
- * the function finds only cached names.
- */
+/* The attributes of an open file, on the heap.  NULL: ask the server. */
+char *plain_attributes(int fd);
+
+/* False: ask the server.  Without a session, the function finds only cached names. */
+bool plain_stat(const struct request *, const char *uri, struct stat *);
+/* The same for the kind of an existing file or directory.  IS_UNKNOWN: ask the server. */
 enum presence plain_look(const struct request *, const char *uri);
 
 /* The number of bytes, or -1. */

@@ -81,6 +81,34 @@ def reads_have_ranges_and_conditions(place):
         subprocess.run(["rm", "-r", place.path("data"), place.path("b1")], check=True)
 
 
+def cached_objects_follow_every_change(place):
+    s3 = with_bucket(place)
+    keys = ("same", "replaced", "described", "removed", "moved/a", "touched")
+
+    def read(key, headers=None):
+        """Often enough for both HTTP threads."""
+        replies = [s3.ask("GET", "/photos/" + key, headers=headers) for _ in range(8)]
+        return {(reply.status, reply.headers.get("Content-Type"), reply.body[:9]) for reply in replies}
+
+    for key in keys:
+        s3.do("PUT", "/photos/" + key, b"first", {"Content-Type": "a/a"})
+    time.sleep(3.1)  # a younger file is not cached
+    for key in keys:
+        same(read(key), {(200, "a/a", b"first")})
+    s3.do("PUT", "/photos/replaced", b"other", {"Content-Type": "a/a"})
+    s3.do("PUT", "/photos/described", headers={
+        "x-amz-copy-source": "photos/described", "x-amz-metadata-directive": "REPLACE", "Content-Type": "b/b"})
+    s3.do("DELETE", "/photos/removed")
+    place.knarr("mv", "s3://photos/moved", "s3://photos/elsewhere")
+    os.setxattr(place.path("data/viking/default/buckets/photos/touched"), "user.knarr", b"content-type: b/b\n")
+    same(read("same", {"Range": "bytes=1-3"}), {(206, "a/a", b"irs")})
+    same(read("replaced"), {(200, "a/a", b"other")})
+    for key in ("described", "touched"):
+        same(read(key), {(200, "b/b", b"first")})
+    for key in ("removed", "moved/a"):
+        same({status for status, *_ in read(key)}, {404})
+
+
 def expected_listing(keys, prefix, delimiter, start):
     found = set()
     for key in keys:
@@ -498,6 +526,7 @@ def the_api_has_tls(place):
 main([
     ("objects are plain files on the primary and on the backup", objects_are_plain_files),
     ("reads have ranges and conditions", reads_have_ranges_and_conditions),
+    ("cached objects follow every change", cached_objects_follow_every_change),
     ("a bucket is a dictionary, for any keys, and lists them in order", a_bucket_is_a_dictionary),
     ("backups get every object and its ETag through kills and failures", backups_follow_through_faults),
     ("a removal brings no older object back", a_removed_key_stays_away),
