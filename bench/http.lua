@@ -4,7 +4,7 @@
 --     wrk ... -s bench/http.lua URL put DIRECTORY/PREFIX    new files of 1 KiB, over WebDAV
 --     wrk ... -s bench/http.lua URL write URI/PREFIX        the same, with JSON
 --     wrk ... -s bench/http.lua URL signed-put FILE         the same, over S3
---     wrk ... -s bench/http.lua URL signed-get FILE         one signed request, again and again
+--     wrk ... -s bench/http.lua URL signed-get FILE         the signed requests in turn, again and again
 --
 -- Thread N reads FILE.N.  A line is the head of one request, with tabs for its line ends.
 --
@@ -42,9 +42,13 @@ function init(arguments)
             return head:gsub("\t", "\r\n") .. body
         end
     elseif method == "signed-get" then
-        local head = assert(io.open(prefix .. "." .. number)):read():gsub("\t", "\r\n")
+        local heads = {}
+        for head in io.lines(prefix .. "." .. number) do
+            heads[#heads + 1] = head:gsub("\t", "\r\n")
+        end
         request = function()
-            return head
+            count = count % #heads + 1
+            return heads[count]
         end
     end
 end

@@ -2,9 +2,11 @@
 object against a copy with a hash. Every request has a signature."""
 
 import hashlib
+import json
 import os
 import re
 import shlex
+import sys
 import time
 
 from suite.gateway import MIB, Nginx, children, wrk
@@ -17,6 +19,13 @@ from services import Service  # suite.objects has added its directory
 BODY = b'0123456789abcde\n' * 64  # as in http.lua
 THREADS = 2  # of wrk
 MOST_PUTS = 30_000  # of one thread in a second
+MANY_OBJECTS = 2000
+# curl writes a file in pieces of 4 and 12 KiB, and is the limit of a download from any server.
+DOWNLOAD = '''
+import json, shutil, sys, urllib.request
+request = urllib.request.Request(sys.argv[1], headers=json.loads(sys.argv[2]))
+shutil.copyfileobj(urllib.request.urlopen(request), sys.stdout.buffer, 1 << 20)
+'''
 
 
 class S3Api(Server, Service):
@@ -62,62 +71,69 @@ def requests(bench, heads):
 
 
 def g4(bench):
-    with S3Api(bench.programs, bench.image.directory(bench.unique('s3-api'))) as server:
+    with S3Api(bench.programs, bench.image.directory(bench.unique('s3-reads'))) as server:
         yield from small_reads(bench, server)
-        with Ceph() as ceph:
-            yield small_writes(bench, server, ceph)
+    with Ceph() as ceph:
+        for backups, told in (0, 'one copy each'), (1, 'with a backup'):
+            place = bench.image.directory(bench.unique('s3-writes'))
+            with S3Api(bench.programs, place, backups=backups) as server:
+                yield small_writes(bench, server, ceph, told)
     place = bench.image.directory(bench.unique('s3-large'))
     with S3Api(bench.programs, place, backups=0) as server:
         yield from large(bench, server, place)
 
 
 def small_reads(bench, server):
-    """nginx gets the same requests, and does not check the signature."""
-    path = f'/{server.bucket}/small'
-    server.ask('PUT', path, body=BODY)
+    """nginx gets the same requests, and does not check the signature. The gateway's cache holds
+    one object, but not many objects that are read in turn."""
+    paths = [f'/{server.bucket}/small-{n}' for n in range(MANY_OBJECTS)]
+    for path in paths:
+        server.ask('PUT', path, body=BODY)
     server.drain()
+    bench.image.settle()
     root = os.path.join(server.workspace, 'viking/default/buckets')
     with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
-        def get(url, pids, clients):
+        def get(url, pids, clients, count):
             return lambda _: wrk(
-                url, 'signed-get', requests(bench, lambda _: [head(server, 'GET', path)]),
+                url, 'signed-get',
+                requests(bench, lambda _: (head(server, 'GET', path) for path in paths[:count])),
                 clients=clients, seconds=bench.seconds, pids=pids)
 
-        for clients, told in (16, '16 clients'), (1, '1 client'):
+        for clients, count, told in ((16, 1, '16 clients'), (1, 1, '1 client'),
+                                     (16, len(paths), f'16 clients, {len(paths):,} objects')):
             results = interleave(bench.pairs, lambda: None,
-                                 get(server.url, [server.gateway], clients),
-                                 get(nginx.url, nginx.workers, clients))
+                                 get(server.url, [server.gateway], clients, count),
+                                 get(nginx.url, nginx.workers, clients, count))
             yield row('G4', f'GetObject of 1 KiB, {told}, rate ÷ nginx', results, number('rate'),
                       0.8)
 
 
-def small_writes(bench, server, ceph):
-    """New keys. knarr writes to a disk and has a backup; Ceph keeps one copy in memory."""
-    count = MOST_PUTS * max(1, round(bench.seconds))
+def small_writes(bench, server, ceph, told):
+    """New keys. knarr writes durably to a disk; Ceph keeps one copy in memory."""
+    count, prefix = MOST_PUTS * max(1, round(bench.seconds)), bench.unique('new')
 
     def put(store):
         def side(i):
             heads = requests(bench, lambda thread: (
-                head(store, 'PUT', f'/{store.bucket}/new/{i}-{thread}-{n}', BODY)
+                head(store, 'PUT', f'/{store.bucket}/{prefix}/{i}-{thread}-{n}', BODY)
                 for n in range(count)))
             server.drain()
             bench.image.settle()
             return wrk(store.url, 'signed-put', heads, clients=16, seconds=bench.seconds)
         return side
 
-    return row('G4', "PutObject of 1 KiB, 16 clients, rate ÷ Ceph's gateway",
+    return row('G4', f"PutObject of 1 KiB, 16 clients, {told}, rate ÷ Ceph's gateway",
                interleave(bench.pairs, lambda: None, put(server), put(ceph)), number('rate'), 3)
 
 
 def large(bench, server, place):
-    """The hash is MD5, as in the ETag. It follows the copy, or runs beside the copy in a pipe. An
-    upload is durable, so its baseline ends with an fsync."""
+    """The hash is MD5, as in the ETag. An upload is durable, so its baseline ends with an
+    fsync."""
     mebibytes = bench.many(1024)
     source, copy = os.path.join(place, 'source'), os.path.join(place, 'copy')
     call('dd', 'if=/dev/urandom', 'of=' + source, 'bs=1M', f'count={mebibytes}', 'status=none')
     md5 = call('md5sum', source, capture_output=True).stdout.split()[0]
     path = f'/{server.bucket}/large'
-    hashed = f'tee {shlex.quote(copy)} | md5sum'
 
     def curl(method, *words):
         headers = [f'-H{name}: {value}' for name, value in server.signed(method, path).items()]
@@ -140,21 +156,22 @@ def large(bench, server, place):
         settle()
 
     def compare(what, before, ours, theirs):
-        results = interleave(bench.rounds(3), before, lambda _: timed(ours), lambda _: timed(theirs))
+        results = interleave(bench.rounds(5), before, lambda _: timed(ours), lambda _: timed(theirs))
         return row('G4', what, results, number('bytes_rate'), 0.8)
 
     put, get, size = curl('PUT', '-i', '-T', source), curl('GET'), f'{mebibytes:,} MiB'
-    piped = f'< {shlex.quote(source)} {hashed}'
     md5sum, sync = shlex.join(['md5sum', copy]), shlex.join(['sync', copy])
     copied = f'{shlex.join(["cp", source, copy])} && {md5sum}'
     yield compare(f'PutObject of {size}, bytes/s ÷ cp, md5sum, fsync', settle_without_object, put,
                   f'{copied} && {sync}')
-    yield compare('the same ÷ tee into md5sum, fsync', settle_without_object, put, f'{piped} && {sync}')
     timed(put)
+    kept = f'> {shlex.quote(copy)} && {md5sum}'
+    download = shlex.join([sys.executable, '-c', DOWNLOAD, server.url + path,
+                           json.dumps(server.signed('GET', path))])
     yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', settle,
-                  f'{get} > {shlex.quote(copy)} && {md5sum}', copied)
-    yield compare('the same with tee into md5sum on both sides', settle, f'{get} | {hashed}', piped)
+                  f'{download} {kept}', copied)
+    yield compare('the same with curl as the client', settle, f'{get} {kept}', copied)
     root = os.path.join(server.workspace, 'viking/default/buckets')
     with Nginx(bench.image.directory(bench.unique('nginx')), root) as nginx:
-        yield compare('the same ÷ the same client with nginx', settle, f'{get} | {hashed}',
-                      f'curl -sSf {nginx.url}{path} | {hashed}')
+        yield compare('the same with curl ÷ curl with nginx', settle, f'{get} {kept}',
+                      f'curl -sSf {nginx.url}{path} {kept}')
