@@ -136,6 +136,7 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
     }
     self->device = found.st_dev;
     keeps_find(&self->keeps, self->root, args);
+    self->has_attribute_files = attributes_need_files(self);
     return DONE;
 }
 

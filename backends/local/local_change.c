@@ -263,6 +263,8 @@ local_begin(struct backend *self, struct change *change)
     }
     if (outcome == DONE && !is_absent)
         outcome = changes[change->kind](self, change, &report);
+    if (outcome == DONE && !is_absent)
+        outcome = attributes_follow(self, change, &report);
     if (change->kind == REMOVE)
         names_forget(self, change->path);
     else if (change->kind != CHMOD && change->kind != MKDIR)

@@ -80,6 +80,7 @@ struct backend {
     dev_t device;
     bool is_careless, is_primary;
     bool keeps_flushed;
+    bool has_attribute_files; /* see local_attributes.c */
     struct keeps keeps;
     struct names *names; /* or NULL */
 
@@ -199,7 +200,7 @@ enum outcome local_remove_tree(struct backend *, int dir, const char *name, cons
     uint64_t until_ns, struct report *);
 enum outcome local_empty(struct backend *, int dir, const char *path, struct report *);
 enum outcome local_removal_failed(struct backend *, const char *path, struct report *);
-/* Remove the directory `name` if it contains only temporaries. Returns 0, or -1 with errno. */
+/* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);
 
 void put_begin(struct backend *, struct change *);
@@ -218,6 +219,17 @@ int attributes_read(int fd, struct attributes *into);
 int attributes_write(const struct backend *, int fd, struct view, uint32_t mode);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
 enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
+/* Like attributes_read, for the open file at `path`; also looks for an attribute file. */
+int attributes_find(struct backend *, int fd, const char *path, struct attributes *into);
+
+bool attributes_need_files(const struct backend *);
+bool name_is_attribute_file(const char *name);
+/* These functions change attribute files, and do nothing in other places. */
+enum outcome attributes_forget(struct backend *, const char *path, struct report *);
+enum outcome attributes_save(struct backend *, const struct change *, struct report *);
+enum outcome attributes_copy(struct backend *, const char *from, const char *to, struct report *);
+/* Call after a successful change other than PUT. */
+enum outcome attributes_follow(struct backend *, const struct change *, struct report *);
 
 /* Make a change with `whole`. The tail is the file `name` in `dir`. */
 enum outcome local_extend(struct backend *, int dir, const char *name, const struct change *,

@@ -121,7 +121,8 @@ halve(struct snapshot *self)
 static void
 take(struct snapshot *self, const char *name)
 {
-    if (name_is_temporary(name) || strcmp(name, KEEPS_NAME) == 0 || strlen(name) > NAME_BYTES_MAX)
+    if (name_is_temporary(name) || name_is_attribute_file(name) || strcmp(name, KEEPS_NAME) == 0 ||
+        strlen(name) > NAME_BYTES_MAX)
         return;
     if (self->bytes_used + self->count * sizeof *self->starts > SNAPSHOT_MAX / 2)
         halve(self); /* half of the limit, because buffers double */

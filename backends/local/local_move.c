@@ -96,8 +96,10 @@ rename_to(struct backend *self, int from_dir, const struct stat *source,
     const struct change *change, struct report *report)
 {
     struct parent *to;
-    enum outcome outcome = parent_open(self, change->to, true, &to, report);
+    enum outcome outcome = attributes_forget(self, change->to, report);
 
+    if (outcome == DONE)
+        outcome = parent_open(self, change->to, true, &to, report);
     if (outcome != DONE)
         return outcome;
     if (!S_ISDIR(source->st_mode) && source->st_nlink > 1 &&
@@ -189,6 +191,8 @@ local_link(struct backend *self, struct change *change, struct report *report)
         outcome = local_failed(self, ELOOP, "link", change->path, report);
     else if (change->attributes.length > 0)
         outcome = attributes_replace(self, from->fd, change, report);
+    if (outcome == DONE && strcmp(change->path, change->to) != 0)
+        outcome = attributes_forget(self, change->to, report);
     if (outcome == DONE && change->whole > 0)
         outcome = local_extend(self, from->fd, name_of(change->path), change, report);
     else if (outcome == DONE)

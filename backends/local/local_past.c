@@ -69,7 +69,7 @@ search_day(const struct past *past, const struct day *day, const char *path, str
         const char *name = names.at + at;
 
         if (!record_time(name, &ns)) {
-            if (!found->directory && !name_is_temporary(name))
+            if (!found->directory && !name_is_temporary(name) && !name_is_attribute_file(name))
                 found->directory = memory_copy(directory, strlen(directory));
             continue;
         }
@@ -173,6 +173,21 @@ past_open(struct backend *self, const char *path, int flags, int *fd, struct rep
     const enum outcome outcome = check_time(&past);
 
     return outcome == DONE ? open_then(&past, past_plain(view_of(path)).at, flags, fd) : outcome;
+}
+
+int
+past_record(struct backend *self, const char *path, char **record)
+{
+    const struct past past = { self, past_time(view_of(path)), NULL };
+    struct finding found = { NULL, 0, NULL };
+    const int result = search(&past, past_plain(view_of(path)).at, &found);
+
+    free(found.directory);
+    if (result == 0)
+        *record = found.record;
+    else
+        free(found.record);
+    return result;
 }
 
 /* ---- a directory ----------------------------------------------------------------------------- */

@@ -89,11 +89,15 @@ complete(struct backend *self, struct change *change)
         return;
     }
     outcome = versions_keep(self, change, true, &report);
+    if (outcome == DONE)
+        outcome = attributes_forget(self, change->path, &report);
     if (outcome != DONE) {
         abandon(self, change, outcome, &report);
         return;
     }
     outcome = temporary_place(self, &upload->temporary, change->path, &report);
+    if (outcome == DONE)
+        outcome = attributes_save(self, change, &report);
     end(self, change, outcome, &report);
 }
 

@@ -96,7 +96,8 @@ look_up(struct backend *self, struct lookup *lookup, struct report *report)
     }
     if (outcome != DONE)
         return outcome;
-    result = local_stat(fd, NULL, &found) == 0 ? attributes_read(fd, attributes) : -1;
+    result = local_stat(fd, NULL, &found) == 0 ? attributes_find(self, fd, lookup->path, attributes)
+                                               : -1;
     if (result != 0)
         local_failed(self, errno, "look at", lookup->path, report);
     disk->close(fd);
@@ -134,7 +135,7 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     if (reading->if_version && reading->if_version != reading->entry.version)
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
             self->name, path_excerpt(reading->path).text);
-    if (attributes_read(fd, reading->attributes) != 0)
+    if (attributes_find(self, fd, reading->path, reading->attributes) != 0)
         return local_failed(self, errno, "read the attributes of", reading->path, report);
     if (reading->offset >= reading->entry.size)
         return DONE;

@@ -251,7 +251,14 @@ local_remove_at(struct backend *self, int dir, const char *name, const char *pat
     return remove_aside(self, dir, name, path, report);
 }
 
-/* If the directory contains only temporaries, remove the temporaries and return true. */
+/* In a directory without other files, an attribute file has lost its file. */
+static bool
+is_leftover(const char *name)
+{
+    return name_is_temporary(name) || name_is_attribute_file(name);
+}
+
+/* If the directory contains only leftovers, remove the leftovers and return true. */
 static bool
 sweep(struct backend *self, int dir)
 {
@@ -262,12 +269,12 @@ sweep(struct backend *self, int dir)
     bool is_swept = true;
 
     while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
-        is_swept = name_is_temporary(name);
+        is_swept = is_leftover(name);
     disk->list_end(&stream);
     if (is_swept)
         unlock(dir);
     while (is_swept && disk->list(dir, &stream, &name, &type) > 0)
-        if (name_is_temporary(name))
+        if (is_leftover(name))
             local_remove_at(self, dir, name, name, &report);
     disk->list_end(&stream);
     return is_swept;

@@ -153,7 +153,10 @@ renew_record(const struct keeping *keeping, const char *path, int dir, const cha
     earlier = memory_print("%s/%s", directory, last);
     is_renewed = *last && strcmp(earlier, record) < 0 &&
         is_record_of(keeping->place, earlier, path, file) &&
+        attributes_copy(keeping->place, earlier, record, keeping->report) == DONE &&
         disk_rename(dir, last, dir, name_of(record)) == 0;
+    if (is_renewed)
+        attributes_forget(keeping->place, earlier, keeping->report);
     free(earlier);
     bytes_free(&names);
     free(directory);
@@ -218,9 +221,13 @@ write_record(struct keeping *keeping, const char *path, const struct stat *file)
     record_name(name, keeping->until_ns);
     record = memory_print("%s%s/%s%s", keeping->place->day_path, path, name, file ? "" : ABSENT);
     outcome = parent_open(keeping->place, record, true, &parent, keeping->report);
+    if (outcome == DONE && file) /* first, because the file may move to the record */
+        outcome = attributes_copy(keeping->place, path, record, keeping->report);
     if (outcome == DONE && !renew_record(keeping, path, parent->fd, record, file))
         outcome = file ? record_file(keeping, path, parent->fd, record, file)
                        : record_absence(keeping, parent->fd, record);
+    if (outcome != DONE)
+        attributes_forget(keeping->place, record, &(struct report){ .cause = CAUSE_NONE });
     parent_release(&parent);
     free(record);
     return outcome;

@@ -298,14 +298,26 @@ def encrypted(place):
 def exfat_backup(place):
     needs_root()
     place.disk("exfat", place.path("disk"))
-    place.configure([backup("usb", place.path("disk/usb"))])
+    place.configure([backup("usb", place.path("disk/usb"), keep_days=7)],
+                    agfs={"redirects": [{**ZIP, "target": ["usb"]}]})
     place.start()
+    life(place, "usb")
     fill(place)
-    same(replace(place, "d/large", of("d/large")), "none")
-    all_have(place)
+    before = moment(place)
+    place.knarr("rm", "-r", ROOT + "d", "--wait")
+    place.knarr("restore", "usb", "--at", before)
+    write(place, "a.zip", LARGE, of("a.zip"))
+    write(place, "n" * 255, b"long", of("n" * 255))
+    until(lambda: not os.path.exists(at(place, PRIMARY, "a.zip")), "the content leaves the primary")
+    expected = {name: of(name) for name in (*FILES, "a.zip", "n" * 255)}
+    all_have(place, "usb", expected=expected)
     has(place.knarr("verify", "--content"), "0 missing, 0 extra, 0 different")
     same(place.stop(), 0)
-    has(place.run("doctor").stdout.decode(), "objects of the S3 API are copied without them")
+    same("attributes" in place.run("doctor").stdout.decode().replace(place.path(), ""), False)
+    lose(place, catalog=True)
+    place.knarr("restore", "usb")
+    place.start()
+    all_have(place, "usb", expected=expected)
 
 
 def exfat_primary(place):
@@ -363,7 +375,7 @@ stories = [
     ("attributes are encrypted with the content, also after a change of the key", encrypted),
 ]
 slow_stories = [
-    ("a backup without extended attributes gets the content", exfat_backup),
+    ("a backup without extended attributes keeps attributes, and a restore brings them back", exfat_backup),
     ("a primary without extended attributes refuses attributes", exfat_primary),
     ("Ceph serves attributes as headers", bucket_backup(Ceph)),
     ("Swift serves attributes as headers", bucket_backup(Swift)),

@@ -20,7 +20,7 @@ put_with(struct scene *scene, const char *path, const char *attributes, uint32_t
     check(act_wait(&act) == DONE);
 }
 
-/* Asks by a lookup and by a read. A place without attributes must say so, and have the content. */
+/* Asks by a lookup and by a read. */
 static bool
 has(struct scene *scene, const char *path, const char *expected)
 {
@@ -35,7 +35,7 @@ has(struct scene *scene, const char *path, const char *expected)
     scene->attributes = NULL;
     return is_there && memcmp(bytes, "hello", 5) == 0 &&
         view_equal(attributes_view(&looked), attributes_view(&read)) &&
-        view_is(attributes_view(&looked), looked.are_unsupported ? "" : expected);
+        view_is(attributes_view(&looked), expected);
 }
 
 void
