@@ -346,7 +346,7 @@ main(int argc, const char **argv)
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
             "answer in JSON (doctor, plan, verify, prune, key audit)", NULL },
         { "content", 0, POPT_ARG_NONE, &options.reads_content, 0,
-            "compare every byte, too (verify)", NULL },
+            "compare every byte and the attributes, too (verify)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
             "give up redirected files that the old place alone has (accept); also copy files of no "
             "account (restore)",

@@ -31,6 +31,7 @@ struct look {
     struct place_side *side;
     enum outcome outcome;
     struct report report;
+    struct attributes attributes; /* with `reads_content` */
     bool is_there;
 };
 
@@ -210,6 +211,13 @@ difference_in_content(struct comparison *self, const char *path, const struct en
     return at < size ? "content" : NULL;
 }
 
+static bool
+have_other_attributes(const struct attributes *here, const struct attributes *there)
+{
+    return !here->are_unsupported && !there->are_unsupported &&
+        !view_equal(attributes_if_valid(here), attributes_if_valid(there));
+}
+
 static void
 judge(struct comparison *self, struct doubt *doubt)
 {
@@ -224,6 +232,9 @@ judge(struct comparison *self, struct doubt *doubt)
         how = difference(here, there);
         if (!how && self->options->reads_content && !here->is_directory)
             how = difference_in_content(self, doubt->path, there, &report);
+        if (!how && !here->is_directory &&
+            have_other_attributes(&doubt->here.attributes, &doubt->there.attributes))
+            how = "attributes";
         if (how)
             tell(self, &self->different, "different", doubt->path, how);
     } else if (doubt->there.is_there && !is_redirected(self, doubt->path, there)) {
@@ -248,9 +259,11 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
 }
 
 static void
-ask(struct place_side *side, struct look *look, const char *path)
+ask(const struct comparison *self, struct place_side *side, struct look *look, const char *path)
 {
     *look = (struct look){ .lookup = { .path = path, .ended = on_looked }, .side = side };
+    if (self->options->reads_content)
+        look->lookup.attributes = &look->attributes;
     side->asked++;
     side->kind->lookup(side->backend, &look->lookup);
 }
@@ -275,8 +288,8 @@ static void
 settle(struct comparison *self)
 {
     for (size_t i = 0; i < self->doubt_count; i++) {
-        ask(&self->copy, &self->doubts[i].there, self->doubts[i].path);
-        ask(&self->primary, &self->doubts[i].here, self->doubts[i].path);
+        ask(self, &self->copy, &self->doubts[i].there, self->doubts[i].path);
+        ask(self, &self->primary, &self->doubts[i].here, self->doubts[i].path);
     }
     await(&self->copy);
     await(&self->primary);

@@ -10,7 +10,8 @@
  *
  *     missing      the backup lacks a file that the policies give to the backup
  *     extra        the backup has a file that the policies do not give to the backup
- *     different    another size, time or mode; with `reads_content` also other bytes
+ *     different    another size, time or mode; with `reads_content` also other bytes or
+ *                  attributes
  *
  * Objects in a store are read only with `reads_content`, and only if their hashes cannot be
  * compared.

@@ -5,6 +5,7 @@ With --slow, the stories that need other file systems or a real S3 service are t
 """
 
 import concurrent.futures
+import glob
 import json
 import os
 import signal
@@ -20,7 +21,7 @@ from encryption_story import configure as encrypt
 from proxy import Proxy
 from redirect_story import ZIP, has_only
 from remote_story import FAR, Worker
-from repair_story import ask, rot
+from repair_story import ask, repair, rot
 from restore_story import lose
 from s3_story import store
 from services import Ceph, Swift
@@ -237,6 +238,36 @@ def restored(place):
     all_have(place, "b")
 
 
+def repaired(place):
+    place.configure([backup(name, place.path(name)) for name in ("b1", "b2")],
+                    agfs={"redirects": [{**ZIP, "target": ["b1"]}]})
+    place.start()
+    expected = {name: of(name) for name in (*FILES, "both", "a.zip")}
+    for name in expected:
+        write(place, name, FILES.get(name, b"x"), of(name))
+    has_only(place, "primary", *FILES, "both")
+    restart(place, "b1", "b2")
+    for where, name in (("b1", "empty"), (PRIMARY, "d/large"), ("b1", "d/large"), ("b1", "a.zip"),
+                        ("b1", "both"), ("b2", "both")):
+        os.removexattr(at(place, where, name), "user.knarr")
+    os.setxattr(at(place, "b2", "small"), "user.knarr", b"etag: other\n")
+    rot(at(place, PRIMARY, "both"))
+    place.knarr("verify")
+    has(place.knarr("verify", "--content", code=1), 'different  b2  "/default/resources/small"  attributes\n')
+    same(repair(place), {("empty", "b1"): ("attributes", "primary", "mended"),
+                         ("small", "b2"): ("attributes", "primary", "mended"),
+                         ("d/large", "primary"): ("attributes", "b2", "mended"),
+                         ("d/large", "b1"): ("attributes", "b2", "mended"),
+                         ("both", "primary"): ("damaged", "b1", "mended"),
+                         ("both", "b1"): ("attributes", "b1", "mended"),
+                         ("both", "b2"): ("attributes", "b1", "mended"),
+                         ("a.zip", "b1"): ("attributes", "b1", "mended")})
+    has_only(place, "primary", *FILES, "both")
+    all_have(place, "b1", expected=expected)
+    all_have(place, "b2")
+    place.knarr("verify", "--content")
+
+
 def redirected(place):
     def configure(*rules):
         place.configure([flaky("b", place.path("b"), place.say("control", ""))], agfs={"redirects": list(rules)})
@@ -311,6 +342,10 @@ def exfat_backup(place):
     until(lambda: not os.path.exists(at(place, PRIMARY, "a.zip")), "the content leaves the primary")
     expected = {name: of(name) for name in (*FILES, "a.zip", "n" * 255)}
     all_have(place, "usb", expected=expected)
+    restart(place, "usb")
+    for path in glob.glob(at(place, "disk/usb", "d/.knarr-attributes-*")):  # as an older release has left the disk
+        os.remove(path)
+    same(repair(place), {("d/large", "usb"): ("attributes", "primary", "mended")})
     has(place.knarr("verify", "--content"), "0 missing, 0 extra, 0 different")
     same(place.stop(), 0)
     same("attributes" in place.run("doctor").stdout.decode().replace(place.path(), ""), False)
@@ -371,6 +406,7 @@ stories = [
     ("new attributes need no copy of the content, unless a backup is behind", not_copied),
     ("the journal has the attributes, and late backups get them", journal),
     ("every restore and a repair bring the attributes back", restored),
+    ("verify finds lost and wrong attributes in every place, and a repair mends them", repaired),
     ("a redirected file keeps its attributes", redirected),
     ("attributes are encrypted with the content, also after a change of the key", encrypted),
 ]

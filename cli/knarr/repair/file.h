@@ -28,6 +28,11 @@ enum remedy {
     REMEDY_WRITE,   /* write the file again from file.right */
 };
 
+struct attributes_seen {
+    bool is_known;
+    uint64_t hash; /* 0: the file has no attributes */
+};
+
 struct copy {
     int backup;   /* index, or ON_PRIMARY */
     bool is_kept; /* the content of a redirected file, under its internal name */
@@ -35,12 +40,15 @@ struct copy {
     uint64_t size, mtime_ns; /* mtime_ns 0: unknown */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
+    struct attributes_seen attributes;
     char reason[REPORT_TEXT_BYTES]; /* of COPY_UNREAD */
 
     /* Set by judge_file(). */
     bool is_right;
-    const char *problem; /* damaged, different, missing, extra, unread or unsure; NULL: none */
-    const char *advice;  /* why there is no remedy; or NULL */
+    bool has_wrong_attributes;
+    const char
+        *problem; /* damaged, different, attributes, missing, extra, unread, unsure; or NULL */
+    const char *advice; /* why there is no remedy; or NULL */
     enum remedy remedy;
 };
 
@@ -56,7 +64,8 @@ struct file {
     const char *path;
     uint64_t suspected; /* backups for which verify has named the path */
     struct record record;
-    bool is_incomplete; /* a backup that should have the file was not asked */
+    struct attributes_seen attributes; /* as clients see them, also of a redirected file */
+    bool is_incomplete;                /* a backup that should have the file was not asked */
     /* The primary comes first, unless the file is redirected. */
     struct copy copies[1 + 2 * COPIES_MAX];
     size_t count;
@@ -75,6 +84,8 @@ bool inspect_is_open(struct knarr *, const char *backup); /* the server can read
 /* Reads the whole copy.  `backup`: the name, or "" for the primary.  `kept`: as in READ_PLACE. */
 void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t kept,
     struct copy *);
+/* `backup` NULL: `path` is a URI, and the primary answers. */
+struct attributes_seen inspect_attributes(struct knarr *, const char *path, const char *backup);
 /* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD. */
 enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup, enum remedy,
     struct knarr_result *);

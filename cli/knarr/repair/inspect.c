@@ -214,6 +214,30 @@ inspect_copy(struct knarr *knarr, const char *path, const char *backup, uint64_t
         confirm_failure(knarr, path, backup, copy);
 }
 
+static bool
+take_attributes(void *context, const struct knarr_entry *entry)
+{
+    const size_t length = strlen(entry->attributes);
+
+    *(struct attributes_seen *) context = (struct attributes_seen){ true,
+        length > 0 ? XXH3_64bits(entry->attributes, length) | 1 : 0 };
+    return true;
+}
+
+struct attributes_seen
+inspect_attributes(struct knarr *knarr, const char *path, const char *backup)
+{
+    struct attributes_seen seen = { .is_known = false };
+    struct knarr_result result;
+
+    if (backup)
+        knarr_describe_copy(knarr, backup, path, take_attributes, &seen, &result);
+    else
+        knarr_describe(knarr, path, take_attributes, &seen, &result);
+    knarr_result_clear(&result);
+    return seen;
+}
+
 /* ---- remedies ---------------------------------------------------------------------------- */
 
 enum knarr_outcome

@@ -10,6 +10,9 @@
  * Damage leaves the time of a file unchanged.  A file with a later time was written by another
  * program, and may exist nowhere else.  No remedy replaces such a file without a second name.
  * Some programs keep the time.  Damage adds no bytes, so a longer file on the primary stays, too.
+ *
+ * The primary's attributes are right.  But a copy by hand can lose attributes, so a primary without
+ * attributes gets them from a backup with the same content and time.
  */
 
 #include "cli/knarr/repair/file.h"
@@ -121,6 +124,44 @@ judge_copy(const struct file *file, struct copy *copy)
         note(copy, "different", REMEDY_COMPARE, NULL);
 }
 
+/* A right copy with attributes that the primary has lost; or NULL. */
+static const struct copy *
+find_donor(const struct file *file)
+{
+    const struct copy *primary = primary_of(file);
+
+    for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++) {
+        if (!copy->is_right || copy->attributes.hash == 0)
+            continue;
+        /* verify names no path if the primary cannot store attributes. */
+        if (!primary || !primary->is_right ||
+            (is_in(file->suspected, copy) && has_time(copy, primary->mtime_ns)))
+            return copy;
+    }
+    return NULL;
+}
+
+static void
+judge_attributes(struct file *file)
+{
+    const struct copy *donor = file->attributes.hash == 0 ? find_donor(file) : NULL;
+    const uint64_t hash = donor ? donor->attributes.hash : file->attributes.hash;
+    const struct copy *primary = primary_of(file);
+
+    if (hash == 0 || (!file->attributes.is_known && (!primary || primary->is_right)))
+        return;
+    if (donor)
+        file->right = donor;
+    for (struct copy *copy = file->copies; copy < file->copies + file->count; copy++) {
+        if (!copy->is_right || copy->problem || !copy->attributes.is_known ||
+            copy->attributes.hash == hash)
+            continue;
+        copy->is_right = false;
+        copy->has_wrong_attributes = true;
+        note(copy, "attributes", REMEDY_COPY, NULL);
+    }
+}
+
 static void
 refuse_all(struct file *file, const char *advice)
 {
@@ -152,13 +193,14 @@ objection_to_write(const struct file *file)
         : NULL;
 }
 
-/* Backups copy from the primary, or from the kept content. */
+/* Backups copy from the primary, or from the kept content with its attributes. */
 static bool
 is_source_wrong(const struct file *file)
 {
     for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
         if (!copy->is_right &&
-            (copy->backup == ON_PRIMARY || (copy->is_kept && copy->state != COPY_UNREAD)))
+            (copy->backup == ON_PRIMARY || (copy->is_kept && copy->state != COPY_UNREAD) ||
+                (file->record.kept && copy->has_wrong_attributes)))
             return true;
     return false;
 }
@@ -242,5 +284,6 @@ judge_file(struct file *file)
             judge_copy(file, copy);
         else if (copy->state == COPY_FILE && is_in(file->record.excluded, copy))
             note(copy, "extra", REMEDY_NONE, "a policy excludes the file: knarr plan --apply");
+    judge_attributes(file);
     choose_source(file);
 }

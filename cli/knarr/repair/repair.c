@@ -183,6 +183,24 @@ add_backups(struct repair *self)
     }
 }
 
+static void
+add_attributes(struct repair *self)
+{
+    struct file *file = &self->file;
+    char uri[URI_BYTES_MAX + 1];
+
+    file->attributes = (struct attributes_seen){ .is_known = false };
+    if ((file->record.kept || file->copies[0].state == COPY_FILE) &&
+        call_connect_for(&self->writer, file->path, uri))
+        file->attributes = inspect_attributes(self->writer.knarr, uri, NULL);
+    for (struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
+        if (copy->backup == ON_PRIMARY)
+            copy->attributes = file->attributes;
+        else if (copy->state == COPY_FILE && !copy->is_kept)
+            copy->attributes =
+                inspect_attributes(self->call->knarr, file->path, name_of(self, copy->backup));
+}
+
 /* The creation and the removal of a path may leave no record. */
 static bool
 is_primary_unchanged(struct repair *self)
@@ -216,6 +234,7 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
     file->record.wanted = after.wanted;
     file->record.excluded = after.excluded;
     add_backups(self);
+    add_attributes(self);
     if (!ask_record(self, path, size, &after) || after.is_changing ||
         after.seq != file->record.seq || after.kept != file->record.kept ||
         (after.pending & ~file->record.pending))
