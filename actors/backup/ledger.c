@@ -304,12 +304,6 @@ set_content(struct ledger *ledger, struct backup *b, struct mark *mark, const st
     keep_attributes(b, mark, p);
 }
 
-bool
-ledger_brings_content(unsigned kind)
-{
-    return kind == PUT || kind == MKDIR;
-}
-
 static bool
 covers_below(unsigned kind)
 {
@@ -337,9 +331,11 @@ renew(struct ledger *ledger, struct backup *b, struct mark *mark, const struct p
     if (!keeps_place)
         ledger_unlist(b, mark);
     mark->kind = (uint8_t) combine(mark->kind, kind);
-    /* New content at a path does not cancel a pending removal below the path. */
-    mark->removes =
-        removes || (mark->removes && (covers_below(mark->kind) || !ledger_brings_content(kind)));
+    /*
+     * New content at a path does not cancel a pending removal below the path. A new directory
+     * cancels no removal, because the removal of an empty directory would leave the old file.
+     */
+    mark->removes = removes || (mark->removes && (covers_below(mark->kind) || kind != PUT));
     mark->compares = mark->compares && (flagged & COMPARES);
     mark->rounds = mark->tries = 0;
     mark->state = QUEUED;
@@ -467,8 +463,8 @@ ledger_mark(struct ledger *ledger, struct backup *b, const struct promise *p, un
         bool covers_tree =
             is_under_way && (mark->covers_tree || ledger_by_state(mark->kind) != LAG_PATH);
         bool has_row = is_under_way && !covers_tree && mark->is_saved;
-        bool removes = (flags & REMOVES) ||
-            (is_under_way && mark->removes && (covers_tree || !ledger_brings_content(kind)));
+        bool removes =
+            (flags & REMOVES) || (is_under_way && mark->removes && (covers_tree || kind != PUT));
         /* Otherwise a copy torn by a crash, with the right size and time, would stay. */
         bool compares = (flags & COMPARES) && (!is_under_way || mark->compares);
 

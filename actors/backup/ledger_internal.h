@@ -222,8 +222,7 @@ void ledger_rename_by_state(struct ledger *, struct backup *, const struct promi
     struct wait *);
 /* The equivalent kind by state, for the case that the state of the backup is unknown. */
 unsigned ledger_by_state(unsigned kind);
-bool ledger_takes(unsigned kind);          /* a client's change that removes a path */
-bool ledger_brings_content(unsigned kind); /* a client's change that creates content */
+bool ledger_takes(unsigned kind); /* a client's change that removes a path */
 /* The REMOVES and COMPARES flags of a mark. */
 unsigned ledger_flags(const struct mark *);
 

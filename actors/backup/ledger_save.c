@@ -82,8 +82,7 @@ ledger_spill(struct ledger *ledger, struct backup *b, const struct promise *p, u
         b->superseded += ledger_unspill(b, 1, old.size);
         if (old.kind != LAG_PATH && row.kind != LAG_PRUNE)
             row.kind = LAG_TREE;
-        row.removes =
-            row.removes || (old.removes && (old.kind != LAG_PATH || !ledger_brings_content(kind)));
+        row.removes = row.removes || (old.removes && (old.kind != LAG_PATH || kind != PUT));
         row.compares = row.compares && old.compares;
         if (kind == CHMOD || old.seq > p->seq)
             row.size = old.size;

@@ -107,6 +107,18 @@ def after_an_outage(place):
     same(tree(place.path(BACKUP, "pics")), {b"lost": None, b"lost/a": b"x"})
 
 
+def once_a_file(place):
+    store = started(place)
+    put(store, "s3://pics/f", wait=True)
+    place.knarr("sync", "pause", "b1")
+    store.rm("s3://pics/f")
+    place.knarr("mkdir", "s3://pics/f")
+    store.rmdir("s3://pics/f")
+    place.knarr("sync", "resume", "b1")
+    place.in_sync()
+    same(files(place, BACKUP), {})
+
+
 def with_a_moved_parent(place):
     store = started(place)
     put(store, "s3://pics/d/vanished", wait=True)
@@ -348,6 +360,7 @@ stories = [
     ("the removal of an empty directory loses no concurrent write", beside_writes),
     ("a redirected file fills a directory, and its old map does not", with_redirected_files),
     ("a backup removes only empty directories after an outage and a crash", after_an_outage),
+    ("a removed file leaves a backup, also if an empty directory had its name meanwhile", once_a_file),
     ("a map with unknown files fills a directory", with_an_unread_map),
     ("a backup keeps its files in a directory that is empty on the primary", last_copies_stay),
     ("a backup keeps these files when the parent moves", with_a_moved_parent),

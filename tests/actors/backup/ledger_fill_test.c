@@ -178,7 +178,35 @@ what_a_removal_had_to_pass_over_is_removed_later(void)
     end_ledger();
 }
 
+static void
+a_new_directory_does_not_cancel_the_removal_of_a_file(void)
+{
+    enum { QUEUED, UNDER_WAY, IN_CATALOG, WAYS };
+
+    for (int way = 0; way < WAYS; way++) {
+        begin_ledger(way == IN_CATALOG ? 1 : 100);
+        if (way == IN_CATALOG)
+            promise_file(1, "/other", 1);
+        promise(2, REMOVE, "/f", NULL);
+        if (way == UNDER_WAY)
+            await_order();
+        promise(3, MKDIR, "/f", NULL);
+        ledger_compare(ledger, 0,
+            &(struct promise){ .seq = 4, .kind = REMOVE_TREE, .path = "/f", .is_directory = true },
+            NULL);
+        await_order();
+        if (way == IN_CATALOG) {
+            ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+            await_order();
+        }
+        check(ledger_order.kind == LAG_PRUNE && ledger_order.removes);
+        end_ledger();
+    }
+}
+
 static const struct test tests[] = {
+    { "a new directory does not cancel the removal of a file",
+        a_new_directory_does_not_cancel_the_removal_of_a_file },
     { "a backup is filled once", a_backup_is_filled_once },
     { "a changed tree is copied where a comparison was before",
         a_changed_tree_is_copied_where_a_comparison_was_before },
