@@ -295,6 +295,8 @@ bool ledger_sleeps(struct ledger *, struct backup *, uint64_t seq, const char *p
 
 /* Suspend a comparison so that other trees can pass; it continues later. False: not now. */
 bool ledger_suspend_walk(struct backup *);
+/* May this queued tree suspend the current walk? */
+bool ledger_outranks_walk(const struct backup *, const struct mark *tree);
 /* Queue the tree again. The next walk starts from the beginning. */
 void ledger_cancel_walk(struct backup *);
 /* Free the tree mark if the walk and the prune are complete. Back off if either has failed. */

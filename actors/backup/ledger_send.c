@@ -188,7 +188,7 @@ take_next(struct ledger *ledger, struct backup *b)
             ledger_pass_over(ledger, b);
         mark = b->is_open ? ledger_probe(b) : b->queue;
         if ((!mark && ledger_let_go(ledger, b)) ||
-            (mark && mark->kind == LAG_TREE && mark->removes && b->walking &&
+            (mark && mark->kind == LAG_TREE && b->walking && ledger_outranks_walk(b, mark) &&
                 ledger_suspend_walk(b)))
             continue;
         if (!mark || is_blocked(b, mark))

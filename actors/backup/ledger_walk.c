@@ -44,6 +44,12 @@ ledger_cancel_walk(struct backup *b)
 }
 
 bool
+ledger_outranks_walk(const struct backup *b, const struct mark *tree)
+{
+    return tree->removes || strcmp(b->walking->path, "/") == 0;
+}
+
+bool
 ledger_suspend_walk(struct backup *b)
 {
     struct mark *tree = b->walking;
@@ -74,7 +80,7 @@ ledger_finish_walk(struct ledger *ledger, struct backup *b)
         return;
     }
     path = memory_copy(tree->path, strlen(tree->path));
-    if (!tree->removes)
+    if (strcmp(path, "/") == 0)
         b->filling.seen = b->filling.total; /* some files were removed after the count */
     end_walk(b);
     ledger_arrived(b, path, &tree->links);
@@ -97,10 +103,12 @@ goes_slowly(const struct backup *b)
     return b->walking && !b->walking->removes && !b->filling.is_counting;
 }
 
+/* If the first mark waits for the end of the walk, the queue cannot become shorter. */
 static bool
 has_time(const struct backup *b)
 {
-    return !goes_slowly(b) || b->queued + HASH_COUNT(b->sent) < WAITING_MAX;
+    return !goes_slowly(b) || b->queued + HASH_COUNT(b->sent) < WAITING_MAX ||
+        (b->queue && b->queue->kind == LAG_TREE && !ledger_outranks_walk(b, b->queue));
 }
 
 uint64_t

@@ -204,7 +204,35 @@ a_new_directory_does_not_cancel_the_removal_of_a_file(void)
     }
 }
 
+/* A slow walk waits for a short queue, and the queue must not wait for that walk. */
+static void
+a_second_comparison_does_not_stop_the_queue(void)
+{
+    static const char *const trees[] = { "/", "/t" };
+
+    for (unsigned i = 0; i < 2; i++) {
+        char path[16];
+
+        begin_ledger(1000);
+        ledger_resync(ledger, 0, trees[i], 1);
+        ledger_compare(ledger, 0,
+            &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
+            NULL);
+        promise(3, MKDIR, "/d", NULL);
+        for (unsigned seq = 4; seq < 100; seq++) {
+            snprintf(path, sizeof path, "/f%u", seq);
+            promise_file(seq, path, 1);
+        }
+        await_order();
+        check(strcmp(ledger_order.path, trees[i]) == 0);
+        ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+        settle("/");
+        end_ledger();
+    }
+}
+
 static const struct test tests[] = {
+    { "a second comparison does not stop the queue", a_second_comparison_does_not_stop_the_queue },
     { "a new directory does not cancel the removal of a file",
         a_new_directory_does_not_cancel_the_removal_of_a_file },
     { "a backup is filled once", a_backup_is_filled_once },
