@@ -83,6 +83,9 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     op->mtime_ns = m->mtime_ns;
     op->inode = m->inode;
     op->kept = m->kept;
+    op->has_hash = m->hash.length == sizeof op->hash;
+    if (op->has_hash)
+        memcpy(op->hash, m->hash.at, sizeof op->hash);
     op->was_ns = m->was_ns;
     op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
@@ -277,6 +280,8 @@ owe_all_again(struct journal *self, struct report *report)
     for (struct again *again = redo->found; again; again = again->hh.next) {
         if (again->seq >= redo->begin_seq && !redo->has_stubs)
             outcome = load_stubs(self, report);
+        if (redo->is_restored)
+            again->op->has_hash = false; /* the restored file may have older content */
         if (!again->is_aborted) {
             version_note(self, again->op);
             away_note(self, again->op);

@@ -5,7 +5,7 @@ import json
 import os
 import signal
 
-from repair_story import PRIMARY, ROOT, at, put, repair, rot
+from repair_story import PRIMARY, ROOT, at, edit, put, repair, rot
 from support import PATIENCE_SECONDS, content_of, has, main, same, until
 
 LOG = bytes(range(256)) * (5 << 12)  # 5 MiB
@@ -116,6 +116,21 @@ def replay(place):
     same(os.stat(at(place, PRIMARY, "log")).st_mode & 0o777, 0o400)
 
 
+def edit_before_replay(place):
+    """The start gives the other program's head the recorded end and time."""
+    begin(place)
+    same(place.stop(), 0)
+    place.start()
+    append(place, "one", "--wait")
+    place.stop(signal.SIGKILL)
+    edit(at(place, PRIMARY, "log"), LOG[::-1] + b"other")
+    place.start()
+    place.in_sync()
+    same(content_of(at(place, PRIMARY, "log")) == LOG[::-1] + b"one", True)
+    found = json.loads(place.run("verify", "--repair", "--json").stdout)["findings"]
+    assert [one for one in found if one["place"] == "primary"], found
+
+
 def later_mode(place):
     if os.geteuid() == 0:
         place.nobody()  # root may read every file
@@ -141,6 +156,7 @@ def dies_in_append(fault):
         same(os.path.getsize(at(place, PRIMARY, "log")), len(LOG) + 5)
         start_again(place)
         everywhere(place, LOG + b"0123456789")
+        same(repair(place), {})
     return story
 
 
@@ -210,6 +226,8 @@ stories = [
     ("a backup with another start of the file gets the whole file", wrong_head),
     ("another file with the same size and time gets its own hash", same_size_and_time),
     ("a start repeats no append in a file that came later", replay),
+    ("a repair finds a file that another program has changed before the start repeats an append",
+     edit_before_replay),
     ("a start repeats an append to a file that has become unreadable", later_mode),
     ("a start completes a torn append", dies_in_append("call=copy when=2 do=kill;call=copy when=1 do=short")),
     ("an append that cannot be undone ends the server, and the start completes the append",
