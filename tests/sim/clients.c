@@ -130,6 +130,8 @@ say(const struct client *client, const struct step *step, uint64_t id)
         break;
     case OP_REMOVE_TREE:
         m = (struct message){ DELETE, .delete = { id, uri, true, .acks = acks } };
+        if (id % 4 == 0) /* after a success, the history is the same */
+            m = (struct message){ DELETE_EMPTY, .delete_empty = { id, uri, acks, false, 0 } };
         break;
     case OP_RENAME: m = (struct message){ MOVE, .move = { id, uri, to, acks, false, 0 } }; break;
     case OP_MKDIR: m = (struct message){ MAKE, .make = { id, uri, 0, acks, false, 0 } }; break;

@@ -94,8 +94,8 @@ class Lane:
     # ---- requests ------------------------------------------------------------------
 
     def choose(self):
-        kinds = (self.write, self.write, self.write, self.truncate, self.delete, self.make,
-                 self.move, self.move, self.mode, self.read, self.read, self.stat, self.list)
+        kinds = (self.write, self.write, self.write, self.truncate, self.delete, self.delete_empty,
+                 self.make, self.move, self.move, self.mode, self.read, self.read, self.stat, self.list)
         self.next = self.tree.copy()
         self.request = self.chance.choice(kinds)(self.path())
 
@@ -118,6 +118,9 @@ class Lane:
     def delete(self, path):
         recursive = self.chance.random() < 0.5
         return self.change("DELETE", self.next.delete(path, recursive), self.uri(path), int(recursive))
+
+    def delete_empty(self, path):
+        return self.change("DELETE_EMPTY", self.next.delete_empty(path), self.uri(path))
 
     def make(self, path):
         return self.change("MAKE", self.next.make(path), self.uri(path), 0)

@@ -76,6 +76,11 @@ class Tree:
             self.entries.pop(gone, None)
         return None
 
+    def delete_empty(self, path):
+        if not self.is_directory(path):
+            return "not_a_directory" if self.is_there(path) else self._fits(path)
+        return "directory_not_empty" if self.below(path) else self.delete(path, True)
+
     def make(self, path):
         if self.is_there(path):
             return "already_exists"
