@@ -5,7 +5,7 @@
  *     workload --endpoint E --history FILE [--threads N] [--count N] [--seconds S]
  *              [--seed N] [--run N] [--acks K] [--large N] [--tops N] [--asides N]
  *              [--reads N] [--largest MIB]
- *              [--root NAME] [--timeout MS] [--stay] [--synced] [--rest MS]
+ *              [--root NAME] [--timeout MS] [--stay] [--synced] [--rest MS] [--attributes]
  *              [--server-key KEY --public-key KEY --secret-key KEY]
  *
  * --count is per thread. --run makes the numbers of operations unique among several runs that share
@@ -15,7 +15,8 @@
  * --synced makes each line of the history durable before the next step. --rest is a client's pause
  * before each step. --asides is the percentage of steps that are queries instead of changes
  * (asides.h). With --asides, each change asks for a random number of acks. --reads is the
- * percentage of reads, which are recorded and checked (glance.h).
+ * percentage of reads, which are recorded and checked (glance.h). With --attributes, every put with
+ * an even number has the attribute "put: NUMBER".
  *
  * Exit status: 0 done, 3 the server was lost without --stay, 4 a query got a wrong answer.
  */
@@ -30,6 +31,7 @@
 
 #include <fcntl.h>
 #include <getopt.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +44,7 @@ struct options {
     const char *endpoint, *history, *root, *server_key, *public_key, *secret_key;
     uint64_t threads, count, seconds, seed, run, acks, large, largest, tops, asides, reads,
         timeout_ms, rest_ms;
-    bool stays, is_synced;
+    bool stays, is_synced, has_attributes;
 };
 
 struct client {
@@ -111,7 +113,9 @@ pick_acks(struct client *self)
 static void
 ask(struct client *self, const struct step *step, uint64_t id, struct knarr_result *result)
 {
+    char attributes[32] = "";
     const struct knarr_wish wish = {
+        .attributes = attributes,
         .how = how_of(step->kind),
         .offset = step->offset,
         .acks = pick_acks(self),
@@ -119,6 +123,8 @@ ask(struct client *self, const struct step *step, uint64_t id, struct knarr_resu
     char *uri = memory_print("viking://resources/%s%s", self->options->root, step->path);
     char *to = memory_print("viking://resources/%s%s", self->options->root, step->to);
 
+    if (self->options->has_attributes && step->kind == OP_PUT && id % 2 == 0)
+        snprintf(attributes, sizeof attributes, "put: %" PRIu64 "\n", id);
     switch (step->kind) {
     case OP_PUT:
     case OP_APPEND:
@@ -313,6 +319,7 @@ read_options(struct options *self, int argc, char **argv)
         { "timeout", .number = &self->timeout_ms },
         { "stay", .flag = &self->stays },
         { "synced", .flag = &self->is_synced },
+        { "attributes", .flag = &self->has_attributes },
     };
     enum { KNOWN = sizeof known / sizeof *known };
     struct option longs[KNOWN + 1] = { { 0 } };
