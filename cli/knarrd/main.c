@@ -207,7 +207,10 @@ do_verify(struct conf **conf, const struct options *options, poptContext words)
     enum outcome outcome;
 
     if (poptPeekArg(words)) {
-        fprintf(stderr, "usage: knarrd verify [--content] [--json]\n");
+        fprintf(stderr,
+            "unexpected argument '%s': verify compares all files of all backups\n"
+            "usage: knarrd verify [--content] [--json]\n",
+            poptPeekArg(words));
         return EXIT_USAGE;
     }
     outcome = verify(*conf, &how, &report);

@@ -180,6 +180,8 @@ run_worker_list(struct call *call)
         if (options.json) {
             json_close(&self.json, ']');
             json_end(&self.json);
+        } else if (self.count == 0) {
+            fputs("knarr: no workers; to add a worker: knarr worker invite NAME\n", stderr);
         }
     }
     zsock_destroy(&self.hub);

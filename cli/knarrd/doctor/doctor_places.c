@@ -214,7 +214,7 @@ compare_disks(struct patient *self, size_t number)
     disk_of(&backup->location, its);
     if (strcmp(ours, its) == 0)
         check_warn(self->checks, label, "choose a place on another disk, or a bucket",
-            "%s is on the disk of the primary (%s): who loses the disk loses both", backup->place,
+            "%s is on the disk of the primary (%s): one disk failure destroys both", backup->place,
             its);
 }
 
