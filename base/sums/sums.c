@@ -1,0 +1,486 @@
+#include "base/sums/sums.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+enum {
+    FORMAT = 1,
+    HEADER_BYTES = 20,
+    RECORD_BYTES = HEADER_BYTES + 4 * SUMS_MAX,
+    BLOCK_BYTES = SUMS_BLOCK_BYTES,
+    SHIFT_MIN = 16, /* a range of one block */
+    SHIFT_MAX = 27,
+    BLOCKS_MAX = 1 << (SHIFT_MAX - SHIFT_MIN), /* of a range */
+    SCANS_MAX = 1024,                          /* in memory; each has at most 8 KiB */
+    WRONG_MS = 5000,                           /* until a damaged range is read again */
+};
+
+static uint64_t
+least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint32_t
+hash_block(const void *bytes, size_t length, uint64_t offset)
+{
+    return (uint32_t) XXH3_64bits_withSeed(bytes, length, offset);
+}
+
+static uint64_t
+range_count(uint64_t size, unsigned shift)
+{
+    return size == 0 ? 0 : ((size - 1) >> shift) + 1;
+}
+
+/* ---- the record -------------------------------------------------------------------------- */
+
+static uint64_t
+mtime_of(const struct stat *found)
+{
+    return (uint64_t) found->st_mtim.tv_sec * 1000000000 + (uint64_t) found->st_mtim.tv_nsec;
+}
+
+static void
+put_number(uint8_t *at, uint64_t number, size_t bytes)
+{
+    const uint64_t little = htole64(number);
+
+    memcpy(at, &little, bytes);
+}
+
+static uint64_t
+get_number(const uint8_t *at, size_t bytes)
+{
+    uint64_t little = 0;
+
+    memcpy(&little, at, bytes);
+    return le64toh(little);
+}
+
+/* False, and `sums` is unchanged, unless the file has a record with this time. */
+static bool
+read_record(struct sums *sums, int fd, uint64_t mtime_ns)
+{
+    uint8_t record[RECORD_BYTES];
+    const ssize_t length = disk->getxattr(fd, SUMS_XATTR, record, sizeof record);
+    uint64_t size, count;
+
+    if (length < HEADER_BYTES || record[0] != FORMAT || record[1] < SHIFT_MIN ||
+        record[1] > SHIFT_MAX || get_number(record + 12, 8) != mtime_ns)
+        return false;
+    size = get_number(record + 4, 8);
+    count = range_count(size, record[1]);
+    if ((uint64_t) length != HEADER_BYTES + 4 * count)
+        return false;
+    sums->shift = record[1];
+    sums->size = size;
+    for (size_t i = 0; i < count; i++)
+        sums->of[i] = (uint32_t) get_number(record + HEADER_BYTES + 4 * i, 4);
+    return true;
+}
+
+/* An append that keeps the time may have stored a larger size since `found`. */
+static bool
+is_cut(const struct sums *sums, int fd, const struct stat *found)
+{
+    struct stat now;
+
+    return sums->size > (uint64_t) found->st_size && disk->stat(fd, &now) == 0 &&
+        now.st_size == found->st_size;
+}
+
+bool
+sums_load(struct sums *sums, int fd, const struct stat *found)
+{
+    const uint64_t identity[] = { found->st_dev, found->st_ino, mtime_of(found) };
+
+    if (!read_record(sums, fd, mtime_of(found)) ||
+        (sums->size != (uint64_t) found->st_size && !is_cut(sums, fd, found))) {
+        sums->shift = 0;
+        return false;
+    }
+    sums->identity = XXH3_64bits(identity, sizeof identity);
+    return true;
+}
+
+/* The kernel demands write permission in the mode, even for a file that is open for writing. */
+static int
+write_record(int fd, mode_t mode, const void *record, size_t length)
+{
+    if (disk->setxattr(fd, SUMS_XATTR, record, length) == 0 || errno != EACCES ||
+        (mode & S_IWUSR) || disk->chmod(fd, mode | S_IWUSR) != 0)
+        return 0;
+    disk->setxattr(fd, SUMS_XATTR, record, length);
+    return disk->chmod(fd, mode);
+}
+
+int
+sums_store(const struct sums *sums, int fd)
+{
+    uint8_t record[RECORD_BYTES];
+    struct stat found;
+    size_t count;
+
+    if (sums->shift == 0 || sums->size == 0 || disk->stat(fd, &found) != 0)
+        return 0;
+    count = (size_t) range_count(sums->size, sums->shift);
+    put_number(record, FORMAT | sums->shift << 8, 4);
+    put_number(record + 4, sums->size, 8);
+    put_number(record + 12, mtime_of(&found), 8);
+    for (size_t i = 0; i < count; i++)
+        put_number(record + HEADER_BYTES + 4 * i, sums->of[i], 4);
+    return write_record(fd, found.st_mode & ALLPERMS, record, HEADER_BYTES + 4 * count);
+}
+
+int
+sums_drop(int fd)
+{
+    uint8_t record[RECORD_BYTES];
+    struct stat found;
+
+    if (disk->getxattr(fd, SUMS_XATTR, record, sizeof record) <= 0)
+        return 0;
+    if (disk->stat(fd, &found) != 0 || write_record(fd, found.st_mode & ALLPERMS, "", 0) != 0)
+        return -1;
+    return disk->getxattr(fd, SUMS_XATTR, record, sizeof record) == 0 ? 1 : -1;
+}
+
+/* ---- scans ------------------------------------------------------------------------------- */
+
+/*
+ * A read of a part of a range first scans the whole range. If the sum is right, the hashes of the
+ * blocks are right, too. The process remembers these hashes, and later reads compare each block with
+ * its hash. So a range is scanned once, and later damage is still found.
+ */
+struct scan {
+    uint64_t key;
+    uint64_t wrong_until_ms; /* 0: the sum is right */
+    uint32_t hashes[];
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct scan *scans[SCANS_MAX];
+
+/* The part of one read that lies in one range. */
+struct part {
+    const struct sums_source *source;
+    uint64_t identity, number; /* of the file and of the range */
+    uint64_t begin, end;       /* of the range */
+    uint32_t sum;
+    char *into;
+    uint64_t from, to; /* the wanted bytes */
+    char *scratch;     /* for a block, or NULL */
+};
+
+static int
+fail(int error)
+{
+    errno = error;
+    return -1;
+}
+
+/* Read a whole block, and store its wanted bytes. Returns 0, or -1 with errno. */
+static int
+read_block(struct part *part, uint64_t offset, uint32_t *hash)
+{
+    const uint64_t end = least(offset + BLOCK_BYTES, part->end);
+    const uint64_t from = offset > part->from ? offset : part->from, to = least(end, part->to);
+    const size_t length = (size_t) (end - offset);
+    const bool is_wanted = from == offset && to == end;
+    char *bytes;
+    ssize_t got;
+
+    if (!is_wanted && !part->scratch)
+        part->scratch = memory_resize(NULL, BLOCK_BYTES);
+    bytes = is_wanted ? part->into + (offset - part->from) : part->scratch;
+    got = part->source->read(part->source->fd, bytes, length, (off_t) offset);
+    if (got != (ssize_t) length)
+        return got < 0 ? -1 : fail(EBADMSG);
+    *hash = hash_block(bytes, length, offset);
+    if (!is_wanted && from < to)
+        memcpy(part->into + (from - part->from), bytes + (from - offset), (size_t) (to - from));
+    return 0;
+}
+
+static size_t
+hashes_bytes(const struct part *part)
+{
+    return (size_t) range_count(part->end - part->begin, SHIFT_MIN) * sizeof(uint32_t);
+}
+
+static uint64_t
+key_of(const struct part *part)
+{
+    const uint64_t all[] = { part->identity, part->begin, part->end, part->sum };
+
+    return XXH3_64bits(all, sizeof all);
+}
+
+static struct scan **
+slot_of(const struct part *part)
+{
+    return &scans[(part->identity + part->number) % SCANS_MAX];
+}
+
+static void
+remember(const struct part *part, const uint32_t *hashes, bool is_right)
+{
+    struct scan *scan = memory_new(sizeof *scan + hashes_bytes(part));
+
+    scan->key = key_of(part);
+    scan->wrong_until_ms = is_right ? 0 : clock_ms() + WRONG_MS;
+    if (is_right)
+        memcpy(scan->hashes, hashes, hashes_bytes(part));
+    pthread_mutex_lock(&mutex);
+    free(*slot_of(part));
+    *slot_of(part) = scan;
+    pthread_mutex_unlock(&mutex);
+}
+
+enum memory { NOT_SCANNED, WAS_RIGHT, WAS_WRONG };
+
+static enum memory
+recall(const struct part *part, uint32_t *hashes)
+{
+    enum memory memory = NOT_SCANNED;
+    const struct scan *scan;
+
+    pthread_mutex_lock(&mutex);
+    scan = *slot_of(part);
+    if (scan && scan->key == key_of(part) && scan->wrong_until_ms == 0) {
+        memcpy(hashes, scan->hashes, hashes_bytes(part));
+        memory = WAS_RIGHT;
+    } else if (scan && scan->key == key_of(part) && clock_ms() < scan->wrong_until_ms) {
+        memory = WAS_WRONG;
+    }
+    pthread_mutex_unlock(&mutex);
+    return memory;
+}
+
+/* ---- reading ----------------------------------------------------------------------------- */
+
+/* Read the whole range. `hashes` gets the hash of each block. */
+static int
+scan_range(struct part *part, uint32_t *hashes)
+{
+    uint32_t sum = 0;
+
+    for (uint64_t at = part->begin; at < part->end; at += BLOCK_BYTES) {
+        if (read_block(part, at, hashes) != 0)
+            return -1;
+        sum += *hashes++;
+    }
+    return sum == part->sum ? 0 : fail(EBADMSG);
+}
+
+static int
+compare_blocks(struct part *part, const uint32_t *hashes)
+{
+    uint32_t hash;
+
+    for (uint64_t at = part->from - part->from % BLOCK_BYTES; at < part->to; at += BLOCK_BYTES) {
+        if (read_block(part, at, &hash) != 0)
+            return -1;
+        if (hash != hashes[(at - part->begin) / BLOCK_BYTES])
+            return fail(EBADMSG);
+    }
+    return 0;
+}
+
+static int
+read_part(struct part *part)
+{
+    uint32_t hashes[BLOCKS_MAX];
+    enum memory memory;
+    int error;
+
+    if (part->from - part->begin < BLOCK_BYTES &&
+        (part->to - 1) / BLOCK_BYTES == (part->end - 1) / BLOCK_BYTES) /* touches every block */
+        return scan_range(part, hashes);
+    memory = recall(part, hashes);
+    if (memory == WAS_RIGHT)
+        return compare_blocks(part, hashes);
+    if (memory == WAS_WRONG || part->source->is_hasty)
+        return fail(memory == WAS_WRONG ? EBADMSG : EAGAIN);
+    error = scan_range(part, hashes) == 0 ? 0 : errno;
+    if (error == 0 || error == EBADMSG)
+        remember(part, hashes, error == 0);
+    return error == 0 ? 0 : fail(error);
+}
+
+static int
+read_unchecked(const struct part *part)
+{
+    const size_t length = (size_t) (part->to - part->from);
+    const ssize_t got =
+        part->source->read(part->source->fd, part->into, length, (off_t) part->from);
+
+    return got == (ssize_t) length ? 0 : got < 0 ? -1 : fail(EBADMSG);
+}
+
+ssize_t
+sums_read(const struct sums *sums, const struct sums_source *source, void *into, size_t bytes,
+    uint64_t offset)
+{
+    struct part part = { .source = source, .to = offset };
+    int result = 0, error;
+
+    if (sums->shift == 0)
+        return source->read(source->fd, into, bytes, (off_t) offset);
+    part.identity = sums->identity;
+    while (result == 0 && part.to < least(offset + bytes, sums->size)) {
+        part.from = part.to;
+        part.number = part.from >> sums->shift;
+        part.begin = part.number << sums->shift;
+        part.end = least((part.number + 1) << sums->shift, sums->size);
+        part.to = least(part.end, offset + bytes);
+        part.sum = sums->of[part.number];
+        part.into = (char *) into + (part.from - offset);
+        result = part.sum == 0 ? read_unchecked(&part) : read_part(&part);
+    }
+    error = errno;
+    free(part.scratch);
+    return result == 0 ? (ssize_t) (part.to - offset) : fail(error);
+}
+
+/* ---- writing ----------------------------------------------------------------------------- */
+
+void
+summing_init(struct summing *self)
+{
+    *self = (struct summing){ .sums.shift = SHIFT_MIN };
+}
+
+/* Merge ranges until the byte at `offset` has a range. False: there is no record. */
+static bool
+make_room(struct summing *self, uint64_t offset)
+{
+    struct sums *sums = &self->sums;
+
+    while (sums->shift > 0 && offset >> sums->shift >= SUMS_MAX) {
+        for (size_t i = 0; i < SUMS_MAX; i++) {
+            const bool is_used = i < SUMS_MAX / 2;
+
+            sums->of[i] = is_used ? sums->of[2 * i] + sums->of[2 * i + 1] : 0;
+            self->is_unknown[i] =
+                is_used && (self->is_unknown[2 * i] || self->is_unknown[2 * i + 1]);
+        }
+        sums->shift = sums->shift < SHIFT_MAX ? sums->shift + 1 : 0;
+    }
+    return sums->shift > 0;
+}
+
+static void
+add_hash(struct summing *self, uint64_t offset, uint32_t hash)
+{
+    if (make_room(self, offset))
+        self->sums.of[offset >> self->sums.shift] += hash;
+}
+
+/* The hash of the bytes of the last block so far. */
+static uint32_t
+last_hash(const struct summing *self)
+{
+    return (uint32_t) XXH3_64bits_digest(self->block);
+}
+
+/* `length` reaches at most the end of the block. */
+static void
+add_to_block(struct summing *self, const void *bytes, size_t length)
+{
+    const uint64_t used = self->sums.size % BLOCK_BYTES, offset = self->sums.size - used;
+
+    self->sums.size += length;
+    if (length == BLOCK_BYTES) {
+        add_hash(self, offset, hash_block(bytes, length, offset));
+        return;
+    }
+    if (!self->block)
+        self->block = content_hash_new();
+    if (used == 0)
+        XXH3_64bits_reset_withSeed(self->block, offset);
+    XXH3_64bits_update(self->block, bytes, length);
+    if (used + length == BLOCK_BYTES)
+        add_hash(self, offset, last_hash(self));
+}
+
+void
+summing_add(struct summing *self, const void *bytes, size_t length)
+{
+    for (size_t done = 0, more; done < length && self->sums.shift > 0; done += more) {
+        more = (size_t) least(length - done, BLOCK_BYTES - self->sums.size % BLOCK_BYTES);
+        add_to_block(self, (const char *) bytes + done, more);
+    }
+}
+
+static void
+add_from(struct summing *self, int fd, uint64_t offset, uint64_t end)
+{
+    char *bytes = memory_resize(NULL, BLOCK_BYTES);
+
+    for (; offset < end && self->sums.shift > 0; offset += BLOCK_BYTES) {
+        const size_t length = (size_t) least(end - offset, BLOCK_BYTES);
+
+        if (disk_read_all(fd, bytes, length, (off_t) offset) == (ssize_t) length)
+            summing_add(self, bytes, length);
+        else
+            self->sums.shift = 0;
+    }
+    free(bytes);
+}
+
+void
+summing_add_file(struct summing *self, int fd, uint64_t length)
+{
+    add_from(self, fd, 0, length);
+}
+
+/*
+ * The hash of the incomplete last block is subtracted, as the block is on the disk now. If the block
+ * is damaged, the error thus stays in the sum.
+ *
+ * A record of more than `head` bytes is from before a crash, and the append is being repeated. The
+ * bytes after the head may be torn, so the range with the end of the head gets no sum.
+ */
+void
+summing_init_after(struct summing *self, int fd, const struct stat *found, uint64_t head)
+{
+    struct sums *sums = &self->sums;
+
+    summing_init(self);
+    if (!read_record(sums, fd, mtime_of(found)) || sums->size < head)
+        summing_init(self);
+    if (head > 0 && !make_room(self, head - 1))
+        return;
+    for (uint64_t i = 0; i < SUMS_MAX; i++) {
+        const bool is_in_head = i << sums->shift < head;
+
+        if (!is_in_head || (sums->size != head && (i + 1) << sums->shift > head))
+            sums->of[i] = 0;
+        self->is_unknown[i] = is_in_head && sums->of[i] == 0;
+    }
+    sums->size = head - head % BLOCK_BYTES;
+    add_from(self, fd, sums->size, head);
+    if (sums->shift > 0 && head % BLOCK_BYTES > 0)
+        sums->of[head >> sums->shift] -= last_hash(self);
+}
+
+void
+summing_fini(struct summing *self)
+{
+    struct sums *sums = &self->sums;
+
+    if (self->block && sums->size % BLOCK_BYTES > 0)
+        add_hash(self, sums->size - 1, last_hash(self));
+    XXH3_freeState(self->block);
+    self->block = NULL;
+    for (size_t i = 0; i < SUMS_MAX; i++)
+        if (self->is_unknown[i])
+            sums->of[i] = 0;
+}
