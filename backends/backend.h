@@ -172,11 +172,11 @@ struct reading {
     struct entry entry;  /* of the file, or of the directory found instead */
     struct attributes *attributes; /* as in a lookup */
     unsigned lender;               /* 1 + index of the backup that served the courier; else 0 */
-    bool shows_damage;             /* report a damaged file instead of asking the courier */
+    bool shows_damage;             /* compare no checksums; ask no courier after a failure */
     /* With encryption: see backends/sealed/sealed.h. */
-    const char *owner;    /* as in a PUT */
-    bool takes_sealed;    /* the caller accepts the encrypted bytes as stored */
-    bool is_hasty;        /* end with ELSEWHERE, REFUSED, if decryption would take long */
+    const char *owner; /* as in a PUT */
+    bool takes_sealed; /* the caller accepts the encrypted bytes as stored */
+    bool is_hasty;     /* end with ELSEWHERE, REFUSED, if decryption or a check would take long */
     uint64_t sealed_size; /* stored size of the file if the bytes are encrypted; else 0 */
     void (*ended)(struct reading *, enum outcome, const struct report *);
 };

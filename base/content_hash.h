@@ -48,4 +48,17 @@ content_hash_is(const XXH3_state_t *state, const uint8_t wanted[CONTENT_HASH_BYT
     return memcmp(hash, wanted, sizeof hash) == 0;
 }
 
+/*
+ * The version that is equal for all copies of a file. The time of a write has nanoseconds, so two
+ * writes differ unless a client gives both the same time.
+ */
+static inline uint64_t
+read_version(uint64_t size, uint64_t mtime_ns)
+{
+    const uint64_t both[] = { size, mtime_ns };
+    const uint64_t version = XXH3_64bits(both, sizeof both);
+
+    return version ? version : 1;
+}
+
 #endif

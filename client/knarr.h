@@ -38,7 +38,8 @@ enum knarr_consistency {
     KNARR_FRESH,      /* no source with a pending change of the file */
     KNARR_ANY,        /* any backup that serves reads, however old */
     KNARR_NO_OLDER,   /* no source that lacks a change older than stale_ms */
-    KNARR_PRIMARY     /* only the primary */
+    KNARR_PRIMARY,    /* only the primary */
+    KNARR_UNCHECKED   /* like KNARR_PRIMARY, and damaged bytes are delivered, too */
 };
 
 #define KNARR_ACKS_CONFIGURED UINT64_MAX

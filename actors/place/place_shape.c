@@ -15,7 +15,10 @@ look_at(const struct backend_kind *kind, struct backend *backend, const struct b
     const char *path, struct place *place, struct report *report)
 {
     char header[SEAL_HEADER];
-    struct reading beginning = { .path = path, .into = header, .length = sizeof header };
+    struct reading beginning = { .path = path,
+        .into = header,
+        .length = sizeof header,
+        .shows_damage = true };
     enum outcome outcome = backend_read(kind, backend, &beginning, report);
     enum shape found = SHAPE_PLAIN;
     struct seal_key key;

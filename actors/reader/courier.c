@@ -180,7 +180,8 @@ ask_next(struct couriers *self, struct errand *errand)
                 .kept = reading->entry.kept,
                 .path = view_of(reading->path),
                 .offset = reading->offset,
-                .length = reading->length },
+                .length = reading->length,
+                .shows_damage = reading->shows_damage },
         },
         NULL);
 }
@@ -214,10 +215,11 @@ courier_located(struct couriers *self, const struct message_located *m)
 
 /* For a damaged file, keep the primary's report, which is more useful. */
 static void
-excuse(struct errand *errand, enum cause cause, const char *what, struct view reason)
+excuse(struct errand *errand, enum outcome outcome, enum cause cause, const char *what,
+    struct view reason)
 {
     if (!errand->is_damaged)
-        report_set(&errand->report, RETRY, cause, "%s%.*s", what, VIEW(reason));
+        errand->outcome = report_set(&errand->report, outcome, cause, "%s%.*s", what, VIEW(reason));
 }
 
 /*
@@ -229,9 +231,12 @@ static bool
 is_same(const struct errand *errand, const struct message_lent *m)
 {
     const struct entry *entry = &errand->reading->entry;
+    struct entry lent = *entry;
 
-    return errand->is_damaged ? copy_mtime_ns(m->mtime_ns) == copy_mtime_ns(entry->mtime_ns)
-                              : m->size == entry->size;
+    lent.mtime_ns = m->mtime_ns;
+    lent.least_ns = m->least_ns;
+    lent.most_ns = m->most_ns;
+    return errand->is_damaged ? !entry_difference(entry, &lent) : m->size == entry->size;
 }
 
 /*
@@ -269,9 +274,11 @@ courier_lent(struct couriers *self, const struct message_lent *m, struct view by
         return;
     }
     if (m->outcome == DONE)
-        excuse(errand, CAUSE_DAMAGED, "what a backup keeps of it is damaged", view_of(""));
+        excuse(errand, RETRY, CAUSE_DAMAGED, "what a backup keeps of it is damaged", view_of(""));
+    else if (m->cause == CAUSE_DAMAGED)
+        excuse(errand, m->outcome, CAUSE_DAMAGED, "its content is kept elsewhere: ", m->reason);
     else
-        excuse(errand, CAUSE_NETWORK,
+        excuse(errand, RETRY, CAUSE_NETWORK,
             "its content is kept elsewhere, and cannot be had from there now: ", m->reason);
     ask_next(self, errand);
 }
@@ -288,7 +295,7 @@ couriers_woken(struct couriers *self)
             HASH_DEL(self->errands, errand);
             locate(self, errand);
         } else if (errand->due_ms <= now) {
-            excuse(errand, CAUSE_TIMEOUT,
+            excuse(errand, RETRY, CAUSE_TIMEOUT,
                 "its content is kept elsewhere, and does not come from there", view_of(""));
             ask_next(self, errand);
         } else if (errand->due_ms != UINT64_MAX) {

@@ -1,14 +1,5 @@
 #include "actors/reader/entry.h"
 
-uint64_t
-read_version(uint64_t size, uint64_t mtime_ns)
-{
-    const uint64_t both[] = { size, mtime_ns };
-    uint64_t version = XXH3_64bits(both, sizeof both);
-
-    return version ? version : 1;
-}
-
 struct message
 entry_message(const char *uri, const struct entry *entry)
 {

@@ -14,10 +14,4 @@ struct message entry_message(const char *uri, const struct entry *);
 void entry_add_details(struct message *, const char *path, const struct entry *,
     const struct attributes *);
 
-/*
- * The version that is equal for all copies of a file. The time of a write has nanoseconds, so two
- * writes differ unless a client gives both the same time.
- */
-uint64_t read_version(uint64_t size, uint64_t mtime_ns);
-
 #endif

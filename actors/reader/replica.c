@@ -64,7 +64,9 @@ tell_lent(struct replica *self, uint64_t ticket, const struct reading *reading,
                 .cause = outcome == DONE ? CAUSE_NONE : report->cause,
                 .reason = view_of(outcome == DONE ? "" : report->text),
                 .size = outcome == DONE ? reading->entry.size : 0,
-                .mtime_ns = outcome == DONE ? reading->entry.mtime_ns : 0 },
+                .mtime_ns = outcome == DONE ? reading->entry.mtime_ns : 0,
+                .least_ns = outcome == DONE ? reading->entry.least_ns : 0,
+                .most_ns = outcome == DONE ? reading->entry.most_ns : 0 },
         },
         take_body);
 }
@@ -188,8 +190,10 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
     end_errand(errand);
 }
 
+/* `lend` is NULL for a CONSULT. */
 static void
-begin_read(struct replica *self, const struct message_consult *m, bool is_loan, struct view owner)
+begin_read(struct replica *self, const struct message_consult *m, const struct message_lend *lend,
+    struct view owner)
 {
     struct errand *errand = memory_new(sizeof *errand + m->path.length + 1 + owner.length + 1);
 
@@ -197,13 +201,14 @@ begin_read(struct replica *self, const struct message_consult *m, bool is_loan, 
     memcpy(errand->path + m->path.length + 1, owner.at, owner.length);
     errand->replica = self;
     errand->request = m->request;
-    errand->is_loan = is_loan;
+    errand->is_loan = lend != NULL;
     errand->reading = (struct reading){
         .path = errand->path,
         .owner = errand->path + m->path.length + 1,
         .offset = m->offset,
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
         .length = m->length < CHUNK_BYTES ? (size_t) m->length : CHUNK_BYTES,
+        .shows_damage = lend && lend->shows_damage,
         .ended = on_read,
     };
     self->spare = NULL;
@@ -224,7 +229,7 @@ on_consult(void *arg, struct envelope *envelope)
         read.path = view_of(path);
     }
     if ((m->named || !self->is_ahead) && is_open(self))
-        begin_read(self, &read, false, m->path);
+        begin_read(self, &read, NULL, m->path);
     else
         tell(self, m->request, NULL, RETRY, &self->down, NULL);
 }
@@ -255,7 +260,7 @@ on_lend(void *arg, struct envelope *envelope)
                 .path = m->kept ? view_of(path) : m->path,
                 .offset = m->offset,
                 .length = m->length },
-            true, m->path);
+            m, m->path);
     else
         tell_lent(self, m->ticket, NULL, RETRY, &self->down, NULL);
 }

@@ -212,6 +212,7 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
     transfer->reading = (struct reading){ .offset = fetch->offset,
         .length = fetch->length,
         .if_version = fetch->version,
+        .shows_damage = fetch->shows_damage,
         .takes_sealed = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
     if (fetch->offset == 0 && fetch->length > 0)
         transfer->reading.attributes = memory_new(sizeof(struct attributes));

@@ -1,11 +1,13 @@
 /*
  * checksums - compares the bytes from a backup with the hash that the journal has recorded.
  *
+ * This check is for copies without checksums of their own (base/sums/sums.h), as on exFAT.
+ *
  * A file of one piece is checked before the client gets a byte. A larger file is checked while its
  * pieces pass in order. After a difference, the last piece fails, and later reads skip the copy. A
  * part of a large file cannot be checked, except for the size of the file.
  *
- * A difference starts no repair: the primary's file is not checked, and may be worse.
+ * A difference starts no repair: the primary's file may be unchecked, too, and worse.
  */
 
 #include "actors/router/router_internal.h"

@@ -240,6 +240,7 @@ copies_read_place(struct request *r, const struct message_read_place *m)
     if (m->backup.length == 0) {
         r->offset = m->offset;
         r->length = m->length;
+        r->shows_damage = true;
         read_primary(r);
         return;
     }

@@ -67,13 +67,14 @@ backups_may_answer(const struct request *r)
 
 /*
  * Accept both kinds of version. A client may have begun before a reload, with the other kind, and
- * continues with the version that it knows.
+ * continues with the version that it knows. A read also continues after the repair of the file.
  */
 static bool
 is_version(const struct request *r, const struct found *found)
 {
     return r->version == 0 || r->version == found->version ||
-        r->version == read_version(found->size, found->mtime_ns);
+        r->version == read_version(found->size, found->mtime_ns) ||
+        was_mended(r->router, r->version, found->mtime_ns);
 }
 
 /* The lender may be a backup that a reload has removed. */
@@ -121,7 +122,7 @@ seek_read(struct request *r)
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .limit = r->length,
-                .shows_damage = r->tag == READ_PLACE },
+                .shows_damage = r->shows_damage },
         },
         NULL);
 }
@@ -176,6 +177,7 @@ read_here(struct request *r)
             .offset = r->offset,
             .into = bytes,
             .length = r->length < sizeof bytes ? (size_t) r->length : sizeof bytes,
+            .shows_damage = r->shows_damage,
             .is_hasty = true,
             .ended = on_small_read },
         .request = r,
@@ -215,7 +217,7 @@ read_sought(struct request *r, const struct message_sought *m, struct body *body
 
 /* ---- from the primary or a backup --------------------------------------------------- */
 
-enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, CONSISTENCIES };
+enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 
 static uint64_t
 allowed_stale_ms(const struct conf *conf, const struct message_read *m)
@@ -231,11 +233,11 @@ allowed_stale_ms(const struct conf *conf, const struct message_read *m)
 void
 read_begin(struct request *r, const struct message_read *m)
 {
-    bool asks_copies = backups_may_answer(r) && m->consistency != PRIMARY_ONLY;
+    bool asks_copies = backups_may_answer(r) && m->consistency < PRIMARY_ONLY;
     struct report report;
 
     if (m->consistency >= CONSISTENCIES) {
-        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "READ: consistency is 0 to 4");
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "READ: consistency is 0 to 5");
         request_answer(r, REFUSED, &report);
         return;
     }
@@ -245,6 +247,7 @@ read_begin(struct request *r, const struct message_read *m)
     r->stale_ms = allowed_stale_ms(r->router->conf, m);
     r->min_seq = m->min_seq;
     r->is_for_primary = !asks_copies;
+    r->shows_damage = m->consistency == UNCHECKED;
     if (asks_copies || m->min_seq > 0)
         copies_ask(r);
     else

@@ -159,6 +159,9 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 {
     struct report worded = *report;
 
+    if (report->cause == CAUSE_DAMAGED && request->has_claim && !request->is_committed &&
+        request->tag != OFFLOAD) /* the change builds on the file, and may succeed later */
+        mend_primary(request->router, view_of(request->path));
     word_failure(request, &worded, false);
     request_answer(request, outcome, &worded);
 }

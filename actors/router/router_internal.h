@@ -39,6 +39,7 @@ enum {
     LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
     DIRECTORIES_REMEMBERED = 1024,
     CHECKSUMS_REMEMBERED = 1024,
+    MENDED_REMEMBERED = 64,
 };
 
 /* One client's connection. */
@@ -124,6 +125,7 @@ struct request {
     uint64_t min_seq;
     bool is_for_primary; /* no backup is asked */
     bool is_damaged;     /* as in OFFLOAD */
+    bool shows_damage;   /* as in SEEK */
     bool is_routed;      /* the journal is asked which backups may answer */
     uint64_t seq;        /* the primary's seq of the path, or 0 */
     bool is_sealed;      /* the body is encrypted, for the journal */
@@ -185,6 +187,10 @@ struct router {
     struct copy copies[BACKUPS_MAX]; /* in the order of their priority */
     size_t copy_count;
     bool has_recalled; /* since the start, content has come back from a backup */
+    struct mended {
+        uint64_t version, mtime_ns; /* of a damaged file, before it was written again */
+    } mended[MENDED_REMEMBERED];
+    size_t mended_count;
     struct checksum *checksums[CHECKSUMS_REMEMBERED];
     struct request *consulting;                   /* the request with the earliest deadline first */
     struct request *naming;                       /* likewise, for requests that name a backup */
@@ -292,6 +298,10 @@ void granted_offload(struct request *);
 bool recall(struct request *, const struct entry *old);
 /* true: the content stays on the backups when the file gets its new name. */
 bool moves_as_stub(const struct request *, const struct entry *from);
+/* Have the damaged file on the primary written again from a backup. */
+void mend_primary(struct router *, struct view path);
+/* Was a file with this version and time written again? The content has then not changed. */
+bool was_mended(const struct router *, uint64_t version, uint64_t mtime_ns);
 void on_offload(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 

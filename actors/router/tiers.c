@@ -26,16 +26,11 @@ is_being_mended(const struct router *self, struct view path)
     return false;
 }
 
-void
-on_offload(void *arg, struct envelope *envelope)
+static void
+begin_offload(struct router *self, const struct message_offload *m)
 {
-    const struct message_offload *m = &envelope_message(envelope)->offload;
-    struct router *self = arg;
-    struct request *r;
+    struct request *r = memory_new(sizeof *r);
 
-    if (m->damaged && is_being_mended(self, m->path))
-        return;
-    r = memory_new(sizeof *r);
     r->is_damaged = m->damaged;
     r->router = self;
     r->number = self->next_number++;
@@ -50,6 +45,33 @@ on_offload(void *arg, struct envelope *envelope)
 }
 
 void
+mend_primary(struct router *self, struct view path)
+{
+    if (!is_being_mended(self, path))
+        begin_offload(self, &(struct message_offload){ .path = path, .damaged = true });
+}
+
+bool
+was_mended(const struct router *self, uint64_t version, uint64_t mtime_ns)
+{
+    for (size_t i = 0; i < MENDED_REMEMBERED; i++)
+        if (self->mended[i].version == version && self->mended[i].mtime_ns == mtime_ns)
+            return true;
+    return false;
+}
+
+void
+on_offload(void *arg, struct envelope *envelope)
+{
+    const struct message_offload *m = &envelope_message(envelope)->offload;
+
+    if (m->damaged)
+        mend_primary(arg, m->path);
+    else
+        begin_offload(arg, m);
+}
+
+void
 granted_offload(struct request *r)
 {
     struct report report;
@@ -59,6 +81,9 @@ granted_offload(struct request *r)
         (r->kept == 0 ? look_closely(r->router, r->path, &entry, &report)
                       : look_with_attributes(r, &entry, &attributes, &report)) == DONE;
 
+    if (r->is_damaged && is_there && !was_mended(r->router, entry.version, entry.mtime_ns))
+        r->router->mended[r->router->mended_count++ % MENDED_REMEMBERED] =
+            (struct mended){ entry.version, entry.mtime_ns };
     if (r->kept == 0 && is_there && recall(r, &entry))
         return;
     if (r->kept == 0 || (is_there ? entry.kept != 0 : report.cause != CAUSE_NOT_FOUND)) {

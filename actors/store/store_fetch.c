@@ -52,6 +52,7 @@ send_fetch(struct apply *apply, const char *path, uint64_t length)
                 .length = apply->growth && length > 0 ? grow_left(apply) : length,
                 .version = apply->version,
                 .plain = apply->newer != NULL,
+                .shows_damage = apply->growth != NULL,
             },
         },
         NULL);

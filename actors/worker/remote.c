@@ -131,6 +131,7 @@ remote_read_on(struct backend *self, struct call *call)
                 .offset = reading->offset + reading->got,
                 .length = piece,
                 .attributes = reading->attributes != NULL,
+                .shows_damage = reading->shows_damage,
                 .if_version = reading->got > 0 ? reading->entry.version : reading->if_version },
         },
         NULL);

@@ -146,6 +146,7 @@ on_reading(struct mount *mount, const struct message_far_read *m)
         .length = length,
         .into = job->into,
         .if_version = m->if_version,
+        .shows_damage = m->shows_damage,
         .ended = on_read };
     if (mount->is_up)
         kind_of(mount)->read(mount->backend, &job->reading);

@@ -21,6 +21,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/past.h"
+#include "base/sums/sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -261,6 +262,31 @@ attributes_follow(struct backend *self, const struct change *change, struct repo
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
+/* ext4 has one block for all extended attributes of a file. The checksums give way. */
+static int
+write_over(const struct backend *self, int fd, const struct change *change)
+{
+    if (attributes_write(self, fd, change->attributes, change->mode) == 0)
+        return 0;
+    if (errno != ENOSPC)
+        return -1;
+    sums_drop(fd);
+    return attributes_write(self, fd, change->attributes, change->mode);
+}
+
+/* The checksums are valid only with the file's time. */
+static int
+set_time(int fd, const struct timespec *time)
+{
+    struct stat found;
+    struct sums sums;
+
+    if (disk->stat(fd, &found) != 0)
+        return -1;
+    sums_load(&sums, fd, &found);
+    return local_set_time(fd, time) == 0 ? sums_store(&sums, fd) : -1;
+}
+
 enum outcome
 attributes_replace(struct backend *self, int dir, const struct change *change,
     struct report *report)
@@ -274,8 +300,8 @@ attributes_replace(struct backend *self, int dir, const struct change *change,
         return outcome;
     fd = disk->openat(dir, name_of(change->path), TO_READ, 0);
     /* The time comes last: a reader that sees the new time also sees the new attributes. */
-    if (fd < 0 || attributes_write(self, fd, change->attributes, change->mode) != 0 ||
-        (change->kind == CHMOD && local_set_time(fd, &time) != 0))
+    if (fd < 0 || write_over(self, fd, change) != 0 ||
+        (change->kind == CHMOD && set_time(fd, &time) != 0))
         outcome = local_failed(self, errno, "set the attributes of", change->path, report);
     if (fd >= 0)
         disk->close(fd);

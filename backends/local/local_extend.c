@@ -19,6 +19,7 @@
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/sums/sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,6 +37,7 @@ struct extension {
     off_t head_bytes, tail_bytes;
     struct stat old;
     struct timespec mtime;
+    struct summing summing; /* of the file with the tail */
 };
 
 /* ---- the view of readers --------------------------------------------------------------- */
@@ -118,6 +120,7 @@ copy_to(int from, off_t bytes, int to, off_t offset)
     return 0;
 }
 
+/* The checksums come last, so the old record is still valid after take_back(). */
 static int
 write_tail(const struct extension *e, int fd)
 {
@@ -126,7 +129,7 @@ write_tail(const struct extension *e, int fd)
     if (copy_to(e->tail, e->tail_bytes, fd, e->head_bytes) != 0 ||
         (e->old.st_size > size && disk->truncate(fd, size) != 0))
         return -1;
-    return local_set_time(fd, &e->mtime);
+    return local_set_time(fd, &e->mtime) == 0 ? sums_store(&e->summing.sums, fd) : -1;
 }
 
 static bool
@@ -232,6 +235,9 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
     e->head_bytes = (off_t) e->change->whole - tail.st_size;
     if (!S_ISREG(e->old.st_mode) || e->head_bytes < 0 || e->old.st_size < e->head_bytes)
         return local_failed(self, ENOENT, "append to", e->path, report);
+    summing_init_after(&e->summing, head, &e->old, (uint64_t) e->head_bytes);
+    summing_add_file(&e->summing, e->tail, (uint64_t) e->tail_bytes);
+    summing_fini(&e->summing);
     fd = open_in_place(self, e, dir);
     if (fd < 0)
         return extend_by_copy(self, e, head, report);

@@ -80,7 +80,9 @@ struct backend {
     dev_t device;
     bool is_careless, is_primary;
     bool keeps_flushed;
-    bool has_attribute_files; /* see local_attributes.c */
+    bool has_attribute_files;     /* see local_attributes.c */
+    bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
+    uint64_t damaged_version;     /* of the last damaged file in the log */
     struct keeps keeps;
     struct names *names; /* or NULL */
 
@@ -165,7 +167,7 @@ enum outcome temporary_place(struct backend *, struct temporary *, const char *p
 void temporary_drop(struct temporary *);
 /* Remove a crash's leftover of this attempt, when no new temporary is needed. */
 void temporary_forget(int dir, uint64_t seq);
-/* Copy the content, the attributes and the time of `from` to a file at `path`. */
+/* Copy the content, attributes, checksums and time of `from` to a file at `path`. */
 enum outcome temporary_copy(struct backend *, int from, const char *path, uint64_t seq,
     uint32_t mode, struct report *);
 

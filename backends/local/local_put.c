@@ -1,7 +1,7 @@
 /*
  * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file is
- * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat.
- * Long runs of zeros become holes.
+ * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat,
+ * and fstat and fsetxattr for its checksums. Long runs of zeros become holes.
  *
  * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
  * and the end, marks the place dirty again.
@@ -12,6 +12,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/sums/sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,14 +31,24 @@ enum {
 struct upload {
     struct temporary temporary;
     uint64_t written;
+    struct summing summing;
 };
+
+static void
+upload_free(struct change *change)
+{
+    struct upload *upload = change->of_backend;
+
+    summing_fini(&upload->summing);
+    free(upload);
+    change->of_backend = NULL;
+}
 
 static void
 end(struct backend *self, struct change *change, enum outcome outcome, const struct report *report)
 {
     self->is_dirty = true;
-    free(change->of_backend);
-    change->of_backend = NULL;
+    upload_free(change);
     change->ended(change, outcome, report);
 }
 
@@ -79,9 +90,11 @@ complete(struct backend *self, struct change *change)
         abandon(self, change, outcome, &report);
         return;
     }
+    summing_fini(&upload->summing);
     if ((has_attributes &&
             attributes_write(self, upload->temporary.fd, change->attributes, change->mode) != 0) ||
         set_time(upload, change) != 0 ||
+        sums_store(&upload->summing.sums, upload->temporary.fd) != 0 ||
         temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
             name_of(change->path), has_attributes) != 0) {
         outcome = local_failed(self, errno, "finish", change->path, &report);
@@ -116,6 +129,16 @@ preallocate(int fd, uint64_t size)
     return errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EINTR ? 0 : -1;
 }
 
+/* The readers of markers and metadata files have their own rules for torn content. */
+static bool
+needs_sums(const struct backend *self, const struct change *change)
+{
+    const struct view path = view_of(change->path);
+
+    return self->makes_sums && change->whole == 0 &&
+        (!path_is_internal(path) || path_is_under(path, view_of(STAGE_DIRECTORY)));
+}
+
 void
 put_begin(struct backend *self, struct change *change)
 {
@@ -124,6 +147,8 @@ put_begin(struct backend *self, struct change *change)
     enum outcome outcome;
 
     change->of_backend = upload;
+    if (needs_sums(self, change))
+        summing_init(&upload->summing);
     outcome = temporary_create(self, &upload->temporary, change->path, change->seq, change->mode,
         &report);
     if (outcome != DONE) {
@@ -152,6 +177,7 @@ write_on(const struct backend *self, struct upload *upload, const void *bytes, s
 
     if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
         return -1;
+    summing_add(&upload->summing, bytes, length);
     upload->written += length;
     full = (off_t) (upload->written / STEP_BYTES * STEP_BYTES) - begin;
     if (full == 0 || self->is_careless)
@@ -202,8 +228,16 @@ local_cancel(struct backend *self, struct change *change)
 
     (void) self;
     temporary_drop(&upload->temporary);
-    free(upload);
-    change->of_backend = NULL;
+    upload_free(change);
+}
+
+/* A power cut must not leave the new bytes with the old checksums. */
+static int
+drop_sums(int fd)
+{
+    const int dropped = sums_drop(fd);
+
+    return dropped > 0 ? disk->sync(fd) : dropped;
 }
 
 /* All bytes are in the first sector, which a disk writes atomically. */
@@ -223,7 +257,8 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
         outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s is another by now", self->name,
             path_excerpt(path).text);
     if (outcome == DONE &&
-        (disk_write_all(fd, bytes, length, 0) != 0 || local_set_time(fd, &found.st_mtim) != 0))
+        (drop_sums(fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
+            local_set_time(fd, &found.st_mtim) != 0))
         outcome = local_failed(self, errno, "write", path, report);
     self->is_dirty = true;
     disk->close(fd);

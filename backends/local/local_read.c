@@ -1,12 +1,15 @@
 /*
  * lookup and read. Each request opens the path once, relative to the root, and never follows a link
- * at the end of the path. All checks use the opened fd.
+ * at the end of the path. All checks use the opened fd. A read compares the content with the file's
+ * checksums (base/sums/sums.h).
  */
 #include "backends/local/local_internal.h"
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
+#include "base/log.h"
 #include "base/names/past.h"
+#include "base/sums/sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -119,11 +122,63 @@ local_lookup(struct backend *self, struct lookup *lookup)
 }
 
 static enum outcome
+replaced(const struct backend *self, const struct reading *reading, struct report *report)
+{
+    return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
+        self->name, path_excerpt(reading->path).text);
+}
+
+/* A difference is no damage if another program has changed the file during the read. */
+static enum outcome
+differs(struct backend *self, int fd, const struct reading *reading, struct report *report)
+{
+    struct stat now;
+
+    if (local_stat(fd, NULL, &now) != 0 || entry_of(self, &now).version != reading->entry.version)
+        return replaced(self, reading, report);
+    if (self->damaged_version != reading->entry.version)
+        LOG(WARN, "file_damaged", "place=%s path=%s", self->name, log_quote(reading->path));
+    self->damaged_version = reading->entry.version;
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "%s: %s is damaged. Run knarr verify --repair. Without a right copy, %s", self->name,
+        path_excerpt(reading->path).text,
+        self->is_primary ? "knarr get delivers the damaged bytes"
+                         : "take the damaged file from the backup's directory");
+}
+
+static enum outcome
+read_content(struct backend *self, int fd, const struct stat *found, struct reading *reading,
+    struct report *report)
+{
+    const struct sums_source source = { fd, disk_read_all, reading->is_hasty };
+    const uint64_t size = reading->entry.size;
+    uint64_t length = reading->length;
+    struct sums sums = { .shift = 0 };
+    ssize_t got;
+
+    if (self->checks_sums && !reading->shows_damage && sums_load(&sums, fd, found) &&
+        sums.size != size)
+        return differs(self, fd, reading, report);
+    if (reading->offset >= size)
+        return DONE;
+    if (length > size - reading->offset)
+        length = size - reading->offset; /* saves a read at the end */
+    got = sums_read(&sums, &source, reading->into, (size_t) length, reading->offset);
+    if (got < 0 && sums.shift > 0 && errno == EBADMSG)
+        return differs(self, fd, reading, report);
+    if (got < 0 && reading->is_hasty && errno == EAGAIN)
+        return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: the check of %s takes long",
+            self->name, path_excerpt(reading->path).text);
+    if (got < 0)
+        return local_failed(self, errno, "read", reading->path, report);
+    reading->got = (size_t) got;
+    return DONE;
+}
+
+static enum outcome
 read_open(struct backend *self, int fd, struct reading *reading, struct report *report)
 {
-    uint64_t length = reading->length;
     struct stat found;
-    ssize_t got;
 
     if (local_stat(fd, NULL, &found) != 0)
         return local_failed(self, errno, "read", reading->path, report);
@@ -133,19 +188,10 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
     if (!S_ISREG(found.st_mode))
         return no_file(self, reading->path, report);
     if (reading->if_version && reading->if_version != reading->entry.version)
-        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
-            self->name, path_excerpt(reading->path).text);
+        return replaced(self, reading, report);
     if (attributes_find(self, fd, reading->path, reading->attributes) != 0)
         return local_failed(self, errno, "read the attributes of", reading->path, report);
-    if (reading->offset >= reading->entry.size)
-        return DONE;
-    if (length > reading->entry.size - reading->offset)
-        length = reading->entry.size - reading->offset; /* saves a read at the end */
-    got = disk_read_all(fd, reading->into, (size_t) length, (off_t) reading->offset);
-    if (got < 0)
-        return local_failed(self, errno, "read", reading->path, report);
-    reading->got = (size_t) got;
-    return DONE;
+    return read_content(self, fd, &found, reading, report);
 }
 
 static enum outcome

@@ -14,6 +14,7 @@
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/sums/sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -263,6 +264,15 @@ copy_attributes(const struct backend *self, int from, int to, uint32_t mode)
                                                                                : -1;
 }
 
+/* A damaged file stays damaged in the copy. */
+static int
+copy_sums(int from, const struct stat *source, int to)
+{
+    struct sums sums;
+
+    return sums_load(&sums, from, source) ? sums_store(&sums, to) : 0;
+}
+
 enum outcome
 temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, uint32_t mode,
     struct report *report)
@@ -277,7 +287,7 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
         /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
         if (local_set_time(temporary.fd, &source.st_mtim) == 0 &&
             copy_attributes(self, from, temporary.fd, mode) == 0 &&
-            disk->datasync(temporary.fd) == 0)
+            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0)
             return temporary_place(self, &temporary, path, report);
     }
     outcome = local_failed(self, errno, "copy to", path, report);

@@ -54,7 +54,9 @@ has_old_key(struct backend *self, const char *path, const char *header)
 static enum outcome
 look_inside(struct backend *self, const char *path, struct entry *entry, struct report *report)
 {
-    const struct reading reading = { .path = path, .if_version = entry->version };
+    const struct reading reading = { .path = path,
+        .if_version = entry->version,
+        .shows_damage = true };
     struct report untold;
     struct entry read;
     char header[SEAL_HEADER];

@@ -28,6 +28,8 @@ sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t of
         .length = length,
         .if_version = reading->if_version,
         .attributes = reading->attributes,
+        .shows_damage = reading->shows_damage,
+        .is_hasty = reading->is_hasty,
     };
     enum outcome outcome = backend_read(self->how.kind, self->reads, &raw, report);
 

@@ -151,7 +151,8 @@ read_piece(const struct place_side *side, const char *path, uint64_t offset, cha
     struct reading reading = { .path = path,
         .offset = offset,
         .into = into,
-        .length = PIECE_BYTES };
+        .length = PIECE_BYTES,
+        .shows_damage = true };
     const enum outcome outcome = backend_read(side->kind, side->walked, &reading, report);
 
     child_beat();
@@ -177,6 +178,7 @@ has_same_hash(struct comparison *self, const char *path, uint64_t version)
             .offset = at,
             .into = self->pieces[0],
             .length = PIECE_BYTES,
+            .shows_damage = true,
             .takes_sealed = backup->is_sealed };
 
         is_read =

@@ -344,13 +344,13 @@ a_large_file_goes_to_the_disk_as_it_comes(void)
     scene_end(&scene);
 }
 
-/* Count the calls beyond the four expected calls. */
+/* Count the calls beyond the six expected calls. */
 static uint64_t
 calls_of_a_small_put(struct scene *scene, const char *path)
 {
     static const char *const others[] = { "open", "read", "copy", "truncate", "allocate",
-        "datasync", "sync", "syncfs", "stat", "mkdir", "link", "unlink", "chmod", "utimens",
-        "space", "lock", "list" };
+        "datasync", "sync", "syncfs", "mkdir", "link", "unlink", "chmod", "utimens", "space",
+        "lock", "list" };
     char kib[1024] = { 0 };
     uint64_t calls = 0;
 
@@ -358,6 +358,8 @@ calls_of_a_small_put(struct scene *scene, const char *path)
     check(put_bytes(scene, path, kib, sizeof kib, 0644) == DONE);
     check(fault_count("create") == 1 && fault_count("write") == 1);
     check(fault_count("rename") == 1 && fault_count("close") == 1);
+    check(fault_count("setxattr") == 1 && fault_count("stat") > 0);
+    calls = fault_count("stat") - 1;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         calls += fault_count(others[i]);
     fault_plan(NULL);
@@ -366,7 +368,7 @@ calls_of_a_small_put(struct scene *scene, const char *path)
 
 /* Requires a recent check of the directory. A busy machine may need several tries. */
 static void
-small_put_is_four_calls(void)
+small_put_is_six_calls(void)
 {
     struct scene scene;
     unsigned tries = 0;
@@ -433,8 +435,8 @@ what_was_renamed_counts_whatever_was_said(void)
 static const struct test tests[] = {
     { "what was renamed counts, whatever was said", what_was_renamed_counts_whatever_was_said },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },
-    { "a put of 1 KiB into a known directory is open, write, close, rename",
-        small_put_is_four_calls },
+    { "a put of 1 KiB into a known directory is open, write, stat, setxattr, close, rename",
+        small_put_is_six_calls },
     { "a flush syncs once after changes and not at all without", flush_syncs_only_changes },
     { "a put that outlives another change's flush is synced by its own",
         long_puts_outlive_a_flush },

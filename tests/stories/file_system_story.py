@@ -8,6 +8,7 @@ import os
 import shutil
 import sys
 
+from repair_story import rot
 from support import backup, content_of, has, main, same, tree, until
 
 OLD_NS = 1  # as a Nix store has it; exFAT begins in 1980
@@ -66,6 +67,15 @@ def primary_on(file_system):
         same(place.knarr("read", "viking://resources/b"), "2")
         has_all(place)
     return story
+
+
+def mended_from_exfat(place):
+    on_disk(place, "exfat")
+    place.start()
+    place.write("viking://resources/a", "good", "--wait")
+    place.in_sync()
+    rot(place.path("data/viking/default/resources/a"), 1)
+    same(place.knarr("read", "viking://resources/a", "--offset", "1"), "ood")
 
 
 def names_that_collide(place):
@@ -152,6 +162,7 @@ stories = [
     ("a backup on NTFS is the same as far as NTFS can keep it", backup_on("ntfs")),
     ("a primary may be on exFAT", primary_on("exfat")),
     ("a primary may be on NTFS", primary_on("ntfs")),
+    ("a copy with a coarse time replaces damaged bytes", mended_from_exfat),
     ("of two names that a disk takes for one the second is refused there", names_that_collide),
     ("a renamed file stays under its old name where it cannot have the new one",
      names_that_cannot_be),

@@ -7,7 +7,7 @@ import random
 import signal
 import time
 
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until
+from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 MIB = 1 << 20
@@ -38,7 +38,7 @@ def read(place, uri, *more):
 
 def mark(place, name, uri, text):
     """Make a copy tell itself apart, behind the server's back."""
-    path = place.path(name, "default/resources", uri)
+    path = without_checksums(place.path(name, "default/resources", uri))
     times = os.stat(path)
     with open(path, "r+") as file:
         file.write(text)

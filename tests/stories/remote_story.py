@@ -26,7 +26,7 @@ from envelope import unseal
 from regions import Regions
 from services import free_ports
 from support import (PATIENCE_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of, tree,
-                     until)
+                     until, without_checksums)
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -813,7 +813,7 @@ def down_for_a_while(place, net):
         place.knarr("put", "-", ROOT + "large", stdin=os.urandom(MIB) * 200)
 
     def write_over():
-        path = place.path("data/viking/default/resources/large")
+        path = without_checksums(place.path("data/viking/default/resources/large"))
         times = os.stat(path)
         with open(path, "r+b") as file:
             file.write(os.urandom(MIB))

@@ -10,7 +10,7 @@ import zmq
 
 import encryption_story
 from read_story import reading
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until
+from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 PRIMARY = "data/viking"
@@ -133,7 +133,7 @@ def nothing_changed(place):
     for name in ("all", "edited", "blocked", "both", "tagged"):
         put(place, name, b"good")
     settle(place)
-    rot(at(place, "b1", "taken-over"))
+    rot(without_checksums(at(place, "b1", "taken-over")))
     for where in (PRIMARY, "b1", "b2"):
         rot(at(place, where, "all"))
     edit(at(place, PRIMARY, "edited"), b"mine")
@@ -209,8 +209,8 @@ def not_served(place):
     put(place, "large", LARGE)
     settle(place)
     until(lambda: place.knarr("read", ROOT + "small") and place.status()["reads"]["hits"], "the backup answers")
-    rot(at(place, "b1", "small"))
-    rot(at(place, "b1", "large"))
+    rot(without_checksums(at(place, "b1", "small")))
+    rot(without_checksums(at(place, "b1", "large")))
     same(place.knarr("read", ROOT + "small"), "pay 100")
     has(place.refused("read", ROOT + "large"), "the copy on 'b1' is damaged")
     same(place.run("read", ROOT + "large").stdout == LARGE, True)
@@ -248,7 +248,7 @@ def downloads_checked(place):
         put(place, name, content)
     settle(place)
     for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
-        rot(at(place, where, name))
+        rot(without_checksums(at(place, where, name)))
     edit(at(place, PRIMARY, "edited"), b"mine")
     for name, content in ("d/small", b"good"), ("edited", b"mine"), ("lost", b"most"):
         done = place.run("cat", ROOT + name)
@@ -271,7 +271,7 @@ def redirected_download(place):
     put(place, "a.pdf", LARGE)
     until(lambda: not os.path.exists(at(place, PRIMARY, "a.pdf")), "the file leaves the primary")
     for damaged in "b1", "b2":
-        rot(at(place, damaged, "a.pdf"))
+        rot(without_checksums(at(place, damaged, "a.pdf")))
         place.knarr("get", ROOT + "a.pdf", "a.pdf")
         same(content_of(place.path("a.pdf")) == LARGE, True)
         rot(at(place, damaged, "a.pdf"))
@@ -285,9 +285,9 @@ stories = [
     ("a path of the past cannot be repaired", past_refused),
     ("encrypted files are mended", encrypted),
     ("redirected files are mended", redirected),
-    ("a damaged copy on a backup is not served", not_served),
-    ("a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
-    ("a download of a large redirected file takes the right copy", redirected_download),
+    ("a damaged copy without checksums on a backup is not served", not_served),
+    ("without checksums, a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
+    ("without checksums, a download of a large redirected file takes the right copy", redirected_download),
     ("a repair beside writing clients finds no damage and breaks no promise", beside_clients),
     ("the server starts a repair by its schedule", scheduled),
 ]

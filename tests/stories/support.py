@@ -285,6 +285,12 @@ def replace(path, text):
     os.rename(path + ".new", path)
 
 
+def without_checksums(path):
+    """Like a file from an older release, or on a disk without extended attributes."""
+    os.setxattr(path, "user.knarr.sums", b"")
+    return path
+
+
 def content_of(path):
     with open(path, "rb") as file:
         return file.read()

@@ -11,7 +11,7 @@ from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
 from remote_story import FAR, Worker
 from repair_story import rot
-from support import backup, content_of, has, main, needs_root, same, tree, until
+from support import backup, content_of, has, main, needs_root, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 LARGE = os.urandom(1 << 20) * 2 + b"end"
@@ -181,7 +181,7 @@ def damaged_version(place):
     place.start()
     place.write(ROOT + "a", "good")
     before = moment(place)
-    rot(place.path("b/default/resources/a"))
+    rot(without_checksums(place.path("b/default/resources/a")))
     place.knarr("rm", ROOT + "a", "--wait")
     has(place.refused("restore", "b", "--at", before), "may be damaged: 'c' has other bytes")
 

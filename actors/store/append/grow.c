@@ -6,7 +6,8 @@
  * The hash in the APPLY is the only proof. It shows that the copy here is the head of the file, and
  * that no other file has replaced the primary's file meanwhile. The backend gets the last bytes
  * only after that proof. After a difference, and after any other surprise, the store fetches the
- * whole file as usual (store_fetch.c).
+ * whole file as usual (store_fetch.c). The reads skip the checksums of the places (base/sums/sums.h), so
+ * damage in the primary's head does not keep a right tail from a backup with a right head.
  */
 
 #include "actors/store/store_internal.h"
@@ -80,7 +81,8 @@ hash_slice(struct apply *apply)
     const uint64_t left = growth->head - growth->hashed;
     struct reading reading = { .path = apply->path,
         .offset = growth->hashed,
-        .length = left < SLICE_BYTES ? (size_t) left : SLICE_BYTES };
+        .length = left < SLICE_BYTES ? (size_t) left : SLICE_BYTES,
+        .shows_damage = true };
     struct report report;
     bool is_read;
 

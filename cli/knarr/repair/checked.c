@@ -89,7 +89,8 @@ struct suspect {
     char path[PATH_BYTES_MAX + 1];
     struct record record;
     struct knarr_entry entry;
-    char *right; /* the name of a backup with the recorded content, or NULL */
+    char *right;     /* the name of a backup with the recorded content, or NULL */
+    bool is_refused; /* the server has found damage, and no right copy */
 };
 
 static bool
@@ -126,24 +127,33 @@ is_right(struct knarr *knarr, const struct suspect *self, const char *backup)
             local_is_near(self->entry.mtime_ns, copy.mtime_ns));
 }
 
-/* Sets self->right if the bytes are damaged. */
 static void
-judge(struct suspect *self, struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
-    const struct knarr_result *read)
+find_right(struct suspect *self, struct knarr *knarr)
 {
-    char **backups;
+    char **backups = checked_backups(knarr);
 
-    if (read->stale_ms != 0 || !find_record(knarr, uri, self->path, &self->record) ||
-        content_hash_is(hash, self->record.hash) ||
-        !is_current(knarr, uri, read->version, &self->entry))
-        return;
-    backups = checked_backups(knarr);
     for (char **name = backups; *name; name++)
         if (!self->right && is_right(knarr, self, *name))
             self->right = *name;
         else
             free(*name);
     free(backups);
+}
+
+/* Sets self->right if the bytes are damaged. */
+static void
+judge(struct suspect *self, struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
+    const struct knarr_result *read)
+{
+    const bool has_record =
+        read->stale_ms == 0 && find_record(knarr, uri, self->path, &self->record);
+
+    if (has_record && content_hash_is(hash, self->record.hash))
+        return;
+    if (has_record && is_current(knarr, uri, read->version, &self->entry))
+        find_right(self, knarr);
+    else if (!self->is_refused)
+        return;
     if (!self->right)
         call_failed("warning: %s is not what was written: the file is damaged, or another program "
                     "has changed the file. Run knarr verify --repair",
@@ -211,6 +221,20 @@ download(struct download *self, struct knarr *knarr, const char *name,
     return knarr_get(knarr, name, 0, UINT64_MAX, take_piece, self, need, result) == KNARR_DONE;
 }
 
+/* Continue a download that has met damage. */
+static void
+download_unchecked(struct download *self, struct knarr *knarr, const char *uri,
+    const struct knarr_need *need, struct knarr_result *result)
+{
+    struct knarr_need unchecked = need ? *need : (struct knarr_need){ .version = 0 };
+
+    unchecked.consistency = KNARR_UNCHECKED;
+    if (self->given > 0)
+        unchecked.version = result->version;
+    knarr_result_clear(result);
+    knarr_get(knarr, uri, self->given, UINT64_MAX, take_piece, self, &unchecked, result);
+}
+
 static void
 download_right(struct download *self, struct knarr *knarr, const char *uri,
     const struct suspect *suspect, struct knarr_result *result)
@@ -232,8 +256,13 @@ checked_get(struct knarr *knarr, const char *uri,
 {
     struct download self = { .take = take, .context = context, .hash = content_hash_new() };
     struct suspect suspect = { .right = NULL };
+    const bool is_named = need && need->backup;
 
-    if (download(&self, knarr, uri, need, result) && !(need && need->backup))
+    suspect.is_refused = !download(&self, knarr, uri, need, result) && !is_named &&
+        result->outcome == KNARR_REFUSED && strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
+    if (suspect.is_refused)
+        download_unchecked(&self, knarr, uri, need, result);
+    if (result->outcome == KNARR_DONE && !is_named)
         judge(&suspect, knarr, uri, self.hash, result);
     if (suspect.right && (self.given == 0 || (rewind && rewind(context))))
         download_right(&self, knarr, uri, &suspect, result);

@@ -10,6 +10,9 @@
  *
  * The last row is damage without a right copy, or a direct edit of the primary. The check costs one
  * request after the read, so the server's reads stay as fast as they are.
+ *
+ * The server checks most files itself (base/sums/sums.h), and refuses a damaged file without a right
+ * copy. A download then continues without the server's check, so that the user gets the bytes.
  */
 
 #include "base/content_hash.h"

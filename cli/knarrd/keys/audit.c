@@ -71,7 +71,10 @@ static void
 count(struct audit *self, const char *path, struct view owners)
 {
     char header[SEAL_HEADER];
-    struct reading beginning = { .path = path, .into = header, .length = sizeof header };
+    struct reading beginning = { .path = path,
+        .into = header,
+        .length = sizeof header,
+        .shows_damage = true };
     struct report report;
 
     if (backend_read(self->kind, self->handle, &beginning, &report) == DONE)

@@ -160,7 +160,7 @@ each_read_says_how_old_an_answer_may_be(void)
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 4 } });
     check(client_gets("primary", "primary")); /* no request was sent */
     client_wants((struct message){ .tag = READ,
-        .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 5 } });
+        .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100, .consistency = 6 } });
     check(client_is_told(REFUSED, CAUSE_INVALID_ARGUMENT));
     scene_end();
 }

@@ -386,6 +386,14 @@ sim_getxattr(int fd, const char *name, void *into, size_t room)
     return -1;
 }
 
+static int
+sim_setxattr(int fd, const char *name, const void *from, size_t bytes)
+{
+    (void) fd, (void) name, (void) from, (void) bytes;
+    errno = ENOTSUP;
+    return -1;
+}
+
 /* Names never change their slot, so a removal during a listing hides no other name. */
 static int
 sim_list(int dir, void **stream, const char **name, unsigned char *type)
@@ -430,6 +438,7 @@ const struct disk disk_sim = {
     .chmod = sim_chmod,
     .utimens = sim_utimens,
     .getxattr = sim_getxattr,
+    .setxattr = sim_setxattr,
     .list = sim_list,
     .list_end = sim_list_end,
 };

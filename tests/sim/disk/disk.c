@@ -103,7 +103,7 @@ sim_disk_xattr(const char *path)
 {
     const struct node *node = find(path);
 
-    return node ? (struct view){ node->seen.xattr, node->seen.xattr_bytes } : view_of("");
+    return node ? node->seen.attributes : view_of("");
 }
 
 static void

@@ -30,8 +30,8 @@ struct inode {
     uint64_t size;
     mode_t mode;
     struct timespec mtime, ctime;
-    const char *xattr; /* the only extended attribute, or NULL; never changed in place */
-    size_t xattr_bytes;
+    struct view attributes,
+        sums; /* extended attributes; `at` may be NULL; never changed in place */
 };
 
 struct name {

@@ -1,6 +1,7 @@
 #include "tests/sim/disk/disk_internal.h"
 
 #include "base/memory.h"
+#include "base/sums/sums.h"
 #include "tests/sim/runtime/arena.h"
 
 #include <dirent.h>
@@ -181,16 +182,21 @@ sim_utimens(int fd, const struct timespec times[2])
     return 0;
 }
 
+static struct view *
+xattr_of(struct node *node, const char *name)
+{
+    return strcmp(name, SUMS_XATTR) == 0 ? &node->seen.sums : &node->seen.attributes;
+}
+
 ssize_t
 sim_getxattr(int fd, const char *name, void *into, size_t room)
 {
-    const struct inode *seen = &disk_node(fd)->seen;
+    const struct view *value = xattr_of(disk_node(fd), name);
 
-    (void) name;
-    if (!seen->xattr || seen->xattr_bytes > room)
-        return disk_fail(seen->xattr ? ERANGE : ENODATA);
-    memcpy(into, seen->xattr, seen->xattr_bytes);
-    return (ssize_t) seen->xattr_bytes;
+    if (!value->at || value->length > room)
+        return disk_fail(value->at ? ERANGE : ENODATA);
+    memcpy(into, value->at, value->length);
+    return (ssize_t) value->length;
 }
 
 int
@@ -200,8 +206,7 @@ sim_setxattr(int fd, const char *name, const void *from, size_t bytes)
 
     if (disk_refuses(node, "setxattr", name))
         return -1;
-    node->seen.xattr = memcpy(arena_new(bytes + 1), from, bytes);
-    node->seen.xattr_bytes = bytes;
+    *xattr_of(node, name) = (struct view){ memcpy(arena_new(bytes + 1), from, bytes), bytes };
     return 0;
 }
 
