@@ -58,13 +58,13 @@ void answer_late(struct request *, struct knarr_result *, const char *uri, uint6
 
 /*
  * The file at `uri`, or the requested ranges of the file, with ETag, Last-Modified and the
- * conditions for them.  sendfile sends plain files of a local primary.  Other files come from the
- * server in pieces.  `type` NULL: application/octet-stream.
+ * conditions for them.  The gateway reads plain files of a local primary itself.  Other files come
+ * from the server in pieces.  `type` NULL: application/octet-stream.
  */
 void answer_file(struct request *, const char *uri, const char *type);
 
 /*
- * The bytes that `reader` names: from the open file `take_fd`, or from the server if that is -1.
+ * The bytes that `reader` names: from `take_fd` of plain_open(), or from the server if that is -1.
  * Without a session, there may be no answer, and a job must try again.
  */
 void answer_content(struct request *, int status, const char *type, int take_fd,
@@ -82,6 +82,7 @@ struct stream {
     void *context;
     uint64_t size;
     bool is_urgent; /* send the bytes of each call at once */
+    bool is_quick;  /* `more` is first called without a session, must not block, and may fail */
 };
 void answer_stream(struct request *, int status, const char *type, const struct stream *);
 

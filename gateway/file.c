@@ -12,7 +12,10 @@
 
 #include <inttypes.h>
 
-enum { AT_ONCE_BYTES = 64 << 10 }; /* headers and content in one write */
+enum {
+    AT_ONCE_BYTES = 64 << 10,          /* headers and content in one write */
+    CHECKED_AT_ONCE_BYTES = 256 << 10, /* if the alternative is a job instead of sendfile */
+};
 
 struct file {
     const char *uri;
@@ -23,12 +26,29 @@ struct file {
 
 /* ---- content ----------------------------------------------------------------------------- */
 
+struct download {
+    struct reader reader;
+    int fd; /* or -1 */
+    char uri[];
+};
+
+/* The server delivers each piece that is damaged or unreadable in the open file. */
 static ssize_t
 more(struct request *request, void *context, char *into, size_t room)
 {
-    struct reader *reader = context;
+    struct download *self = context;
+    struct reader *reader = &self->reader;
+    const size_t length = room < reader->length ? room : (size_t) reader->length;
     ssize_t got;
 
+    if (self->fd >= 0 &&
+        plain_read(request, self->fd, into, length, reader->offset) == (ssize_t) length) {
+        reader->offset += length;
+        reader->length -= length;
+        return (ssize_t) length;
+    }
+    if (!request->knarr)
+        return -1;
     reader->knarr = request->knarr;
     got = reader_more(reader, into, room);
     if (got < 0)
@@ -37,17 +57,35 @@ more(struct request *request, void *context, char *into, size_t room)
 }
 
 static void
-answer_from_server(struct request *request, int status, const char *type, const struct reader *part)
+download_free(void *context)
 {
-    struct reader *reader = memory_new(sizeof *reader + strlen(part->uri) + 1);
+    struct download *self = context;
 
-    *reader = *part;
-    reader->uri = strcpy((char *) (reader + 1), part->uri);
-    answer_stream(request, status, type,
-        &(struct stream){ .more = more, .end = free, .context = reader, .size = part->length });
+    if (self->fd >= 0)
+        disk->close(self->fd);
+    free(self);
 }
 
 static void
+answer_in_pieces(struct request *request, int status, const char *type, int take_fd,
+    const struct reader *part)
+{
+    struct download *self = memory_new(sizeof *self + strlen(part->uri) + 1);
+
+    self->reader = *part;
+    self->reader.uri = strcpy(self->uri, part->uri);
+    self->fd = take_fd;
+    if (take_fd >= 0) {
+        self->reader.version = request->plain.version;
+        self->reader.consistency = KNARR_PRIMARY; /* so the server mends the file */
+    }
+    answer_stream(request, status, type,
+        &(struct stream){ more, download_free, self, .size = part->length,
+            .is_quick = take_fd >= 0 });
+}
+
+/* False: no answer. */
+static bool
 answer_small(struct request *request, int status, const char *type, int fd,
     const struct reader *part)
 {
@@ -58,9 +96,8 @@ answer_small(struct request *request, int status, const char *type, int fd,
     bytes.length = got > 0 ? (size_t) got : 0;
     if (got >= 0)
         answer_bytes(request, status, type, &bytes);
-    else if (request->knarr)
-        answer_error(request, CAUSE_IO, NULL, "%s cannot be read", part->uri);
     bytes_free(&bytes);
+    return got >= 0;
 }
 
 void
@@ -68,19 +105,23 @@ answer_content(struct request *request, int status, const char *type, int take_f
     const struct reader *part)
 {
     struct answer *answer = &request->exchange->answer;
+    const bool is_head = strcmp(request->method, "HEAD") == 0;
+    const bool has_sums = request->plain.sums.shift > 0;
+    const bool is_small = part->length <= (has_sums ? CHECKED_AT_ONCE_BYTES : AT_ONCE_BYTES);
 
-    if (take_fd < 0) {
-        answer_from_server(request, status, type, part);
-    } else if (part->length <= AT_ONCE_BYTES) {
-        answer_small(request, status, type, take_fd, part);
-        disk->close(take_fd);
-    } else {
+    if (take_fd >= 0 && (is_head || (!has_sums && !is_small))) {
         answer_empty(request, status);
         answer->type = type;
         answer->fd = take_fd;
         answer->offset = part->offset;
         answer->length = part->length;
+        return;
     }
+    if (take_fd >= 0 &&
+        ((is_small && answer_small(request, status, type, take_fd, part)) || !request->knarr))
+        disk->close(take_fd);
+    else
+        answer_in_pieces(request, status, type, take_fd, part);
 }
 
 /* ---- headers ----------------------------------------------------------------------------- */
@@ -178,8 +219,14 @@ answer_file(struct request *request, const char *uri, const char *type)
     status = status_of(request, &file);
     add_dates(request, &file);
     if (status != MHD_HTTP_NOT_MODIFIED && status != MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+        /* With redirects, only a read finds out that the primary's file has lost its end. */
+        const uint64_t size = request->gateway->conf->redirects ? file.size : 0;
+
         answer_content(request, status, type ? type : "application/octet-stream", file.fd,
-            &(struct reader){ .uri = uri, .offset = file.offset, .length = file.length });
+            &(struct reader){ .uri = uri,
+                .offset = file.offset,
+                .length = file.length,
+                .size = size });
         return;
     }
     answer_empty(request, status);

@@ -20,6 +20,7 @@
 
 #include "base/names/uri.h"
 #include "base/outcome.h"
+#include "base/sums/sums.h"
 #include "base/view.h"
 #include "client/knarr.h"
 #include "gateway/upload.h"
@@ -45,6 +46,11 @@ struct request {
     struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */
+
+    struct plain_file {
+        struct sums sums;
+        uint64_t version; /* for a read from the server */
+    } plain;              /* the last file of plain_open() */
 
     void *state;               /* of the protocol */
     struct exchange *exchange; /* private: gateway/http/exchange.h */

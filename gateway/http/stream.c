@@ -5,6 +5,9 @@
  *
  * While the client takes one piece, a job fills the next piece.  If the client is faster, the
  * connection is suspended until the job is done.  If the client is slower, no job runs.
+ *
+ * A quick stream writes straight into the library's buffer, in the HTTP thread.  A job fills a piece
+ * only if the stream would have to wait.
  */
 
 #include "base/memory.h"
@@ -153,11 +156,27 @@ turn(struct feed *self)
     self->ready = self->next;
     self->next = (struct piece){ emptied.at, 0 };
     self->taken = 0;
-    if (self->state != GOES_ON)
+    if (self->state != GOES_ON || (self->stream.is_quick && self->ready.length > 0))
         return;
     self->is_filling = true;
     self->job.run = run_fill;
     jobs_add(self->exchange->request.gateway->jobs, &self->job);
+}
+
+/* 0: a job is needed. */
+static ssize_t
+take_quickly(struct feed *self, char *into, size_t room)
+{
+    ssize_t got;
+
+    if (!self->stream.is_quick || self->state != GOES_ON || self->next.length > 0)
+        return 0;
+    free(self->ready.at);
+    free(self->next.at);
+    self->ready = self->next = (struct piece){ NULL, 0 };
+    self->taken = 0;
+    got = self->stream.more(&self->exchange->request, self->stream.context, into, room);
+    return got > 0 ? got : 0;
 }
 
 static ssize_t
@@ -165,8 +184,13 @@ take(struct feed *self, char *into, size_t room)
 {
     size_t left;
 
-    if (self->taken == self->ready.length && !self->is_filling)
+    if (self->taken == self->ready.length && !self->is_filling) {
+        const ssize_t got = take_quickly(self, into, room);
+
+        if (got > 0)
+            return got;
         turn(self);
+    }
     left = self->ready.length - self->taken;
     if (left > 0) {
         const size_t length = left < room ? left : room;
@@ -209,5 +233,5 @@ feed_response(struct feed *take_feed)
     const uint64_t size = take_feed->stream.size;
 
     return MHD_create_response_from_callback(size == KNARR_SIZE_UNKNOWN ? MHD_SIZE_UNKNOWN : size,
-        BLOCK_BYTES, on_take, take_feed, on_free);
+        take_feed->stream.is_quick ? take_feed->room : BLOCK_BYTES, on_take, take_feed, on_free);
 }

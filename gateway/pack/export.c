@@ -439,7 +439,7 @@ export_new(const struct request *request, char *take_base, char *take_name)
 static void
 answer_export(struct request *request, struct export *take_export, bool is_listed)
 {
-    const struct stream stream = { more, export_free, take_export, KNARR_SIZE_UNKNOWN, false };
+    const struct stream stream = { more, export_free, take_export, .size = KNARR_SIZE_UNKNOWN };
     char *name;
 
     if (is_listed) {

@@ -196,6 +196,7 @@ try_get(struct call *call, struct object *object)
     if (!describe(call, object))
         return false;
     reply->part.version = object->version;
+    reply->part.size = object->size;
     if (reply->status == 304 || reply->part.length == 0)
         return true;
     if (content)

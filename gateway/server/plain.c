@@ -58,7 +58,7 @@ is_settled(int fd, const struct stat *stat)
 }
 
 int
-plain_open(const struct request *request, const char *uri, struct stat *stat)
+plain_open(struct request *request, const char *uri, struct stat *stat)
 {
     char path[PATH_BYTES_MAX + 1];
     int fd;
@@ -71,6 +71,12 @@ plain_open(const struct request *request, const char *uri, struct stat *stat)
         disk->close(fd);
         fd = -1;
     }
+    if (fd < 0)
+        return -1;
+    if (sums_load(&request->plain.sums, fd, stat))
+        stat->st_size = (off_t) request->plain.sums.size;
+    request->plain.version = read_version((uint64_t) stat->st_size,
+        (uint64_t) stat->st_mtim.tv_sec * 1000000000 + (uint64_t) stat->st_mtim.tv_nsec);
     return fd;
 }
 
@@ -108,14 +114,23 @@ plain_look(const struct request *request, const char *uri)
     return S_ISDIR(stat.st_mode) ? IS_DIRECTORY : S_ISREG(stat.st_mode) ? IS_FILE : IS_UNKNOWN;
 }
 
+static ssize_t
+read_cached(int fd, void *into, size_t bytes, off_t offset)
+{
+    struct iovec part = { into, bytes };
+    const ssize_t got = preadv2(fd, &part, 1, offset, RWF_NOWAIT);
+
+    if (got == (ssize_t) bytes)
+        return got;
+    errno = EAGAIN;
+    return -1;
+}
+
 ssize_t
 plain_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
 {
-    struct iovec part = { into, bytes };
-    ssize_t got;
+    const struct sums_source source = { fd, request->knarr ? disk_read_all : read_cached,
+        .is_hasty = !request->knarr };
 
-    if (request->knarr)
-        return disk_read_all(fd, into, bytes, (off_t) offset);
-    got = preadv2(fd, &part, 1, (off_t) offset, RWF_NOWAIT);
-    return got == (ssize_t) bytes ? got : -1;
+    return sums_read(&request->plain.sums, &source, into, bytes, offset);
 }

@@ -5,7 +5,7 @@
  * plain - reads files of the primary without the server.
  *
  * The primary has every change before the client gets the answer.  So a file of a local primary is
- * equal to the server's answer, unless the file is encrypted or redirected.
+ * equal to the server's answer, unless the file is encrypted, redirected or damaged.
  */
 
 #include "conf/conf.h"
@@ -19,9 +19,10 @@ int plain_root(const struct conf *);
 
 /*
  * An open regular file.  -1: ask the server, which also knows the reason.  Without a session in the
- * request, the function never blocks and finds only cached files.
+ * request, the function never blocks and finds only cached files.  Fills request->plain.  A file
+ * that has lost its end gets the size that was written.
  */
-int plain_open(const struct request *, const char *uri, struct stat *);
+int plain_open(struct request *, const char *uri, struct stat *);
 
 /* The attributes of an open file, on the heap.  NULL: ask the server. */
 char *plain_attributes(int fd);
@@ -31,7 +32,7 @@ bool plain_stat(const struct request *, const char *uri, struct stat *);
 /* The same for the kind of an existing file or directory.  IS_UNKNOWN: ask the server. */
 enum presence plain_look(const struct request *, const char *uri);
 
-/* The number of bytes, or -1. */
+/* Reads and checks bytes of the last file of plain_open().  The number of bytes, or -1. */
 ssize_t plain_read(const struct request *, int fd, void *into, size_t bytes, uint64_t offset);
 
 #endif

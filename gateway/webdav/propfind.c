@@ -218,7 +218,7 @@ answer_listing(struct request *request, struct upload *take_spool)
 {
     if (take_spool->stored > 0) {
         const struct stream stream = { more, free_spool, take_spool, upload_size(take_spool),
-            false };
+            .is_urgent = false };
 
         answer_stream(request, MULTISTATUS, XML_TYPE, &stream);
         return;
