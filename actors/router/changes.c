@@ -26,8 +26,8 @@ set_wishes(struct request *r, uint64_t acks, bool waits, uint64_t timeout_ms)
     if (acks == UINT64_MAX || acks <= (uint64_t) backups)
         return true;
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-        "%" PRIu64 " acknowledgements were asked for, and there are %d backups to give them", acks,
-        backups);
+        "the change asks for %" PRIu64 " acknowledgement%s, and the server has %d backup%s", acks,
+        acks == 1 ? "" : "s", backups, backups == 1 ? "" : "s");
     request_answer(r, REFUSED, &report);
     return false;
 }
