@@ -220,6 +220,7 @@ enum backend_trait {
     KEEPS_OVER_RESTART = 1 << 2, /* flushed changes survive a restart */
     ENDS_AT_ONCE = 1 << 3,       /* every `ended` comes before the starting call returns */
     EXTENDS = 1 << 4,            /* see change.whole */
+    PROVES_HEAD = 1 << 5,        /* with `whole`: CONFLICT unless head and tail have change.hash */
 };
 
 /* How a place encrypts files, see backends/sealed/sealed.h. */

@@ -17,7 +17,7 @@ apply_free(struct apply *apply)
     prune_free(&apply->prune);
     absence_free(&apply->absence);
     aside_free(&apply->newer);
-    grow_free(&apply->growth);
+    proof_free(&apply->growth);
     body_clear(&apply->body);
     free(apply->attributes);
     free(apply->found);

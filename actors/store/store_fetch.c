@@ -194,7 +194,7 @@ fetch_start(struct apply *apply)
 void
 fetch_anew(struct apply *apply)
 {
-    grow_free(&apply->growth);
+    proof_free(&apply->growth);
     apply->change.whole = 0;
     apply->fetched = 0;
     apply->version = 0;
@@ -208,7 +208,7 @@ fetch_unnamed(struct apply *apply)
     struct apply *found;
 
     HASH_FIND(hh, apply->store->fetching, &apply->change.seq, sizeof apply->change.seq, found);
-    if (found)
+    if (found && apply->change.whole == 0)
         return false; /* the content is incomplete, so the hash is not the cause */
     if (apply->has_ended)
         *apply->has_ended = true;
@@ -216,8 +216,10 @@ fetch_unnamed(struct apply *apply)
     apply->is_begun = false;
     apply->change.hash = NULL;
     apply_cancel(apply);
-    HASH_ADD(hh, apply->store->fetching, change.seq, sizeof apply->change.seq, apply);
-    fetch_anew(apply);
+    if (!found)
+        HASH_ADD(hh, apply->store->fetching, change.seq, sizeof apply->change.seq, apply);
+    if (!apply->is_fetching) /* else after the CHUNK, in grow_heard() */
+        fetch_anew(apply);
     return true;
 }
 

@@ -21,7 +21,7 @@
 
 #include "actors/runtime/held.h"
 #include "actors/store/absence.h"
-#include "actors/store/append/prefixes.h"
+#include "actors/store/append/proof.h"
 #include "actors/store/intake.h"
 #include "actors/store/prune.h"
 #include "actors/store/staging.h"
@@ -58,7 +58,7 @@ struct apply {
     struct attributes *found; /* for the lookup; or NULL */
     struct change link;       /* links content that is already kept here */
     bool grows, may_extend;   /* IS_GROWING, IS_TAIL */
-    struct growth *growth;    /* append/grow.c, else NULL */
+    struct proof *growth;     /* append/grow.c, else NULL */
     char kept[KEPT_PATH_BYTES];
     bool has_none_kept;
     struct held *held;
@@ -173,7 +173,7 @@ void fetch_stop(struct apply *);
 void tell_fetch(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
 void fetch_anew(struct apply *);                                    /* from the first byte */
-/* Like fetch_anew, after the backend has found a wrong hash. false: the content was incomplete. */
+/* Like fetch_anew, after the backend has found a wrong hash or head. false: another cause. */
 bool fetch_unnamed(struct apply *);
 /* Give fetched bytes to the backend, and fetch more up to the offset `end`. */
 void fetch_give(struct apply *, struct body *take, uint64_t end);
@@ -188,7 +188,6 @@ bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
 void grow_start(struct apply *);
 uint64_t grow_left(const struct apply *); /* bytes to fetch */
 void grow_heard(struct apply *, const struct message_chunk *, struct body *take);
-void grow_free(struct growth **);
 
 /* store_pace.c */
 void on_pace(void *, struct envelope *);

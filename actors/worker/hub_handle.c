@@ -65,12 +65,26 @@ drop_attributes(struct message *message)
     }
 }
 
+/* An older worker gets the whole file instead. */
+static void
+refuse_tail(struct hub *self, const struct mount *mount, uint64_t ticket)
+{
+    message_send(zsock_resolve(self->handles), body_view(&mount->peer),
+        &(struct message){ .tag = FAR_ENDED,
+            .far_ended = { ticket, RETRY, CAUSE_CONFLICT, view_of("the worker cannot append") } },
+        NULL);
+}
+
 static void
 forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
 {
     struct session *session = mount->session;
     struct message message = *envelope_message(envelope);
 
+    if (message.tag == FAR_CHANGE && message.far_change.whole > 0 && !session->knows_appends) {
+        refuse_tail(self, mount, message.far_change.ticket);
+        return;
+    }
     if (!session->knows_attributes)
         drop_attributes(&message);
     link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel, &message,

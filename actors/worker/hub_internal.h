@@ -29,6 +29,7 @@ struct session {
     uint64_t instance, heard_ms, beat_ms;
     uint64_t arrived, arrived_ms; /* last seen value of link.arrived, and since when */
     bool knows_attributes;        /* as in HAIL */
+    bool knows_appends;           /* as in HAIL */
     bool has_rival;               /* a second worker was refused and logged */
 };
 

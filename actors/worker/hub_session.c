@@ -153,6 +153,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
     session->instance = m->instance;
     session->knows_attributes = m->attributes;
+    session->knows_appends = m->appends;
     session->heard_ms = session->arrived_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
     link_begin(&session->link, draw(), m->packs, m->rate);

@@ -41,6 +41,7 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
                 .as_of = change->as_of,
                 .attributes = change->attributes,
                 .sets_attributes = change->sets_attributes,
+                .whole = change->whole,
                 .hash = { (const char *) change->hash, change->hash ? CONTENT_HASH_BYTES : 0 } },
         },
         take_body);
@@ -213,7 +214,7 @@ remote_begin(struct backend *self, struct change *change)
     }
     call = call_new(self, ASKS_CHANGE, change);
     change->of_backend = call;
-    call->awaits = change->kind == PUT && link_resumes(change->size);
+    call->awaits = change->kind == PUT && change->whole == 0 && link_resumes(change->size);
     if (change->kind != PUT || change->size == 0 || change->size == SIZE_UNKNOWN || call->awaits)
         send_change(self, call, NULL);
 }

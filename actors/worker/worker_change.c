@@ -1,7 +1,10 @@
 /*
- * Executes the server's changes, and writes their content as the content arrives.
+ * Executes the server's changes, and writes their content as the content arrives.  The tail of an
+ * append waits until the worker has hashed its copy (actors/store/append/proof.h).
  */
 #include "actors/worker/worker_internal.h"
+
+#include "backends/request.h"
 #include "base/memory.h"
 
 #include <string.h>
@@ -23,14 +26,76 @@ on_consumed(struct change *change, size_t bytes)
     held_consume(&job->held, bytes);
 }
 
+/* ---- appends -------------------------------------------------------------------------------- */
+
+/* The server then sends the whole file. */
+static void
+refuse_tail(struct job *job)
+{
+    struct report report;
+
+    if (job->proof) /* the change has begun */
+        kind_of(job->mount)->cancel(job->mount->backend, &job->change);
+    report_set(&report, RETRY, CAUSE_CONFLICT, "%s: cannot append to the copy of %s",
+        job->mount->args.name, path_excerpt(job->path).text);
+    job_tell_ended(job, RETRY, &report);
+}
+
+/* NULL if the place cannot append the tail.  A kept version needs a file of its own. */
+static struct proof *
+proof_for(struct mount *mount, const struct change *change)
+{
+    struct report report;
+    struct entry copy;
+
+    if (!(kind_of(mount)->traits & EXTENDS) || mount->args.keep_days > 0 || !change->hash ||
+        backend_look(kind_of(mount), mount->backend, change->path, &copy, &report) != DONE ||
+        copy.size + change->size != change->whole)
+        return NULL;
+    return proof_new(&mount->prefixes, change->path, &copy, change->whole);
+}
+
+bool
+change_reads_head(const struct job *job)
+{
+    return job->proof && proof_lacks_head(job->proof);
+}
+
+/* The server's credit limits the early bytes. */
 static void
 give(struct job *job, struct body *take)
 {
-    const struct view bytes = held_add(&job->held, take);
+    struct view bytes = body_view(take);
 
+    if (change_reads_head(job)) {
+        bytes_add(&job->early, bytes);
+        return;
+    }
+    if (job->proof && !proof_add(job->proof, &job->mount->prefixes, &job->change, bytes)) {
+        refuse_tail(job);
+        return;
+    }
+    bytes = held_add(&job->held, take);
     put_note(job, bytes);
     kind_of(job->mount)->write(job->mount->backend, &job->change, bytes.at, bytes.length);
 }
+
+void
+change_read_head(struct job *job)
+{
+    struct body early;
+
+    if (!proof_read(job->proof, kind_of(job->mount), job->mount->backend, job->path)) {
+        refuse_tail(job);
+    } else if (!change_reads_head(job) && job->early.length > 0) {
+        body_copy(&early, (struct view){ job->early.at, job->early.length });
+        bytes_free(&job->early);
+        give(job, &early);
+        body_clear(&early);
+    }
+}
+
+/* ---- changes -------------------------------------------------------------------------------- */
 
 static void
 take_attributes(struct job *job, struct view text)
@@ -59,6 +124,7 @@ begin_change(struct mount *mount, const struct message_far_change *m, struct bod
         .clear = m->clear,
         .is_aside = m->aside,
         .as_of = m->as_of,
+        .whole = m->whole,
         .sets_attributes = m->sets_attributes,
         .hash = m->hash.length == sizeof job->hash ? job->hash : NULL,
         .ended = on_changed,
@@ -70,9 +136,16 @@ begin_change(struct mount *mount, const struct message_far_change *m, struct bod
         on_changed(&job->change, RETRY, &mount->down);
         return;
     }
+    job->proof = m->whole > 0 ? proof_for(mount, &job->change) : NULL;
+    if (m->whole > 0 && !job->proof) {
+        refuse_tail(job);
+        return;
+    }
+    /* A rename may move a directory. */
+    prefixes_forget(&mount->prefixes, m->kind == RENAME ? NULL : job->to[0] ? job->to : job->path);
     job->has_ended = &has_ended;
     kind_of(mount)->begin(mount->backend, &job->change);
-    if (!has_ended && m->kind == PUT && link_resumes(m->size))
+    if (!has_ended && m->kind == PUT && m->whole == 0 && link_resumes(m->size))
         put_tell_has(job);
     if (!has_ended && body_view(body).length > 0)
         give(job, body);
@@ -83,7 +156,7 @@ begin_change(struct mount *mount, const struct message_far_change *m, struct bod
 static void
 on_change(struct mount *mount, const struct message_far_change *m, struct body *body)
 {
-    const bool may_resume = mount->is_up && m->kind == PUT && mount->left_ms > 0;
+    const bool may_resume = mount->is_up && m->kind == PUT && m->whole == 0 && mount->left_ms > 0;
     struct job *job = may_resume ? put_resume(mount, m) : NULL;
 
     if (!job) {

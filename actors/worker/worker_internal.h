@@ -14,6 +14,7 @@
  */
 
 #include "actors/runtime/held.h"
+#include "actors/store/append/proof.h"
 #include "actors/worker/worker.h"
 #include "base/bytes.h"
 #include "transport/link.h"
@@ -86,7 +87,9 @@ struct job {
     struct held *held;                /* bytes not yet written */
     uint64_t came; /* bytes received of a large PUT; no came_hash: the PUT is small */
     struct XXH3_state_s *came_hash;
-    bool *has_ended; /* job_free() sets the flag; NULL outside of a backend call */
+    struct proof *proof; /* of a PUT with only a tail; else NULL */
+    struct bytes early;  /* bytes of the tail that came while the proof read the head */
+    bool *has_ended;     /* job_free() sets the flag; NULL outside of a backend call */
     bool tells_taken;
     struct bytes names;
 };
@@ -103,6 +106,7 @@ struct mount {
     bool is_up;              /* may use the place; else `down` has the reason */
     struct report down;
     struct job *jobs;
+    struct prefixes prefixes;
     bool is_unsure;   /* a flush failed */
     uint64_t left_ms; /* end of the session that left large PUTs; 0: none left */
 };
@@ -140,6 +144,8 @@ enum outcome lock_check(const struct worker_args *, struct report *);
 /* worker_change.c */
 void change_hear(struct mount *, const struct message *, struct body *);
 void change_cancel(struct job *);
+bool change_reads_head(const struct job *);
+void change_read_head(struct job *); /* the next slice; may end the job */
 
 /* worker_ask.c */
 void ask_hear(struct mount *, const struct message *);
@@ -151,7 +157,7 @@ void mount_close(struct worker *, struct mount *);
 /* Drop all requests. */
 void mounts_leave(struct worker *); /* but keep large PUTs for the next session */
 void mounts_drop(struct worker *);
-bool mounts_wait(const struct worker *); /* true: orders wait for the lock */
+bool mounts_wait(const struct worker *); /* true: mounts_turn() has work */
 void mounts_turn(struct worker *);
 
 #endif

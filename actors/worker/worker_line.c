@@ -87,6 +87,7 @@ hail(struct line *self)
             .tag = HAIL,
             .hail = { .protocol = PROTOCOL,
                 .attributes = true,
+                .appends = true,
                 .program = view_of("knarr-worker " KNARR_VERSION),
                 .backup = view_of(self->args->backup),
                 .instance = self->instance,

@@ -31,6 +31,8 @@ job_free(struct job *job)
     if (job->has_ended)
         *job->has_ended = true;
     XXH3_freeState(job->came_hash);
+    proof_free(&job->proof);
+    bytes_free(&job->early);
     free(job->into);
     free(job->attributes);
     bytes_free(&job->names);
@@ -79,6 +81,7 @@ mount_close(struct worker *worker, struct mount *mount)
     kind_of(mount)->close(&mount->backend); /* no job ends after the close */
     while (mount->jobs)
         job_free(mount->jobs);
+    prefixes_forget(&mount->prefixes, NULL);
     DL_DELETE(worker->mounts, mount);
     free(mount);
 }
@@ -205,6 +208,9 @@ mounts_wait(const struct worker *worker)
     {
         if (mount->orders)
             return true;
+        for (const struct job *job = mount->jobs; job; job = job->hh.next)
+            if (change_reads_head(job))
+                return true;
     }
     return false;
 }
@@ -213,10 +219,16 @@ void
 mounts_turn(struct worker *worker)
 {
     struct mount *mount;
+    struct job *job, *next;
 
     mounts_forget_left(worker);
     DL_FOREACH(worker->mounts, mount)
     {
         hear_orders(mount);
+        HASH_ITER(hh, mount->jobs, job, next)
+        {
+            if (change_reads_head(job))
+                change_read_head(job);
+        }
     }
 }

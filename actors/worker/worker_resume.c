@@ -55,6 +55,7 @@ mount_leave(struct mount *mount)
     }
     mount_forget_orders(mount);
     lock_release(mount);
+    prefixes_forget(&mount->prefixes, NULL); /* a successor may change the files */
     mount->channel = NO_CHANNEL;
     mount->left_ms = clock_ms();
     return has_any;

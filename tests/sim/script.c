@@ -30,7 +30,8 @@ static const struct scenario scenarios[] = {
     { "guests", ANYTHING, .guests_per_mille = 1000 },
     { "workers", .faults = ~0U, .has_stores = true, .workers_per_mille = 1000,
         .large_per_mille = 400 },
-    { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true },
+    { "logs", .faults = ~(CONF | OPERATIONS), .large_per_mille = 50, .has_logs = true,
+        .workers_per_mille = 300 },
 };
 
 const struct scenario *

@@ -5,8 +5,9 @@ import json
 import os
 import signal
 
+from remote_story import Worker
 from repair_story import PRIMARY, ROOT, at, edit, put, repair, rot
-from support import PATIENCE_SECONDS, content_of, has, main, same, until
+from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until
 
 LOG = bytes(range(256)) * (5 << 12)  # 5 MiB
 PLACES = PRIMARY, "b1"
@@ -37,9 +38,13 @@ def everywhere(place, content, name="log"):
     place.knarr("verify")
 
 
+def counter(process, name):
+    return int(content_of("/proc/%d/io" % process.pid).split(name + b":")[1].split()[0])
+
+
 def written(place):
     """The bytes that the server has given to the kernel, for files and sockets."""
-    return int(content_of("/proc/%d/io" % place.servers[-1].pid).split(b"wchar:")[1].split()[0])
+    return counter(place.servers[-1], b"wchar")
 
 
 def inodes(place):
@@ -220,6 +225,56 @@ def imported_after_change(place):
     everywhere(place, LOG + b"one two")
 
 
+def begin_with_worker(place, **more):
+    place.configure([{"name": "b1", "backend": "remote"}])
+    place.start()
+    worker = Worker(place, backup=backup("b1", place.path("b1"), **more))
+    place.in_sync()
+    put(place, "log", LOG)
+    os.mkdir(place.path("source"))
+    return worker.process
+
+
+def import_log(place, content):
+    with open(place.path("source/log"), "wb") as file:
+        file.write(content)
+    place.knarr("import", "source", ROOT[:-1], "--wait")
+    everywhere(place, content)
+
+
+def at_a_worker(place):
+    """A worker writes every byte that arrives, so its counter also limits the bytes on the network."""
+    worker = begin_with_worker(place)
+    wrote, read, files = counter(worker, b"wchar"), counter(worker, b"rchar"), inodes(place)
+    for number in range(10):
+        append(place, str(number), "--wait")
+    wrote, read = counter(worker, b"wchar") - wrote, counter(worker, b"rchar") - read
+    same((wrote < len(LOG) / 10, read < 2 * len(LOG), inodes(place)), (True, True, files), (wrote, read))
+    everywhere(place, LOG + b"0123456789")
+    put(place, "log", LOG[::-1])
+    files = inodes(place)
+    import_log(place, LOG[::-1] + LOG + LOG)  # the tail arrives while the worker reads its copy
+    same(inodes(place), files)
+
+
+def wrong_head_at_a_worker(place):
+    begin_with_worker(place)
+    failures = place.status("b1")["failures"]
+    rot(at(place, "b1", "log"))
+    append(place, "a")
+    everywhere(place, LOG + b"a")
+    same(place.status("b1")["failures"], failures)
+
+
+def versions_at_a_worker(place):
+    """The worker refuses the long tail while the store still fetches the tail."""
+    begin_with_worker(place, keep_days=1)
+    failures, before = place.status("b1")["failures"], inodes(place)
+    import_log(place, LOG * 4)
+    same([a == b for a, b in zip(inodes(place), before)], [True, False])
+    same(place.status("b1")["failures"], failures)
+
+
 stories = [
     ("ten lines cost less than one copy of the log, and the recorded hash stays right", cost),
     ("a second name of the file keeps its content", other_names),
@@ -236,6 +291,9 @@ stories = [
     ("a backup gets a log that grows faster than the copy", grows_during_copy),
     ("import sends only the new end of a log, if the start is equal", imported),
     ("import appends nothing to a file that has changed since its record", imported_after_change),
+    ("a worker gets only the new bytes, and reads its copy once", at_a_worker),
+    ("a worker with another start of the file gets the whole file", wrong_head_at_a_worker),
+    ("a worker that keeps versions gets the whole file", versions_at_a_worker),
 ]
 
 if __name__ == "__main__":

@@ -394,7 +394,7 @@ def of_another_version(place):
         socket.linger = 0
         socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
         socket.send_multipart([bytes(32), msgpack.packb(
-            ["HAIL", 4, "knarr-worker 9.0", "far", 5, 0, 0, 0, 0, 0, 0, 1, "what this version has not"])])
+            ["HAIL", 4, "knarr-worker 9.0", "far", 5, 0, 0, 0, 0, 0, 0, 1, 1, "what this version has not"])])
         assert socket.poll(PATIENCE_SECONDS * 1000), "it is told nothing"
         same(msgpack.unpackb(socket.recv_multipart()[1]),
              ["ADMIT", 3, 0, 0, "the server speaks another version of the protocol"])

@@ -3,31 +3,15 @@
  *
  *     hash the copy here, if the copy may be the head ──▶ fetch the rest ──▶ compare the hash
  *
- * The hash in the APPLY is the only proof. It shows that the copy here is the head of the file, and
- * that no other file has replaced the primary's file meanwhile. The backend gets the last bytes
- * only after that proof. After a difference, and after any other surprise, the store fetches the
- * whole file as usual (store_fetch.c). The reads skip the checksums of the places (base/sums/sums.h), so
- * damage in the primary's head does not keep a right tail from a backup with a right head.
+ * The hash in the APPLY is the only proof (proof.h). It shows that the copy here is the head of the
+ * file, and that no other file has replaced the primary's file meanwhile. A worker has the copy, so
+ * the worker makes the proof. After a difference, and after any other surprise, the store fetches
+ * the whole file as usual (store_fetch.c). The reads skip the checksums of the places
+ * (base/sums/sums.h), so damage in the primary's head does not keep a right tail from a backup with
+ * a right head.
  */
 
 #include "actors/store/store_internal.h"
-
-enum { SLICE_BYTES = 4 << 20 }; /* of the copy here; other changes run between two slices */
-
-struct growth {
-    uint64_t size, head; /* of the version; of the copy here, or 0 */
-    uint64_t hashed;     /* bytes of the head */
-    XXH3_state_t *hash;
-};
-
-void
-grow_free(struct growth **growth)
-{
-    if (*growth)
-        XXH3_freeState((*growth)->hash);
-    free(*growth);
-    *growth = NULL;
-}
 
 uint64_t
 grow_left(const struct apply *apply)
@@ -35,65 +19,57 @@ grow_left(const struct apply *apply)
     return apply->growth->size - apply->fetched;
 }
 
-/* A kept version needs a file of its own. */
 static bool
-find_head(const struct apply *apply, struct entry *here)
+backend_proves(const struct apply *apply)
 {
-    const struct store *self = apply->store;
-    struct report report;
+    return apply->growth->head > 0 && (apply->store->kind->traits & PROVES_HEAD);
+}
 
-    return apply->may_extend && !self->doubts_copies && (self->kind->traits & EXTENDS) &&
-        self->opened.keep_days == 0 &&
-        backend_look(self->kind, self->backend, apply->path, here, &report) == DONE &&
-        here->size < apply->change.size;
+static bool
+is_hashing(const struct apply *apply)
+{
+    return proof_lacks_head(apply->growth) && !backend_proves(apply);
 }
 
 /* A FETCH of no bytes comes back after the other messages of the store. */
 static void
 go_on(struct apply *apply)
 {
-    const struct growth *growth = apply->growth;
-
-    apply->fetched = growth->head;
-    tell_fetch(apply, apply->path, growth->hashed < growth->head ? 0 : UINT64_MAX);
+    apply->fetched = apply->growth->head;
+    tell_fetch(apply, apply->path, is_hashing(apply) ? 0 : UINT64_MAX);
 }
 
-void
-grow_start(struct apply *apply)
+static void
+grow_from(struct apply *apply, const struct entry *copy)
 {
-    struct growth *growth = apply->growth = memory_new(sizeof *growth);
-    struct entry here;
-
-    growth->size = apply->change.size;
-    growth->hash = content_hash_new();
-    if (find_head(apply, &here))
-        growth->head = here.size;
-    if (growth->head > 0 && prefixes_get(&apply->store->prefixes, apply->path, &here, growth->hash))
-        growth->hashed = growth->head;
-    prefixes_forget(&apply->store->prefixes, apply->path);
+    apply->growth = proof_new(&apply->store->prefixes, apply->path, copy, apply->change.size);
     go_on(apply);
 }
 
-static bool
-hash_slice(struct apply *apply)
+static void
+on_copy_found(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
-    struct growth *growth = apply->growth;
-    const uint64_t left = growth->head - growth->hashed;
-    struct reading reading = { .path = apply->path,
-        .offset = growth->hashed,
-        .length = left < SLICE_BYTES ? (size_t) left : SLICE_BYTES,
-        .shows_damage = true };
-    struct report report;
-    bool is_read;
+    struct apply *apply =
+        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
 
-    reading.into = memory_resize(NULL, reading.length);
-    is_read = backend_read(apply->store->kind, apply->store->backend, &reading, &report) == DONE &&
-        reading.got == reading.length;
-    if (is_read)
-        XXH3_128bits_update(growth->hash, reading.into, reading.got);
-    growth->hashed += reading.length;
-    free(reading.into);
-    return is_read;
+    (void) report;
+    grow_from(apply,
+        outcome == DONE && lookup->entry.size < apply->change.size ? &lookup->entry : NULL);
+}
+
+/* A kept version needs a file of its own. */
+void
+grow_start(struct apply *apply)
+{
+    const struct store *self = apply->store;
+
+    if (!apply->may_extend || self->doubts_copies || !(self->kind->traits & EXTENDS) ||
+        self->opened.keep_days > 0) {
+        grow_from(apply, NULL);
+        return;
+    }
+    apply->lookup = (struct lookup){ .path = apply->path, .ended = on_copy_found };
+    self->kind->lookup(self->backend, &apply->lookup);
 }
 
 static void
@@ -107,30 +83,28 @@ give_up(struct apply *apply)
 static bool
 bytes_fit(struct apply *apply, struct view bytes)
 {
-    struct growth *growth = apply->growth;
+    struct store *self = apply->store;
 
-    XXH3_128bits_update(growth->hash, bytes.at, bytes.length);
-    if (bytes.length < grow_left(apply))
-        return bytes.length > 0;
-    if (!content_hash_is(growth->hash, apply->change.hash))
+    if (!apply->change.hash) /* the backend has refused the tail: see fetch_unnamed() */
         return false;
-    prefixes_put(&apply->store->prefixes, apply->path, growth->size, apply->change.mtime_ns,
-        growth->hash);
-    return true;
+    if (is_hashing(apply))
+        return proof_read(apply->growth, self->kind, self->backend, apply->path);
+    if (backend_proves(apply))
+        return bytes.length > 0;
+    return proof_add(apply->growth, &self->prefixes, &apply->change, bytes);
 }
 
 void
 grow_heard(struct apply *apply, const struct message_chunk *m, struct body *take)
 {
-    const struct growth *growth = apply->growth;
-    const bool is_hashing = growth->hashed < growth->head;
+    const struct proof *growth = apply->growth;
+    const bool was_hashing = is_hashing(apply);
 
-    if (m->outcome != DONE || m->kept || m->sealed_size ||
-        !(is_hashing ? hash_slice(apply) : bytes_fit(apply, body_view(take)))) {
+    if (m->outcome != DONE || m->kept || m->sealed_size || !bytes_fit(apply, body_view(take))) {
         give_up(apply);
         return;
     }
-    if (is_hashing) {
+    if (was_hashing) {
         go_on(apply);
         return;
     }
