@@ -9,15 +9,13 @@
 
 enum {
     HEAD_BYTES = 32,
-    OWED_MAX = 64,      /* messages without a confirmation */
     AHEAD_MS = 50,      /* the longest burst with a rate limit */
     BODY_MAX = 1 << 20, /* of a message, see message.h */
     RESUMED_MIN = 8 << 20,
 };
 
-/* A message without a confirmation from the peer. */
-struct kept {
-    struct kept *prev, *next;
+struct waiting {
+    struct waiting *prev, *next;
     uint64_t number, channel;
     struct body header, body;
 };
@@ -82,14 +80,14 @@ send_head(const struct link *link, void *socket, const struct body *peer, uint64
 }
 
 static void
-send_kept(struct link *link, void *socket, const struct body *peer, const struct kept *kept)
+send_waiting(struct link *link, void *socket, const struct body *peer,
+    const struct waiting *waiting)
 {
-    const bool has_body = body_view(&kept->body).length > 0;
+    const bool has_body = body_view(&waiting->body).length > 0;
 
-    if (send_head(link, socket, peer, kept->number, kept->channel, true) &&
-        send_shared(socket, &kept->header, has_body) && has_body)
-        send_shared(socket, &kept->body, false);
-    link->told = link->heard;
+    if (send_head(link, socket, peer, waiting->number, waiting->channel, true) &&
+        send_shared(socket, &waiting->header, has_body) && has_body)
+        send_shared(socket, &waiting->body, false);
 }
 
 int
@@ -123,7 +121,6 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
     body_init(&parcel->body);
     parcel->session = read_number((const uint8_t *) body_view(head).at);
     parcel->number = read_number((const uint8_t *) body_view(head).at + 8);
-    parcel->heard = read_number((const uint8_t *) body_view(head).at + 16);
     parcel->channel = read_number((const uint8_t *) body_view(head).at + 24);
     parcel->connection = zmq_msg_get(&head->frame, ZMQ_SRCFD);
     parcel->has_header = count > has_peer + 1;
@@ -165,29 +162,22 @@ link_begin(struct link *link, uint64_t session, bool packs, uint64_t rate)
     link->squeeze = packs ? squeeze_new() : NULL;
 }
 
-static size_t
-size_of(const struct kept *kept)
-{
-    return body_view(&kept->header).length + body_view(&kept->body).length;
-}
-
 static void
-forget(struct link *link, struct kept *kept)
+drop_first(struct link *link)
 {
-    if (link->unsent == kept)
-        link->unsent = kept->next;
-    DL_DELETE(link->kept, kept);
-    link->kept_bytes -= size_of(kept);
-    body_clear(&kept->header);
-    body_clear(&kept->body);
-    free(kept);
+    struct waiting *first = link->waiting;
+
+    DL_DELETE(link->waiting, first);
+    body_clear(&first->header);
+    body_clear(&first->body);
+    free(first);
 }
 
 void
 link_end(struct link *link)
 {
-    while (link->kept)
-        forget(link, link->kept);
+    while (link->waiting)
+        drop_first(link);
     squeeze_free(&link->squeeze);
     memset(link, 0, sizeof *link);
 }
@@ -196,24 +186,20 @@ void
 link_send(struct link *link, void *socket, const struct body *peer, uint64_t channel,
     struct view header, struct body *take_body)
 {
-    struct kept *kept = memory_new(sizeof *kept);
+    struct waiting *last = memory_new(sizeof *last);
 
-    kept->number = ++link->sent;
-    kept->channel = channel;
-    body_copy(&kept->header, header);
-    body_init(&kept->body);
+    last->number = ++link->sent;
+    last->channel = channel;
+    body_copy(&last->header, header);
+    body_init(&last->body);
     if (take_body)
-        body_move(&kept->body, take_body);
+        body_move(&last->body, take_body);
     if (link->squeeze)
-        squeeze_pack(link->squeeze, &kept->header);
-    if (link->squeeze && body_view(&kept->body).length > 0)
-        squeeze_pack(link->squeeze, &kept->body);
-    link->kept_bytes += size_of(kept);
-    DL_APPEND(link->kept, kept);
-    if (!link->unsent)
-        link->unsent = kept;
-    if (socket)
-        link_pump(link, socket, peer);
+        squeeze_pack(link->squeeze, &last->header);
+    if (link->squeeze && body_view(&last->body).length > 0)
+        squeeze_pack(link->squeeze, &last->body);
+    DL_APPEND(link->waiting, last);
+    link_pump(link, socket, peer);
 }
 
 int
@@ -221,13 +207,17 @@ link_pump(struct link *link, void *socket, const struct body *peer)
 {
     const uint64_t now_ns = clock_ns();
 
-    for (; link->unsent; link->unsent = link->unsent->next) {
+    for (; link->waiting; drop_first(link)) {
+        const struct waiting *first = link->waiting;
+        const uint64_t bytes =
+            HEAD_BYTES + body_view(&first->header).length + body_view(&first->body).length;
+
         if (link->rate && link->free_ns > now_ns + AHEAD_MS * UINT64_C(1000000))
             return (int) ((link->free_ns - now_ns) / 1000000) - AHEAD_MS + 1;
-        send_kept(link, socket, peer, link->unsent);
+        send_waiting(link, socket, peer, first);
         if (link->rate)
             link->free_ns = (link->free_ns > now_ns ? link->free_ns : now_ns) +
-                (size_of(link->unsent) + HEAD_BYTES) * UINT64_C(1000000000) / link->rate;
+                bytes * UINT64_C(1000000000) / link->rate;
     }
     return -1;
 }
@@ -245,7 +235,6 @@ link_say(struct link *link, void *socket, const struct body *peer, uint64_t chan
 bool
 link_beat(struct link *link, void *socket, const struct body *peer)
 {
-    link->told = link->heard;
     return send_head(link, socket, peer, 0, 0, false);
 }
 
@@ -262,15 +251,6 @@ link_hail(void *socket, const struct body *peer, const struct message *message)
 
 /* ---- receiving -------------------------------------------------------------------------- */
 
-static void
-forget_heard(struct link *link, uint64_t heard)
-{
-    while (link->kept && link->kept->number <= heard) {
-        link->arrived = link->kept->number;
-        forget(link, link->kept);
-    }
-}
-
 static bool
 unpack(struct link *link, struct parcel *parcel)
 {
@@ -279,28 +259,10 @@ unpack(struct link *link, struct parcel *parcel)
             squeeze_unpack(link->squeeze, &parcel->body, BODY_MAX));
 }
 
-enum arrival
+bool
 link_hear(struct link *link, struct parcel *parcel)
 {
-    forget_heard(link, parcel->heard);
-    if (parcel->number <= link->heard)
-        return REPEATED;
-    if (parcel->number > link->heard + 1)
-        return OUT_OF_ORDER;
-    link->heard++;
-    return !link->squeeze || unpack(link, parcel) ? ARRIVED : GARBLED;
-}
-
-bool
-link_owes(const struct link *link)
-{
-    return link->heard - link->told >= OWED_MAX;
-}
-
-void
-link_resume(struct link *link, void *socket, const struct body *peer, uint64_t heard)
-{
-    forget_heard(link, heard);
-    link->unsent = link->kept;
-    link_pump(link, socket, peer);
+    if (!parcel->has_header)
+        return true;
+    return parcel->number == ++link->heard && (!link->squeeze || unpack(link, parcel));
 }

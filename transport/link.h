@@ -2,12 +2,10 @@
 #define TRANSPORT_LINK_H
 
 /*
- * link - reliable messages to a distant peer: every message arrives once and in order, even over
- * several connections.
+ * link - the messages of one session between a worker and the server.
  *
- * Both ends number the messages of a session and keep each message until the other end confirms the
- * number. On a new connection, both ends report the last received number and continue from there.
- * So no change is made twice, and a large body continues after the last received part.
+ * A session lives on one connection, and no message is repeated. After a broken connection, the
+ * server asks again for all unfinished changes in a new session. The numbers only reveal a gap.
  *
  *     frame 0   session, number, heard, channel    8 bytes each, little-endian
  *     frame 1   header                             as in message.h; missing: a heartbeat
@@ -16,7 +14,7 @@
  * A session can have a rate limit; waiting messages then leave with link_pump(). A session can also
  * be compressed: earlier messages help to compress frames 1 and 2.
  *
- * Number 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
+ * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
  */
 
 #include "transport/message.h"
@@ -34,7 +32,6 @@ bool link_resumes(uint64_t file_bytes);
 /* A message with the fields of frame 0. */
 struct parcel {
     uint64_t session, number;
-    uint64_t heard;   /* the last number that the sender has received */
     uint64_t channel; /* the recipient at either end */
     struct body peer; /* for a ROUTER: the address of the sender */
     struct body header, body;
@@ -53,42 +50,30 @@ struct envelope *parcel_open(struct parcel *);
 
 struct link {
     uint64_t session; /* 0: none */
-    uint64_t sent, heard;
-    uint64_t told;       /* the last received number that the peer knows about */
-    uint64_t arrived;    /* the last confirmed number */
-    struct kept *kept;   /* messages without a confirmation, sent or not */
-    struct kept *unsent; /* the first message in `kept` that waits */
-    size_t kept_bytes;
-    uint64_t rate;    /* bytes a second; 0: unlimited */
-    uint64_t free_ns; /* when all sent bytes have passed at this rate */
+    uint64_t sent;
+    uint64_t heard;          /* an older peer keeps each message until it learns this number */
+    struct waiting *waiting; /* messages that exceed the rate */
+    uint64_t rate;           /* bytes a second; 0: unlimited */
+    uint64_t free_ns;        /* when all sent bytes have passed at this rate */
     struct squeeze *squeeze;
 };
 
 void link_begin(struct link *, uint64_t session, bool packs, uint64_t rate);
 void link_end(struct link *);
 
-/* `peer` is the address for a ROUTER, or NULL. Unsent messages leave after link_resume(). */
+/* `peer` is the address for a ROUTER, or NULL. */
 void link_send(struct link *, void *socket, const struct body *peer, uint64_t channel,
     struct view header, struct body *take_body);
 void link_say(struct link *, void *socket, const struct body *peer, uint64_t channel,
     const struct message *, struct body *take_body);
 /* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */
 int link_pump(struct link *, void *socket, const struct body *peer);
-/* Send a heartbeat with the last received number. False: a ROUTER knows that the peer is gone. */
+/* Send a heartbeat. False: a ROUTER knows that the peer is gone. */
 bool link_beat(struct link *, void *socket, const struct body *peer);
 /* Send a message outside of the session. */
 void link_hail(void *socket, const struct body *peer, const struct message *);
 
-enum arrival { ARRIVED, REPEATED, OUT_OF_ORDER, GARBLED };
-/*
- * REPEATED: the message is known. OUT_OF_ORDER: an earlier message was lost. GARBLED: the session
- * cannot continue.
- */
-enum arrival link_hear(struct link *, struct parcel *);
-/* True if the peer needs a confirmation, because unconfirmed messages occupy memory. */
-bool link_owes(const struct link *);
-
-/* After a new connection: `heard` is the last number that the peer has received. */
-void link_resume(struct link *, void *socket, const struct body *peer, uint64_t heard);
+/* Take a message or a heartbeat. False after a gap or garbled bytes: the session must end. */
+bool link_hear(struct link *, struct parcel *);
 
 #endif

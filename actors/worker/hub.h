@@ -7,9 +7,8 @@
  *     handle (actors/worker/remote.h) ──MOUNT, requests──▶ hub ══link══▶ worker
  *                              ◀──answers, LOST────     ◀════════
  *
- * The hub does not interpret requests.  A session survives a broken connection, and handles notice
- * no interruption.  After some seconds of silence the hub evicts the worker, and sends LOST to the
- * handles.  A backup has one worker at a time.
+ * The hub does not interpret requests.  A session ends when its worker connects again, or after
+ * some seconds of silence.  Then the hub sends LOST to the handles.  A backup has one worker at a time.
  *
  * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then serve
  * only the backup after which its key file is named.

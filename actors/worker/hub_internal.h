@@ -19,7 +19,7 @@
 
 #include <czmq.h>
 
-/* A worker's session, which may span several connections. */
+/* A worker's session, on one connection. */
 struct session {
     struct session *prev, *next;
     struct link link;
@@ -27,10 +27,9 @@ struct session {
     char *backup;
     char *key; /* the worker's public key; NULL without keys */
     uint64_t instance, heard_ms, beat_ms;
-    uint64_t arrived, arrived_ms; /* last seen value of link.arrived, and since when */
-    bool knows_attributes;        /* as in HAIL */
-    bool knows_appends;           /* as in HAIL */
-    bool has_rival;               /* a second worker was refused and logged */
+    bool knows_attributes; /* as in HAIL */
+    bool knows_appends;    /* as in HAIL */
+    bool has_rival;        /* a second worker was refused and logged */
 };
 
 /* A request that waits for a worker. */

@@ -14,9 +14,7 @@
 enum {
     PROTOCOL = 3,
     BEAT_MS = 1000,
-    SILENT_MS = 2500,     /* after this silence, a second worker may take over */
-    KEPT_MAX = 256 << 20, /* unacknowledged bytes for a worker */
-    DEAF_MS = 10000,
+    SILENT_MS = 2500, /* after this silence, a second worker may take over */
     STRAYS_MAX = 100, /* answered in one tick */
 };
 
@@ -128,7 +126,6 @@ answer_hail(struct hub *self, const struct parcel *parcel, const struct session 
             .tag = ADMIT,
             .admit = { .protocol = PROTOCOL,
                 .session = session ? session->link.session : 0,
-                .heard = session ? session->link.heard : 0,
                 .reason = view_of(reason) },
         });
 }
@@ -154,7 +151,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->instance = m->instance;
     session->knows_attributes = m->attributes;
     session->knows_appends = m->appends;
-    session->heard_ms = session->arrived_ms = clock_ms();
+    session->heard_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
     link_begin(&session->link, draw(), m->packs, m->rate);
     DL_APPEND(self->sessions, session);
@@ -164,18 +161,6 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     handles_serve(self, session);
     message_send(zsock_resolve(outlet_socket(&self->journal)), view_of(""),
         &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
-}
-
-static void
-session_resume(struct hub *self, const struct parcel *parcel, struct session *session,
-    uint64_t heard)
-{
-    body_clear(&session->peer);
-    body_share(&session->peer, &parcel->peer);
-    session->heard_ms = clock_ms();
-    LOG(INFO, "worker_resumed", "backup=%s", session->backup);
-    answer_hail(self, parcel, session, "");
-    link_resume(&session->link, zsock_resolve(self->workers), &session->peer, heard);
 }
 
 /* Connected, and heard recently.  A frozen worker passes for up to SILENT_MS. */
@@ -208,20 +193,6 @@ refusal(const struct message_hail *m)
     return NULL;
 }
 
-/*
- * True for a stale HAIL: the worker sent the HAIL on a dead connection, before its current session
- * began.  A worker that really wants a new session closes its connection first.
- */
-static bool
-came_late(struct hub *self, const struct parcel *parcel, struct session *session,
-    const struct message_hail *m)
-{
-    if (m->session) /* a worker never returns to an earlier session */
-        return session->link.heard > 0;
-    return !view_equal(body_view(&session->peer), body_view(&parcel->peer)) &&
-        is_there(self, session);
-}
-
 /* A connection has at most one session; else a single peer could open any number of sessions. */
 static bool
 has_session(const struct hub *self, const struct parcel *parcel)
@@ -237,8 +208,9 @@ has_session(const struct hub *self, const struct parcel *parcel)
 }
 
 /*
- * A new session ends the older session of the backup.  But a worker that still answers keeps the
- * backup; else two workers would evict each other for ever.
+ * A new session ends the older session of the backup.  But a session that still answers keeps the
+ * backup.  Else two workers would evict each other for ever, and a delayed HAIL from a closed
+ * connection would evict its own worker.
  */
 static void
 admit(struct hub *self, const struct parcel *parcel, struct session *older,
@@ -246,19 +218,19 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
 {
     const bool is_same = older && older->instance == m->instance;
 
-    if (is_same && older->link.session == m->session) {
-        door_welcome(self->door, parcel->connection);
-        session_resume(self, parcel, older, m->heard);
-        visits_begin(self, older, address_of(parcel), m->program);
-    } else if (older && !is_same && is_there(self, older)) {
-        log_rival(older, parcel);
-        answer_hail(self, parcel, NULL, "another worker has this backup");
-    } else if (!has_session(self, parcel) && !(is_same && came_late(self, parcel, older, m))) {
-        door_welcome(self->door, parcel->connection);
-        if (older)
-            session_end(self, older, is_same ? "it began anew" : "another one has come");
-        session_new(self, parcel, m);
+    if (has_session(self, parcel))
+        return;
+    if (older && is_there(self, older)) {
+        if (!is_same)
+            log_rival(older, parcel);
+        answer_hail(self, parcel, NULL,
+            is_same ? "the previous connection is still open" : "another worker has this backup");
+        return;
     }
+    door_welcome(self->door, parcel->connection);
+    if (older)
+        session_end(self, older, is_same ? "the connection broke" : "another one has come");
+    session_new(self, parcel, m);
 }
 
 static void
@@ -281,7 +253,7 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     free(backup);
 }
 
-/* The session with the id, if the parcel came on the session's current connection. */
+/* The session with the id, if the parcel came on the session's connection. */
 static struct session *
 session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
 {
@@ -312,7 +284,6 @@ session_hear(struct hub *self, struct parcel *parcel)
 {
     struct session *session = parcel->session ? session_of(self, parcel, parcel->session) : NULL;
     struct envelope *envelope;
-    enum arrival arrival;
 
     if (!parcel->session) {
         envelope = parcel_open(parcel);
@@ -323,20 +294,17 @@ session_hear(struct hub *self, struct parcel *parcel)
         envelope_close(&envelope);
         return;
     }
-    arrival = session ? link_hear(&session->link, parcel) : OUT_OF_ORDER;
-    if (arrival == OUT_OF_ORDER && self->strays++ < STRAYS_MAX)
-        link_hail(zsock_resolve(self->workers), &parcel->peer,
-            &(struct message){ .tag = ASTRAY, .astray = { parcel->session } });
-    if (session)
-        session->heard_ms = clock_ms();
-    if (arrival == GARBLED) {
-        session_end(self, session, "what the worker says makes no sense");
+    if (!session) {
+        if (self->strays++ < STRAYS_MAX)
+            link_hail(zsock_resolve(self->workers), &parcel->peer,
+                &(struct message){ .tag = ASTRAY, .astray = { parcel->session } });
         return;
     }
-    if (arrival == ARRIVED)
+    session->heard_ms = clock_ms();
+    if (!link_hear(&session->link, parcel))
+        session_end(self, session, "what the worker says makes no sense");
+    else if (parcel->has_header)
         handle_answer(self, session, parcel);
-    if (session && link_owes(&session->link))
-        link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
 
 int
@@ -354,17 +322,6 @@ sessions_pump(struct hub *self, int timeout_ms)
     return timeout_ms;
 }
 
-/* Evict a worker with a large backlog only without progress: an eviction repeats the whole backlog. */
-static bool
-is_deaf(struct session *session, uint64_t now_ms)
-{
-    if (session->link.arrived != session->arrived || session->link.kept_bytes <= KEPT_MAX) {
-        session->arrived = session->link.arrived;
-        session->arrived_ms = now_ms;
-    }
-    return now_ms >= session->arrived_ms + DEAF_MS;
-}
-
 void
 sessions_tick(struct hub *self)
 {
@@ -379,11 +336,9 @@ sessions_tick(struct hub *self)
         session->beat_ms = now;
         if (now >= session->heard_ms + LOST_MS)
             session_end(self, session, "the worker does not answer");
-        else if (is_deaf(session, now))
-            session_end(self, session, "the worker does not say what it has heard");
         else if (!keys_allow(self, session->key, session->backup, why))
             session_end(self, session, "its key was revoked");
-        else /* a disconnected worker may be reconnecting */
+        else
             link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
     }
     self->strays = 0;

@@ -4,9 +4,9 @@
 /*
  * worker - keeps the files of a backup, and executes the server's requests.
  *
- * The worker connects to the server (actors/worker/hub.h), and reconnects by itself.  Requests survive a
- * broken connection, but not the end of the session.  An evicted worker therefore changes no file
- * behind the back of the server or of a successor.
+ * The worker connects to the server (actors/worker/hub.h), and reconnects by itself.  A session ends with
+ * its connection, and its requests end with the session.  An evicted worker therefore changes no
+ * file behind the back of the server or of a successor.
  *
  * The backend must have the trait ENDS_AT_ONCE: a directory, or memory.
  */

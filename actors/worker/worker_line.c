@@ -21,12 +21,10 @@
 enum {
     PROTOCOL = 3,
     BEAT_MS = 1000,
-    QUIET_MS = 2000, /* then reconnect, because TCP retries ever more slowly */
     AGAIN_MS = 500,
     COMPLAIN_MS = 60000,
     LINGER_MS = 500,
     FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
-    HANDSHAKE_MS = 4000, /* six round trips */
 };
 
 struct line {
@@ -35,24 +33,13 @@ struct line {
     uint64_t instance;
     zsock_t *server; /* or NULL */
     zsock_t *place;
-    struct link link;
-    uint64_t heard_ms;   /* last message from the server; clock_awake_ms() */
-    uint64_t dialled_ms; /* last connect; clock_awake_ms() */
+    struct link link;  /* without a session until the server answers the HAIL */
+    uint64_t heard_ms; /* the connect, or the last message from the server; clock_awake_ms() */
     uint64_t beat_ms, dial_ms;
     uint64_t complain_ms; /* earliest time to log the next refusal */
-    bool is_admitted;     /* on the current connection; false: HAIL has no answer yet */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
-
-static void
-hang_up(struct line *self)
-{
-    zsock_destroy(&self->server);
-    self->is_admitted = false;
-    if (self->dial_ms < clock_ms() + AGAIN_MS)
-        self->dial_ms = clock_ms() + AGAIN_MS;
-}
 
 /* Stop executing the requests of the session. */
 static void
@@ -60,6 +47,14 @@ forget_session(struct line *self)
 {
     atomic_store(&self->lease->session, 0);
     link_end(&self->link);
+}
+
+static void
+hang_up(struct line *self)
+{
+    forget_session(self);
+    zsock_destroy(&self->server);
+    self->dial_ms = clock_ms() + AGAIN_MS;
 }
 
 /*
@@ -71,7 +66,7 @@ renew_lease(struct line *self)
 {
     const uint64_t now_ms = clock_awake_ms();
 
-    if (self->link.session && now_ms >= self->heard_ms + LEASE_MS)
+    if (now_ms >= self->heard_ms + LEASE_MS)
         return false;
     self->heard_ms = now_ms;
     atomic_store(&self->lease->until_ms, now_ms + LEASE_MS);
@@ -81,7 +76,6 @@ renew_lease(struct line *self)
 static void
 hail(struct line *self)
 {
-    self->is_admitted = false;
     link_hail(zsock_resolve(self->server), NULL,
         &(struct message){
             .tag = HAIL,
@@ -91,8 +85,6 @@ hail(struct line *self)
                 .program = view_of("knarr-worker " KNARR_VERSION),
                 .backup = view_of(self->args->backup),
                 .instance = self->instance,
-                .session = self->link.session,
-                .heard = self->link.heard,
                 .holds = true,
                 .packs = self->args->packs,
                 .rate = self->args->rate },
@@ -121,10 +113,10 @@ dial(struct line *self)
     zsock_set_linger(self->server, 0);
     zsock_set_sndhwm(self->server, 0);
     zsock_set_maxmsgsize(self->server, FRAME_MAX);
-    zsock_set_handshake_ivl(self->server, HANDSHAKE_MS);
+    zsock_set_handshake_ivl(self->server, LEASE_MS); /* six round trips */
     zsock_set_ipv6(self->server, 1);
     set_keys(self);
-    self->dialled_ms = clock_awake_ms();
+    self->heard_ms = clock_awake_ms();
     if (zsock_connect(self->server, "%s", self->args->server) == 0)
         hail(self);
     else
@@ -136,41 +128,34 @@ dial(struct line *self)
 static void
 on_admit(struct line *self, const struct message_admit *m)
 {
-    const bool is_same = m->session == self->link.session;
-
     if (m->session == 0 && clock_ms() >= self->complain_ms) {
         LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->args->server, VIEW(m->reason));
         self->complain_ms = clock_ms() + COMPLAIN_MS;
     }
-    if (!is_same || m->session == 0)
-        forget_session(self);
     if (m->session == 0) {
         hang_up(self);
         return;
     }
-    self->is_admitted = true;
     self->complain_ms = 0;
-    if (is_same) {
-        link_resume(&self->link, zsock_resolve(self->server), NULL, m->heard);
-        return;
-    }
     link_begin(&self->link, m->session, self->args->packs, self->args->rate);
     atomic_store(&self->lease->session, m->session);
     LOG(INFO, "admitted", "server=%s backup=%s", self->args->server, self->args->backup);
 }
 
-/* ASTRAY does not renew the lease: the server may have evicted the worker long ago. */
+/* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
 static void
 hear_control(struct line *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
     const struct message *message = envelope ? envelope_message(envelope) : NULL;
+    const uint64_t session = self->link.session;
 
-    if (message && message->tag == ADMIT && renew_lease(self) && !self->is_admitted)
+    if (message && message->tag == ADMIT && !session && renew_lease(self)) {
         on_admit(self, &message->admit);
-    else if (message && message->tag == ASTRAY && self->is_admitted &&
-        message->astray.session == self->link.session)
+    } else if (message && message->tag == ASTRAY && session && message->astray.session == session) {
+        forget_session(self);
         hail(self);
+    }
     envelope_close(&envelope);
 }
 
@@ -190,24 +175,17 @@ pass_order(struct line *self, struct parcel *parcel)
 static void
 hear(struct line *self, struct parcel *parcel)
 {
-    enum arrival arrival;
-
     fault_point("heard");
     if (parcel->session == 0) {
         hear_control(self, parcel);
         return;
     }
-    if (!renew_lease(self))
+    if (parcel->session != self->link.session || !renew_lease(self))
         return;
-    if (!self->is_admitted || parcel->session != self->link.session)
-        return;
-    arrival = link_hear(&self->link, parcel);
-    if (arrival == ARRIVED)
+    if (link_hear(&self->link, parcel))
         pass_order(self, parcel);
-    else if (arrival == OUT_OF_ORDER)
-        hail(self);
-    else if (arrival == GARBLED)
-        forget_session(self);
+    else
+        hang_up(self);
 }
 
 /* ---- the loop --------------------------------------------------------------------------------- */
@@ -238,9 +216,9 @@ pass_answers(struct line *self)
     while ((got = message_receive(zsock_resolve(self->place), true, &envelope)) != 0) {
         assert(got > 0);
         memcpy(&passage, envelope_peer(envelope).at, sizeof passage);
-        if (passage.session == self->link.session)
-            link_say(&self->link, self->is_admitted ? zsock_resolve(self->server) : NULL, NULL,
-                passage.channel, envelope_message(envelope), envelope_body(envelope));
+        if (self->link.session && passage.session == self->link.session)
+            link_say(&self->link, zsock_resolve(self->server), NULL, passage.channel,
+                envelope_message(envelope), envelope_body(envelope));
         envelope_close(&envelope);
     }
 }
@@ -248,20 +226,16 @@ pass_answers(struct line *self)
 static void
 keep_alive(struct line *self)
 {
-    const uint64_t now = clock_ms(), awake_ms = clock_awake_ms();
-    const uint64_t silent_ms = awake_ms - self->heard_ms;
-    const uint64_t patience_ms = self->is_admitted ? QUIET_MS : HANDSHAKE_MS;
+    const uint64_t now = clock_ms(), silent_ms = clock_awake_ms() - self->heard_ms;
 
-    if (self->server && silent_ms >= patience_ms && awake_ms >= self->dialled_ms + patience_ms)
+    if (self->server && silent_ms >= LEASE_MS) {
+        if (self->link.session)
+            LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         hang_up(self);
-    if (self->link.session && silent_ms >= LEASE_MS) {
-        LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
-        forget_session(self);
-        hang_up(self); /* an ADMIT for the old session may still be on the connection */
     }
     if (!self->server && now >= self->dial_ms)
         dial(self);
-    if (self->is_admitted && (now >= self->beat_ms + BEAT_MS || link_owes(&self->link))) {
+    if (self->link.session && now >= self->beat_ms + BEAT_MS) {
         self->beat_ms = now;
         link_beat(&self->link, zsock_resolve(self->server), NULL);
     }
@@ -272,7 +246,7 @@ static int
 send_more(struct line *self)
 {
     const int wait_ms =
-        self->is_admitted ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
+        self->link.session ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
 
     return wait_ms >= 0 && wait_ms < BEAT_MS / 4 ? wait_ms : BEAT_MS / 4;
 }
@@ -280,7 +254,7 @@ send_more(struct line *self)
 static void
 say_farewell(struct line *self)
 {
-    if (!self->is_admitted)
+    if (!self->link.session)
         return;
     link_hail(zsock_resolve(self->server), NULL,
         &(struct message){ .tag = FAREWELL, .farewell = { .session = self->link.session } });

@@ -452,14 +452,16 @@ def given_up(place):
     """The server is silent for so long that the worker gives up, and then would go on."""
     with Server(place) as server:
         Worker(place, server.endpoint)
+        first, _ = server.hailed()
+        server.admit(first, 7)
         peer, session = server.hailed()
-        same(session, 0)
-        server.admit(peer, 7)
-        peer, session = server.hailed()  # on another connection
-        same(session, 7)
-        time.sleep(3)
-        server.admit(peer, 7)
-        same(server.hailed()[1], 0)
+        same((peer != first, session), (True, 0))
+        server.admit(peer, 8)
+        for session in (7, 8):
+            server.order(peer, session, 1, "MOUNT", "far", 0, 0, 0, 0, 1, 0)
+            server.order(peer, session, 2, "FAR_CHANGE", 1, 1, "/%d" % session, "", 0, 0, 0o755, 0, 0, 0, 0, b"")
+        until(lambda: os.path.isdir(place.path("far/8")), "the new session works")
+        same(os.path.isdir(place.path("far/7")), False)
 
 
 def frozen_at(place, point, act):
@@ -779,31 +781,21 @@ def beside_a_large_one(place, net):
 
 def cut_and_healed(place, net):
     """What was under way goes on where it was, however the link was cut: no byte is sent twice, but those on their way."""
-    def goes_on():
-        failures, given_up = failures_of(place), content_of(place.log.name).count(b"_lost ")
-        before = received(net)
-        writing = place.begin("put", "-", ROOT + "large", "--wait")
-        threading.Thread(target=writing.communicate, args=(os.urandom(MIB) * 200,)).start()
-        for one_way in (False, True, False):
-            time.sleep(0.6)
-            net.cut("home", "far", one_way=one_way)
-            time.sleep(2)
-            net.heal("home", "far")
-            time.sleep(1.4)  # it dials again, and some more goes over
-        until(lambda: writing.poll() is not None, "it is there")
-        same(writing.returncode, 0)
-        equal(place)
-        if content_of(place.log.name).count(b"_lost ") > given_up:
-            return False  # on a busy machine a cut may be longer than anybody waits
-        same(failures_of(place), failures)
-        sent = received(net) - before
-        assert sent < 220 * MIB, sent  # of 200, the headers of packets, and what was on its way at each cut
-        return True
-
     net.link("home", "far", delay_ms=10, rate_mbit=400)
     dial(place, net)
     place.write(ROOT + "a", "1", "--wait")
-    until(goes_on, "no cut was too long")
+    before = received(net)
+    place.knarr("put", "-", ROOT + "large", stdin=os.urandom(MIB) * 200)
+    for one_way in (False, True, False):  # TCP survives some cuts, and a new session follows the other cuts
+        time.sleep(0.6)
+        net.cut("home", "far", one_way=one_way)
+        time.sleep(2)
+        net.heal("home", "far")
+        time.sleep(1.4)
+    place.in_sync()
+    equal(place)
+    sent = received(net) - before
+    assert sent < 220 * MIB, sent  # of 200, the headers of packets, and what was on its way at each cut
 
 
 def down_for_a_while(place, net):

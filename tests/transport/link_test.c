@@ -5,7 +5,7 @@
 
 #include <zmq.h>
 
-/* Two ends of a link, and their current connection. */
+/* Two ends of a link, and their connection. */
 struct end {
     struct link link;
     void *socket;
@@ -88,9 +88,8 @@ hear(struct end *at)
     if (parcel_receive(at->socket, false, &parcel) != 1)
         return false;
     check(parcel.session == 7);
-    if (!parcel.has_header) {
-        link_hear(&at->link, &parcel); /* acknowledges the messages that the peer has received */
-    } else if (link_hear(&at->link, &parcel) == ARRIVED) {
+    check(link_hear(&at->link, &parcel));
+    if (parcel.has_header) {
         snprintf(text, sizeof text, "%llu", (unsigned long long) at->next++);
         check(view_is(body_view(&parcel.body), text) && parcel.channel == 3);
         check(view_is(body_view(&parcel.header), "header"));
@@ -100,70 +99,37 @@ hear(struct end *at)
 }
 
 static void
-reconnect(void)
+each_arrives_once_and_in_order(void)
 {
-    cut();
-    for (unsigned i = chance(4); i > 0; i--)
-        say(&ends[chance(2)]); /* while there is no connection */
-    connect_ends();
-    for (unsigned i = 0; i < 2; i++)
-        link_resume(&ends[i].link, ends[i].socket, NULL, ends[!i].link.heard);
-}
-
-static void
-each_arrives_once_and_in_order_over_connections_that_break(void)
-{
-    for (state = 1; state < 200; state++) {
-        const uint64_t seed = state;
-
-        begin(state % 2, 0);
+    for (unsigned packs = 0; packs < 2; packs++) {
+        begin(packs, 0);
         for (unsigned i = 0; i < 300; i++) {
-            const unsigned what = chance(100);
-
-            if (what < 50)
+            if (chance(2))
                 say(&ends[chance(2)]);
-            else if (what < 97)
-                hear(&ends[chance(2)]);
             else
-                reconnect();
+                hear(&ends[chance(2)]);
         }
         for (unsigned i = 0; i < 2; i++) {
             while (hear(&ends[i])) {
             }
-            check(ends[i].next == ends[!i].link.sent + 1);
+            check(ends[i].next == ends[!i].link.sent + 1 && !ends[i].link.waiting);
         }
         end();
-        state = seed;
     }
 }
 
 static void
-what_was_heard_is_not_kept(void)
+a_gap_or_a_repetition_ends_the_session(void)
 {
-    begin(false, 0);
-    for (unsigned i = 0; i < 1000; i++) {
-        say(&ends[0]);
-        check(hear(&ends[1]));
-        if (link_owes(&ends[1].link)) {
-            check(link_beat(&ends[1].link, ends[1].socket, NULL));
-            check(hear(&ends[0]));
-        }
-        check(ends[0].link.kept_bytes < 100 * sizeof "header and some");
+    for (uint64_t second = 1; second <= 3; second++) {
+        struct parcel parcel = { .session = 7, .number = 1, .has_header = true };
+
+        begin(false, 0);
+        check(link_hear(&ends[0].link, &parcel));
+        parcel.number = second;
+        check(link_hear(&ends[0].link, &parcel) == (second == 2));
+        end();
     }
-    end();
-}
-
-static void
-a_gap_is_noticed(void)
-{
-    struct parcel parcel = { .session = 7, .number = 2 };
-
-    begin(false, 0);
-    check(link_hear(&ends[0].link, &parcel) == OUT_OF_ORDER);
-    parcel.number = 1;
-    check(link_hear(&ends[0].link, &parcel) == ARRIVED);
-    check(link_hear(&ends[0].link, &parcel) == REPEATED);
-    end();
 }
 
 static void
@@ -232,7 +198,7 @@ what_would_unpack_to_too_much_is_refused(void)
         ends[1].link.squeeze = squeeze_new();
         send_packed(rows[i], squeeze);
         check(parcel_receive(ends[1].socket, false, &parcel) == 1);
-        check(link_hear(&ends[1].link, &parcel) == GARBLED);
+        check(!link_hear(&ends[1].link, &parcel));
         parcel_clear(&parcel);
         squeeze_free(&squeeze);
         end();
@@ -273,10 +239,8 @@ what_is_compressed_already_goes_as_it_is(void)
 }
 
 static const struct test tests[] = {
-    { "each arrives once and in order, over connections that break",
-        each_arrives_once_and_in_order_over_connections_that_break },
-    { "what was heard is not kept", what_was_heard_is_not_kept },
-    { "a gap is noticed", a_gap_is_noticed },
+    { "each arrives once and in order", each_arrives_once_and_in_order },
+    { "a gap or a repetition ends the session", a_gap_or_a_repetition_ends_the_session },
     { "other frames are dropped whole", other_frames_are_dropped_whole },
     { "no more is sent than may be", no_more_is_sent_than_may_be },
     { "what would unpack to too much is refused", what_would_unpack_to_too_much_is_refused },

@@ -127,37 +127,25 @@ an_older_worker_is_refused_only_with_a_bucket(void)
     end();
 }
 
+/* The worker asks for the old session, as older releases do. */
 static void
-look_at(struct session *session, uint64_t arrived)
+a_new_connection_gets_a_new_session(void)
 {
-    session->link.arrived = arrived;
-    session->beat_ms = 0;
-    sessions_tick(&hub);
-}
-
-/* `backup_window_bytes` may be larger than the amount that a worker may leave unacknowledged. */
-static void
-a_slow_worker_is_given_up_only_if_nothing_arrives(void)
-{
-    struct session *session;
-
     begin();
     add_worker(1);
-    session = hub.sessions;
-    session->link.kept_bytes = (size_t) 1 << 30;
-    look_at(session, 1);
-    session->arrived_ms -= 60000;
-    look_at(session, 2);
-    check(hub.sessions);
-    session->arrived_ms -= 60000;
-    look_at(session, 2);
-    check(!hub.sessions);
+    hub.sessions->heard_ms -= 3000;
+    hail_as("elsewhere",
+        (struct message_hail){ .protocol = 3,
+            .backup = view_of("copy"),
+            .instance = 1,
+            .session = 1,
+            .holds = true });
+    check(hub.sessions && hub.sessions->link.session != 1 && !hub.sessions->next);
     end();
 }
 
 static const struct test tests[] = {
-    { "a slow worker is given up only if nothing arrives",
-        a_slow_worker_is_given_up_only_if_nothing_arrives },
+    { "a new connection gets a new session", a_new_connection_gets_a_new_session },
     { "a connection has one session", a_connection_has_one_session },
     { "a second worker gets the backup only if the first is silent",
         a_second_worker_gets_the_backup_only_if_the_first_is_silent },

@@ -87,7 +87,7 @@ a_server_that_does_not_know_the_session_lets_nobody_work(void)
     poll(NULL, 0, 20);
     say((struct message){ .tag = ASTRAY, .astray = { SESSION } });
     hear_hail();
-    check(atomic_load(&lease.until_ms) == lease_ms);
+    check(atomic_load(&lease.until_ms) == lease_ms && atomic_load(&lease.session) == 0);
 
     link_end(&link);
     zactor_destroy(&thread);
