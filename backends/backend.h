@@ -221,6 +221,7 @@ enum backend_trait {
     ENDS_AT_ONCE = 1 << 3,       /* every `ended` comes before the starting call returns */
     EXTENDS = 1 << 4,            /* see change.whole */
     PROVES_HEAD = 1 << 5,        /* with `whole`: CONFLICT unless head and tail have change.hash */
+    RUNS_IN_ORDER = 1 << 6,      /* a flush covers every change that ends before the flush ends */
 };
 
 /* How a place encrypts files, see backends/sealed/sealed.h. */

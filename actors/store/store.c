@@ -134,6 +134,11 @@ on_flush_ended(struct flush *flush, enum outcome outcome, const struct report *r
         self->is_lost = true;
         self->down = *report;
     }
+    if (outcome == DONE && (self->kind->traits & RUNS_IN_ORDER)) {
+        for (size_t i = 0; i < self->applied.count; i++)
+            seqs_add(&self->flushing, self->applied.at[i]);
+        self->applied.count = 0;
+    }
     for (size_t i = 0; i < self->flushing.count; i++)
         tell_applied(self, self->flushing.at[i], outcome, report);
     for (size_t i = 0; i < self->tickets_flushing.count; i++)
@@ -193,10 +198,12 @@ has_settled(const struct store *self)
     return self->turns || self->unsettled == 0;
 }
 
+/* A flush directly behind an awaited change saves the client a round trip to a worker. */
 static bool
 flush_is_due(const struct store *self)
 {
     return (self->stagings && stagings_want_flush(self->stagings)) ||
+        (self->is_awaited && (self->kind->traits & RUNS_IN_ORDER)) ||
         (self->tickets.count > 0 && has_settled(self)) ||
         (self->applied.count > 0 &&
             (self->applied.count >= self->flush_items || self->flush_delay_ms == 0 ||
@@ -208,7 +215,7 @@ void
 store_flush(struct store *self)
 {
     self->is_flushing = true;
-    self->has_unlogged = false;
+    self->has_unlogged = self->is_awaited = false;
     seqs_swap(&self->applied, &self->flushing);
     if (has_settled(self))
         seqs_swap(&self->tickets, &self->tickets_flushing);

@@ -182,6 +182,7 @@ apply_begin(struct apply *apply)
     bool has_ended = false;
 
     apply->is_begun = true;
+    self->is_awaited |= apply->is_awaited && apply->is_inlined;
     apply->has_ended = &has_ended;
     self->kind->begin(self->backend, &apply->change);
     if (!has_ended)

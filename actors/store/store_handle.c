@@ -155,6 +155,7 @@ answer_unflushed(struct store *self)
     for (size_t i = 0; i < self->applied.count; i++)
         tell_applied(self, self->applied.at[i], RETRY, &self->down);
     self->applied.count = 0;
+    self->is_awaited = false;
 }
 
 /* Skip changes that wait for a backend request: the backend will report their end. */

@@ -137,6 +137,7 @@ struct store {
     uint64_t flush_late_ms; /* the latest flush time */
     struct seqs tickets, tickets_flushing;
     bool is_flushing;
+    bool is_awaited; /* a client waits for a change that has begun since the last flush */
     struct flush flush;
 };
 

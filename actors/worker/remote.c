@@ -256,7 +256,7 @@ remote_close(struct backend **backend)
 
 const struct backend_kind remote_kind = {
     .name = "remote",
-    .traits = KEEPS_MODE | KEEPS_OVER_RESTART | EXTENDS | PROVES_HEAD,
+    .traits = KEEPS_MODE | KEEPS_OVER_RESTART | EXTENDS | PROVES_HEAD | RUNS_IN_ORDER,
     .open = remote_open,
     .close = remote_close,
     .begin = remote_begin,

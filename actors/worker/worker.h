@@ -8,7 +8,8 @@
  * its connection, and its requests end with the session.  An evicted worker therefore changes no
  * file behind the back of the server or of a successor.
  *
- * The backend must have the trait ENDS_AT_ONCE: a directory, or memory.
+ * The backend must have the trait ENDS_AT_ONCE: a directory, or memory.  The server relies on answers
+ * in the order of execution (RUNS_IN_ORDER).
  */
 
 #include "backends/backend.h"

@@ -88,6 +88,17 @@ def like_any_other(place):
     same(worker.stop(), 0)
 
 
+def awaited(place):
+    """Without a flush of its own, each write would wait ten seconds."""
+    place.configure([FAR], knarr={"backup_flush_delay_ms": 10000})
+    place.start()
+    Worker(place)
+    place.write(ROOT + "a", "1", "--wait")
+    seconds = min(seconds_of(lambda: place.write(ROOT + name, "2", "--wait")) for name in "bc")
+    assert seconds < 9, seconds
+    equal(place)
+
+
 def killed(place):
     """It gets what it lacks, whoever was killed."""
     place.configure([FAR, backup("b1", place.path("b1"))])
@@ -931,6 +942,7 @@ def partitioned(place, net):
 if __name__ == "__main__":
     main([
         ("a backup that a worker has is like any other", like_any_other),
+        ("a client that waits for a worker does not wait for the delayed flush", awaited),
         ("a worker that is away costs nobody anything", away),
         ("kill -9 of the worker and of the server loses nothing", killed),
         ("a worker that was frozen does nothing behind anybody's back", frozen_and_replaced),
