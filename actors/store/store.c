@@ -80,6 +80,29 @@ tell_flushed(struct store *self, uint64_t ticket, enum outcome outcome, const st
 
 /* ---- messages --------------------------------------------------------------------- */
 
+/* The order of such changes does not matter: a file that is fetched also ends after later changes. */
+static bool
+can_be_passed(const struct apply *ahead, const char *path)
+{
+    const enum change_kind kind = ahead->change.kind;
+
+    return !ahead->is_barrier && (kind == PUT || kind == MKDIR || kind == CHMOD) &&
+        !path_overlaps(view_of(ahead->path), view_of(path));
+}
+
+/* A small file that a client waits for passes large files that wait for memory. */
+static bool
+may_overtake(const struct store *self, const struct apply *apply)
+{
+    if (!apply->is_awaited || !apply->is_inlined || apply->is_barrier ||
+        apply->change.kind != PUT || !self->waiting || fetch_has_room(self, self->waiting))
+        return false;
+    for (const struct apply *ahead = self->waiting; ahead; ahead = ahead->next)
+        if (!can_be_passed(ahead, apply->path))
+            return false;
+    return true;
+}
+
 static void
 on_apply(void *arg, struct envelope *envelope)
 {
@@ -94,7 +117,10 @@ on_apply(void *arg, struct envelope *envelope)
         turn_ask(apply);
         return;
     }
-    DL_APPEND(self->waiting, apply);
+    if (may_overtake(self, apply))
+        DL_PREPEND(self->waiting, apply);
+    else
+        DL_APPEND(self->waiting, apply);
     applies_advance(self);
 }
 

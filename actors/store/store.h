@@ -15,9 +15,9 @@
  *                   a barrier before?  │  fetching   flush, once for many
  *                                      └──any failure──▶ APPLIED retry|refused
  *
- * Changes begin in the order of arrival and may overlap. A barrier overlaps with no other change. A
- * backup reports done when the change is durable. The primary reports done when the change is
- * applied, because the journal holds the change.
+ * Changes begin in the order of arrival and may overlap; only a small awaited file may pass large
+ * files. A barrier overlaps with no other change. A backup reports done when the change is durable.
+ * The primary reports done when the change is applied, because the journal holds the change.
  *
  * The content of a PUT comes with the APPLY, or the store fetches the current file from the
  * primary. The store copies the state, not the history: if the path is gone on the primary, the

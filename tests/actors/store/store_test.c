@@ -36,6 +36,60 @@ barriers_are_kept(void)
     stop();
 }
 
+static int
+watch_nothing(struct backend *backend, struct pollfd *fds, int limit, int *timeout_ms)
+{
+    (void) backend, (void) fds, (void) limit, (void) timeout_ms;
+    return 0;
+}
+
+static void
+turn_nothing(struct backend *backend)
+{
+    (void) backend;
+}
+
+static void
+put_awaited(uint64_t attempt, const char *path)
+{
+    apply((struct message_apply){ .attempt = attempt,
+              .kind = PUT,
+              .path = view_of(path),
+              .inlined = true,
+              .awaited = true },
+        "x");
+}
+
+/* A slow backend has memory for 32 large files at once. */
+static void
+an_awaited_file_passes_no_barrier(void)
+{
+    struct backend_kind slow = *backend_kind_find("local");
+    char path[16];
+
+    slow.traits &= ~(unsigned) ENDS_AT_ONCE;
+    slow.directory = NULL;
+    slow.watch = watch_nothing;
+    slow.turn = turn_nothing;
+    store_kind = &slow;
+    set_up();
+    start(1, "local", 0, 1);
+    for (unsigned i = 1; i <= 33; i++) {
+        snprintf(path, sizeof path, "/%u", i);
+        apply((struct message_apply){ .attempt = i, .path = view_of(path), .size = 1 << 30 }, "");
+        if (i <= 32)
+            fetched(i, path);
+    }
+    apply((struct message_apply){ .attempt = 34, .kind = CHMOD, .path = view_of("/d") }, "");
+    put_awaited(35, "/first");
+    check(applied(35)->outcome == DONE && holds("/first", "x"));
+    apply((struct message_apply){ .attempt = 36, .path = view_of("/1"), .barrier = true }, "");
+    put_awaited(37, "/second");
+    check(is_silent() && !stands("/second"));
+    stop();
+    store_kind = NULL;
+}
+
 static void
 one_flush_for_many(void)
 {
@@ -467,6 +521,7 @@ static const struct test tests[] = {
     { "a comparison removes no file", a_comparison_removes_no_file },
     { "a comparison removes empty directories", a_comparison_removes_empty_directories },
     { "a barrier waits for all before and holds up all behind", barriers_are_kept },
+    { "an awaited file passes large files, but no barrier", an_awaited_file_passes_no_barrier },
     { "one flush makes many durable", one_flush_for_many },
     { "a change that cannot begin is answered, and nothing else harmed",
         failing_begins_are_survived },

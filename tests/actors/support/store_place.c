@@ -11,6 +11,7 @@ char place[96];
 struct actor *the_store;
 struct policies *store_excludes;
 bool store_has_replica;
+const struct backend_kind *store_kind;
 struct envelope *last_heard;
 struct report store_report;
 
@@ -52,7 +53,7 @@ start(uint64_t number, const char *kind, uint64_t flush_delay_ms, uint64_t flush
 {
     struct store_args args = {
         .number = number,
-        .kind = backend_kind_find(kind),
+        .kind = store_kind ? store_kind : backend_kind_find(kind),
         .backend = { .name = "b1", .place = strcmp(kind, "flaky") == 0 ? flaky_place : place },
         .flush_delay_ms = flush_delay_ms,
         .flush_items = flush_items,

@@ -12,8 +12,9 @@ enum { PATIENCE_MS = 60000 };
 
 extern char place[96]; /* the directory */
 extern struct actor *the_store;
-extern struct policies *store_excludes; /* for new stores, or NULL */
-extern bool store_has_replica;          /* the next store reports to "replica/0" */
+extern struct policies *store_excludes;       /* for new stores, or NULL */
+extern bool store_has_replica;                /* the next store reports to "replica/0" */
+extern const struct backend_kind *store_kind; /* replaces the named kind; or NULL */
 extern struct envelope *last_heard;
 extern struct report store_report; /* the reason for a failed start */
 
