@@ -14,7 +14,7 @@ credit_window(const struct credit *self)
         return CREDIT_FIRST;
     if (self->is_low)
         return CREDIT_LEAST;
-    window = (self->is_settled ? 2 : 4) * on_its_way + self->rate * JITTER_MS / 1000;
+    window = (self->is_settled ? 3 : 8) * on_its_way / 2 + self->rate * JITTER_MS / 1000;
     if (window > CREDIT_MOST)
         return CREDIT_MOST;
     return window < CREDIT_LEAST ? CREDIT_LEAST : (size_t) window;

@@ -6,7 +6,7 @@
  *
  * The window is large enough for a busy link, and small enough for short waits in the queue:
  *
- *     window = 2 × rate × round trip, and the bytes of 50 ms
+ *     window = 1.5 × rate × round trip, and the bytes of 50 ms
  *
  * Rate and round trip are measured in rounds. A round lasts from sending some bytes until the peer
  * confirms them. The method is similar to BBR for TCP (Cardwell et al., "BBR: Congestion-Based
