@@ -85,6 +85,8 @@ forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
         refuse_tail(self, mount, message.far_change.ticket);
         return;
     }
+    if (message.tag == FAR_READ && !session->knows_appends) /* such a worker has no checksums */
+        message.far_read.shows_damage = false;
     if (!session->knows_attributes)
         drop_attributes(&message);
     link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel, &message,

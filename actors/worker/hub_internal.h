@@ -28,7 +28,7 @@ struct session {
     char *key; /* the worker's public key; NULL without keys */
     uint64_t instance, heard_ms, beat_ms;
     bool knows_attributes; /* as in HAIL */
-    bool knows_appends;    /* as in HAIL */
+    bool knows_appends;    /* as in HAIL; also FAR_READ.shows_damage */
     bool has_rival;        /* a second worker was refused and logged */
 };
 

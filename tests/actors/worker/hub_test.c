@@ -144,7 +144,50 @@ a_new_connection_gets_a_new_session(void)
     end();
 }
 
+static void
+handle_says(struct message message)
+{
+    char packed[256];
+    const struct view header = { packed, message_pack(&message, packed, sizeof packed) };
+    struct envelope *envelope = envelope_open(header, view_of("handle"), NULL);
+
+    handle_hear(&hub, &envelope);
+    envelope_close(&envelope);
+}
+
+/* A worker drops a message with an unknown field, and the caller would wait for ever. */
+static void
+an_older_worker_gets_no_newer_field(void)
+{
+    zsock_t *worker = zsock_new(ZMQ_DEALER);
+    struct envelope *envelope = NULL;
+    struct parcel parcel;
+
+    begin();
+    add_worker(1);
+    check(zsock_bind(hub.workers, "inproc://hub-test-workers") == 0);
+    zsock_set_identity(worker, "somewhere");
+    check(zsock_connect(worker, "inproc://hub-test-workers") == 0);
+    check(zstr_send(worker, "here") == 0);
+    zmsg_destroy(&(zmsg_t *){ zmsg_recv(hub.workers) }); /* now the hub knows the connection */
+    handle_says((struct message){ .tag = MOUNT, .mount = { .backup = view_of("copy") } });
+    handle_says((struct message){ .tag = FAR_READ, .far_read = { .shows_damage = true } });
+    for (int i = 0; i < 2; i++) {
+        zmq_poll(&(zmq_pollitem_t){ zsock_resolve(worker), -1, ZMQ_POLLIN, 0 }, 1, 60000);
+        check(parcel_receive(zsock_resolve(worker), false, &parcel) == 1);
+        envelope_close(&envelope);
+        envelope = parcel_open(&parcel);
+        parcel_clear(&parcel);
+    }
+    check(envelope_message(envelope)->tag == FAR_READ);
+    check(!envelope_message(envelope)->far_read.shows_damage);
+    envelope_close(&envelope);
+    zsock_destroy(&worker);
+    end();
+}
+
 static const struct test tests[] = {
+    { "an older worker gets no newer field", an_older_worker_gets_no_newer_field },
     { "a new connection gets a new session", a_new_connection_gets_a_new_session },
     { "a connection has one session", a_connection_has_one_session },
     { "a second worker gets the backup only if the first is silent",
