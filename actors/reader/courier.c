@@ -223,9 +223,9 @@ excuse(struct errand *errand, enum outcome outcome, enum cause cause, const char
 }
 
 /*
- * The size of a damaged file may be wrong, so compare the mtime, which is the time of the change. A
+ * Compare the mtime, which is the time of the change, and the size unless the damage hides it. A
  * backup without pending paths can still have an older file: from before it became a backup, or
- * from a time when it received no changes.
+ * from a time when it received no changes. A copy without checksums may have lost its end.
  */
 static bool
 is_same(const struct errand *errand, const struct message_lent *m)
@@ -233,6 +233,7 @@ is_same(const struct errand *errand, const struct message_lent *m)
     const struct entry *entry = &errand->reading->entry;
     struct entry lent = *entry;
 
+    lent.size = entry->size > 0 ? m->size : 0;
     lent.mtime_ns = m->mtime_ns;
     lent.least_ns = m->least_ns;
     lent.most_ns = m->most_ns;

@@ -329,7 +329,7 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         fetch_stop(apply);
         return;
     }
-    if (length == 0 || m->offset != apply->fetched) {
+    if (length == 0 || m->offset != apply->fetched || size_of(m) != apply->change.size) {
         report_set(&report, RETRY, CAUSE_BUSY, "%s became another while it was read", apply->path);
         fetch_again(apply, &report);
         return;

@@ -156,8 +156,9 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
     struct sums sums = { .shift = 0 };
     ssize_t got;
 
-    if (self->checks_sums && !reading->shows_damage && sums_load(&sums, fd, found) &&
-        sums.size != size)
+    if (self->checks_sums && !reading->shows_damage && sums_load(&sums, fd, found))
+        reading->entry.size = sums.size;
+    if (reading->entry.size != size)
         return differs(self, fd, reading, report);
     if (reading->offset >= size)
         return DONE;

@@ -364,6 +364,8 @@ sealed_read(struct backend *self, struct reading *reading)
         reading->got = 0;
         reading->sealed_size = 0;
     }
+    if (outcome != DONE) /* the stored size may be a part of the damage */
+        reading->entry.size = 0;
     sealed_present(self, sealed_owner(self, reading->path, reading->owner), reading->attributes);
     reading->ended(reading, outcome, &report);
 }

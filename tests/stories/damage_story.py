@@ -13,7 +13,7 @@ import knarr
 import s3_api_support
 from read_story import reading
 from repair_story import KEEPERS, PRIMARY, ROOT, ask, at, edit, put, rot
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until
+from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until, without_checksums
 
 MIB = 1 << 20
 SMALL = random.Random(1).randbytes(1000)
@@ -88,6 +88,12 @@ def two(place):
     return [backup("b1", place.path("b1")), backup("b2", place.path("b2"))]
 
 
+def shorten(path, size):
+    before = os.stat(path)
+    os.truncate(path, size)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
 def wrong(reads, clients):
     return [read.name for read in reads if not read.is_right(clients)]
 
@@ -145,9 +151,7 @@ def cut(place):
     clients = Clients(place, two(place))
     reads = write_files(place)
     for read in reads:
-        before = os.stat(read.at(place, PRIMARY))
-        os.truncate(read.at(place, PRIMARY), read.middle if read.part else 0)
-        os.utime(read.at(place, PRIMARY), ns=(before.st_atime_ns, before.st_mtime_ns))
+        shorten(read.at(place, PRIMARY), read.middle if read.part else 0)
     same(wrong(reads, clients), [])
     await_mended(place, reads, PRIMARY)
 
@@ -209,6 +213,23 @@ def appended(place):
     same(place.run("read", ROOT + "log", "--offset", str(len(LARGE) - 1)).stdout, LARGE[-1:] + b"ab")
 
 
+def wrong_lender(place):
+    place.configure(two(place))
+    place.start()
+    files = {"short": SMALL, "other": SMALL, "large": LARGE}
+    for name, content in files.items():
+        put(place, name, content)
+        rot(at(place, PRIMARY, name), len(content) // 2 + 10)
+    shorten(without_checksums(at(place, FIRST, "short")), 100)
+    shorten(without_checksums(at(place, FIRST, "large")), MIB + 100)
+    rot(without_checksums(at(place, FIRST, "other")))
+    with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client:
+        for name, content in files.items():
+            with client.open(ROOT + name) as file:
+                same(file.read() == content, True, name)
+    until(lambda: all(content_of(at(place, PRIMARY, name)) == content for name, content in files.items()), "all is mended")
+
+
 def not_restored(place):
     place.configure(two(place))
     place.start()
@@ -232,6 +253,7 @@ stories = [
     ("without a right copy, only knarr get delivers the bytes", no_right_copy),
     ("damage is not copied", not_copied),
     ("an append does not make damage right", appended),
+    ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
     ("a restore leaves a damaged file to another backup", not_restored),
 ]
 

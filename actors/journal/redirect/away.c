@@ -443,16 +443,15 @@ on_locate(void *arg, struct envelope *envelope)
     char order[BACKUPS_MAX];
     struct catalog_away away;
     struct catalog_version version = { .seq = 0 };
+    char *path = view_dup(m->path);
     size_t count = 0;
 
+    if (!journal_is_changing(self, path))
+        catalog_version_get(self->catalog, path, &version);
+    free(path);
     if (m->kept == 0) {
         count = find_copies(self, m->path, order);
     } else if (catalog_away_find(self->catalog, m->kept, &away)) {
-        char *path = view_dup(m->path);
-
-        if (!journal_is_changing(self, path))
-            catalog_version_get(self->catalog, path, &version);
-        free(path);
         naming.keepers = away.keepers;
         count = order_keepers(self, away.keepers, order);
         if (count == 0) /* no keeper is configured */
