@@ -158,7 +158,7 @@ read_content(struct backend *self, int fd, const struct stat *found, struct read
 
     if (self->checks_sums && !reading->shows_damage && sums_load(&sums, fd, found))
         reading->entry.size = sums.size;
-    if (reading->entry.size != size)
+    if (reading->entry.size != size && length > 0) /* a comparison asks for no bytes */
         return differs(self, fd, reading, report);
     if (reading->offset >= size)
         return DONE;

@@ -3,6 +3,7 @@
 
 import os
 import random
+import shutil
 import sys
 
 sys.dont_write_bytecode = True
@@ -230,6 +231,19 @@ def wrong_lender(place):
     until(lambda: all(content_of(at(place, PRIMARY, name)) == content for name, content in files.items()), "all is mended")
 
 
+def cut_and_compared(place):
+    """Without its catalog, the server compares the backup."""
+    place.configure()
+    place.start()
+    put(place, "a", SMALL)
+    same(place.stop(), 0)
+    shorten(at(place, PRIMARY, "a"), 10)
+    shutil.rmtree(place.path("data/.knarr"))
+    place.start()
+    place.in_sync()
+    same(place.run("read", ROOT + "a", "--offset", "1").stdout, SMALL[1:])
+
+
 def not_restored(place):
     place.configure(two(place))
     place.start()
@@ -254,6 +268,7 @@ stories = [
     ("damage is not copied", not_copied),
     ("an append does not make damage right", appended),
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
+    ("a file that has lost its end stops no comparison", cut_and_compared),
     ("a restore leaves a damaged file to another backup", not_restored),
 ]
 
