@@ -27,6 +27,26 @@ is_small(const struct request *r, uint64_t size)
     return size <= r->router->conf->settings.journal_body_bytes;
 }
 
+/*
+ * A change reads nothing of an empty file, but the checksums may show that the content is lost.
+ * true: the request has failed.
+ */
+static bool
+was_emptied(struct request *r, const struct entry *old)
+{
+    struct report report;
+    enum outcome outcome;
+    char byte;
+
+    if (!old->version || old->size > 0 || r->router->slow)
+        return false;
+    outcome = read_whole(r->router, r->path, 1, &byte, &report);
+    if (outcome == DONE || report.cause != CAUSE_DAMAGED)
+        return false;
+    request_failed(r, outcome, &report);
+    return true;
+}
+
 static uint64_t
 kept_of(const struct request *r)
 {
@@ -168,7 +188,7 @@ replace_attributes(struct request *r)
 {
     const struct conf_targets *targets;
 
-    if (recall(r, &r->old))
+    if (recall(r, &r->old) || was_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {
         patch_small(r, 0, r->old.size);
@@ -201,7 +221,7 @@ granted_write(struct request *r)
     r->old = old;
     if (r->repairs)
         checksums_forget(r->router);
-    if ((r->how == APPEND || r->how == AT_OFFSET) && recall(r, &old))
+    if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r, &old) || was_emptied(r, &old)))
         return;
     if (r->mode == 0)
         r->mode = old.version ? old.mode : MODE_FILE;
@@ -238,7 +258,7 @@ granted_truncate(struct request *r)
         answer_too_large(r, r->size);
         return;
     }
-    if (r->size > 0 && recall(r, &old))
+    if (r->size > 0 && (recall(r, &old) || was_emptied(r, &old)))
         return;
     r->old = old;
     r->mode = old.mode;
@@ -394,7 +414,7 @@ move_file(struct request *r, const struct entry *from)
     r->mode = from->mode;
     if (moves_as_stub(r, from)) {
         change_commit(r, RENAME, 0);
-    } else if (recall(r, from)) {
+    } else if (recall(r, from) || was_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
         ahead_read(r, from->size, move_small);

@@ -244,6 +244,18 @@ def cut_and_compared(place):
     same(place.run("read", ROOT + "a", "--offset", "1").stdout, SMALL[1:])
 
 
+def emptied(place):
+    place.configure()
+    place.start()
+    for name, words in (("a", ("write", ROOT + "a", "--append", "--content", "x")), ("b", ("mv", ROOT + "b", ROOT + "c"))):
+        put(place, name, SMALL)
+        shorten(at(place, PRIMARY, name), 0)
+        has(place.refused(*words), "is damaged")
+        until(lambda: place.run(*words).returncode == 0, "the file is mended")
+    place.in_sync()
+    same([content_of(at(place, FIRST, name)) for name in "ac"], [SMALL + b"x", SMALL])
+
+
 def not_restored(place):
     place.configure(two(place))
     place.start()
@@ -269,6 +281,7 @@ stories = [
     ("an append does not make damage right", appended),
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
     ("a file that has lost its end stops no comparison", cut_and_compared),
+    ("no change builds on a file that has lost all bytes", emptied),
     ("a restore leaves a damaged file to another backup", not_restored),
 ]
 
