@@ -256,6 +256,25 @@ def emptied(place):
     same([content_of(at(place, FIRST, name)) for name in "ac"], [SMALL + b"x", SMALL])
 
 
+def right_but_pending(place):
+    """The backup misses a new mode, and then cannot fetch the file."""
+    place.configure()
+    place.start()
+    put(place, "a", LARGE)
+    same(place.stop(), 0)
+    os.rename(place.path(FIRST), place.path("unplugged"))
+    rot(at(place, PRIMARY, "a"))
+    place.start()
+    place.knarr("chmod", "600", ROOT + "a")
+    same(place.stop(), 0)
+    os.rename(place.path("unplugged"), place.path(FIRST))
+    place.start()
+    until(lambda: "is damaged" in place.knarr("sync", "status"), "the copy fails")
+    place.run("verify", "--repair")
+    same(content_of(at(place, PRIMARY, "a")) == LARGE, True)
+    place.in_sync()
+
+
 def not_restored(place):
     place.configure(two(place))
     place.start()
@@ -282,6 +301,7 @@ stories = [
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
+    ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
     ("a restore leaves a damaged file to another backup", not_restored),
 ]
 

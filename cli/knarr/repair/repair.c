@@ -162,6 +162,24 @@ add_copy(struct repair *self, int backup, bool is_kept)
     return copy;
 }
 
+static bool
+has_recorded_hash(const struct file *file, const struct copy *copy)
+{
+    return copy->state == COPY_FILE &&
+        memcmp(copy->hash, file->record.hash, sizeof copy->hash) == 0;
+}
+
+/* A damaged file on the primary keeps its path pending.  That backup may have the only right copy. */
+static void
+add_if_right(struct repair *self, int backup)
+{
+    struct file *file = &self->file;
+
+    if (file->record.has_hash && !file->record.kept && !has_recorded_hash(file, &file->copies[0]) &&
+        !has_recorded_hash(file, add_copy(self, backup, false)))
+        file->count--;
+}
+
 static void
 add_backups(struct repair *self)
 {
@@ -180,6 +198,8 @@ add_backups(struct repair *self)
             file->is_incomplete = true;
         else
             add_copy(self, b, false);
+        if (backup->is_checked && (file->record.pending & bit))
+            add_if_right(self, b);
     }
 }
 
