@@ -248,8 +248,10 @@ save_row(struct ledger *ledger, struct backup *b, const struct mark *mark, const
     unsigned kind, struct report *report)
 {
     const bool rests = mark->is_quarantined || mark->is_dead;
-    const char *reason =
-        mark->moved_to && (mark->is_held || !rests) ? mark->moved_to : mark->reason;
+    /* A saved RENAME is done by state, so its source must wait for the target. */
+    const char *moved_to =
+        mark->kind == RENAME && strcmp(path, mark->path) == 0 ? mark->to : mark->moved_to;
+    const char *reason = moved_to && (mark->is_held || !rests) ? moved_to : mark->reason;
 
     return catalog_lag_put(ledger->args.catalog,
         &(struct catalog_lag){

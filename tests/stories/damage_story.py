@@ -275,6 +275,22 @@ def right_but_pending(place):
     place.in_sync()
 
 
+def renamed_and_paused(place):
+    """The server stops before the backup has got the rename."""
+    place.configure()
+    place.start()
+    put(place, "old/a", LARGE)
+    rot(at(place, PRIMARY, "old/a"))
+    place.knarr("sync", "pause", FIRST)
+    place.knarr("mv", ROOT + "old", ROOT + "new")
+    same(place.stop(), 0)
+    place.start()
+    place.knarr("sync", "resume", FIRST)
+    until(lambda: "is damaged" in place.knarr("sync", "status"), "the copy fails")
+    put(place, "later", SMALL)
+    same(content_of(at(place, FIRST, "old/a")) == LARGE, True)
+
+
 def not_restored(place):
     place.configure(two(place))
     place.start()
@@ -302,6 +318,7 @@ stories = [
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
     ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
+    ("the right copy stays under its old name, also after a restart", renamed_and_paused),
     ("a restore leaves a damaged file to another backup", not_restored),
 ]
 
