@@ -20,15 +20,6 @@ struct slot {
 
 static _Thread_local struct slot *slots;
 
-static bool
-is_unchanged(const struct stat *then, const struct stat *now)
-{
-    return then->st_dev == now->st_dev && then->st_ino == now->st_ino &&
-        then->st_size == now->st_size &&
-        memcmp(&then->st_mtim, &now->st_mtim, sizeof now->st_mtim) == 0 &&
-        memcmp(&then->st_ctim, &now->st_ctim, sizeof now->st_ctim) == 0;
-}
-
 /* `file` has the stat. */
 static bool
 load(struct request *request, int fd, struct cached_file *file)
@@ -68,12 +59,11 @@ cache_read(struct request *request, const char *uri)
 {
     const uint64_t hash = XXH3_64bits(uri, strlen(uri)), key = hash | 1;
     struct slot *slot;
-    struct stat now;
 
     if (!slots)
         slots = memory_new(SLOTS * sizeof *slots);
     slot = &slots[hash % SLOTS];
-    if (slot->key == key && plain_stat(request, uri, &now) && is_unchanged(&slot->file.stat, &now))
+    if (slot->key == key && plain_is_unchanged(request, uri, &slot->file.stat))
         return &slot->file;
     return fill(slot, key, request, uri) ? &slot->file : NULL;
 }

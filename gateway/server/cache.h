@@ -5,8 +5,8 @@
  * cache - small files that an HTTP thread has read and checked, with their attributes.
  *
  * Every hit looks at the primary's file, so the cache is never stale: any change gives the name
- * another inode, or gives the inode another ctime.  A hit saves the system calls that read the
- * content, the checksums and the attributes.  Each thread has its own cache of at most 5 MiB.
+ * another inode, or gives the inode another ctime.  A hit takes one system call instead of
+ * eight.  Each thread has its own cache of at most 5 MiB.
  */
 
 #include "gateway/request.h"
@@ -20,8 +20,8 @@ struct cached_file {
 };
 
 /*
- * Only for a request without a session.  Never blocks.  The file is valid until the next call.
- * NULL: use plain_open().
+ * Only for a request without a session.  The file is valid until the next call.  NULL: use
+ * plain_open().
  */
 const struct cached_file *cache_read(struct request *, const char *uri);
 

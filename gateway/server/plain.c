@@ -91,27 +91,37 @@ plain_attributes(int fd)
     return memory_copy(text, got < 0 ? 0 : (size_t) got);
 }
 
+/* A link in the path does no harm: the caller has opened the same inode beneath the root. */
 bool
-plain_stat(const struct request *request, const char *uri, struct stat *stat)
+plain_is_unchanged(const struct request *request, const char *uri, const struct stat *then)
 {
     char path[PATH_BYTES_MAX + 1];
-    const int fd =
-        find_path(request, uri, path) ? open_path(request, path, O_PATH | O_CLOEXEC) : -1;
-    const bool is_found = fd >= 0 && disk->stat(fd, stat) == 0;
+    struct stat now;
 
-    if (fd >= 0)
-        disk->close(fd);
-    return is_found;
+    return find_path(request, uri, path) &&
+        disk->statat(request->gateway->root, path + 1, &now) == 0 && then->st_dev == now.st_dev &&
+        then->st_ino == now.st_ino && then->st_size == now.st_size &&
+        memcmp(&then->st_mtim, &now.st_mtim, sizeof now.st_mtim) == 0 &&
+        memcmp(&then->st_ctim, &now.st_ctim, sizeof now.st_ctim) == 0;
 }
 
 enum presence
 plain_look(const struct request *request, const char *uri)
 {
+    enum presence presence = IS_UNKNOWN;
+    char path[PATH_BYTES_MAX + 1];
     struct stat stat;
+    int fd;
 
-    if (!plain_stat(request, uri, &stat))
+    if (!find_path(request, uri, path))
         return IS_UNKNOWN;
-    return S_ISDIR(stat.st_mode) ? IS_DIRECTORY : S_ISREG(stat.st_mode) ? IS_FILE : IS_UNKNOWN;
+    fd = open_path(request, path, O_PATH | O_CLOEXEC);
+    if (fd < 0)
+        return IS_UNKNOWN;
+    if (disk->stat(fd, &stat) == 0 && (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode)))
+        presence = S_ISDIR(stat.st_mode) ? IS_DIRECTORY : IS_FILE;
+    disk->close(fd);
+    return presence;
 }
 
 static ssize_t

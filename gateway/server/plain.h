@@ -27,9 +27,16 @@ int plain_open(struct request *, const char *uri, struct stat *);
 /* The attributes of an open file, on the heap.  NULL: ask the server. */
 char *plain_attributes(int fd);
 
-/* False: ask the server.  Without a session, the function finds only cached names. */
-bool plain_stat(const struct request *, const char *uri, struct stat *);
-/* The same for the kind of an existing file or directory.  IS_UNKNOWN: ask the server. */
+/*
+ * True if the URI still names the file of an earlier plain_open(), without a change.  Waits for the
+ * disk if the system has forgotten the name since then.
+ */
+bool plain_is_unchanged(const struct request *, const char *uri, const struct stat *then);
+
+/*
+ * The kind of an existing file or directory.  IS_UNKNOWN: ask the server.  Without a session,
+ * the function finds only cached names.
+ */
 enum presence plain_look(const struct request *, const char *uri);
 
 /* Reads and checks bytes of the last file of plain_open().  The number of bytes, or -1. */
