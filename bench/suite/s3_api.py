@@ -20,11 +20,15 @@ BODY = b'0123456789abcde\n' * 64  # as in http.lua
 THREADS = 2  # of wrk
 MOST_PUTS = 30_000  # of one thread in a second
 MANY_OBJECTS = 2000
-# curl writes a file in pieces of 4 and 12 KiB, and is the limit of a download from any server.
+# A client with a large buffer. With curl, a download from nginx misses the target, too.
 DOWNLOAD = '''
-import json, shutil, sys, urllib.request
-request = urllib.request.Request(sys.argv[1], headers=json.loads(sys.argv[2]))
-shutil.copyfileobj(urllib.request.urlopen(request), sys.stdout.buffer, 1 << 20)
+import http.client, json, sys
+port, path, headers = json.loads(sys.argv[1])
+connection = http.client.HTTPConnection('127.0.0.1', port)
+connection.request('GET', path, headers=headers)
+answer, piece = connection.getresponse(), memoryview(bytearray(1 << 20))
+while length := answer.readinto(piece):
+    sys.stdout.buffer.write(piece[:length])
 '''
 
 
@@ -166,8 +170,8 @@ def large(bench, server, place):
                   f'{copied} && {sync}')
     timed(put)
     kept = f'> {shlex.quote(copy)} && {md5sum}'
-    download = shlex.join([sys.executable, '-c', DOWNLOAD, server.url + path,
-                           json.dumps(server.signed('GET', path))])
+    download = shlex.join([sys.executable, '-c', DOWNLOAD,
+                           json.dumps([server.port, path, server.signed('GET', path)])])
     yield compare(f'GetObject of {size} into a file, md5sum, bytes/s ÷ cp, md5sum', settle,
                   f'{download} {kept}', copied)
     yield compare('the same with curl as the client', settle, f'{get} {kept}', copied)
