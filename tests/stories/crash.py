@@ -340,22 +340,36 @@ class Lane:
 
     # ---- the end -----------------------------------------------------------------------
 
-    def settle(self):
+    def settle(self, may_be_torn=False):
         """A server without faults brings everything to rest."""
         if not self.start():
             raise Broken("the server does not start again: %s" % self.last_words())
         self.see_primary()
+        if may_be_torn:
+            self.look_for_damage()
         self.wait_until_in_sync()
         if self.is_redirected and not self._fetch_all():
             raise Broken("a client does not get what is there: %s" % self.last_words())
         self.note_counters()
 
-    def wait_until_in_sync(self):
-        done = subprocess.run(
-            [self.program("knarr"), "--endpoint", self.endpoint, "sync", "wait", "--timeout",
-             str(PATIENCE_SECONDS)],
+    def sync_wait(self, seconds):
+        return subprocess.run(
+            [self.program("knarr"), "--endpoint", self.endpoint, "sync", "wait", "--timeout", str(seconds)],
             stdin=subprocess.DEVNULL, capture_output=True, text=True,
         )
+
+    def look_for_damage(self):
+        """No backup copies a torn file of the primary, so a wait for the backups would not end."""
+        for _ in range(PATIENCE_SECONDS):
+            if self.sync_wait(1).returncode == 0:
+                return
+            with open(self.log.name, "rb") as log:
+                log.seek(self.log_start)
+                if b"file_damaged place=primary" in log.read():
+                    raise Broken("a file on the primary is torn: %s" % self.last_words())
+
+    def wait_until_in_sync(self):
+        done = self.sync_wait(PATIENCE_SECONDS)
         if done.returncode != 0:
             raise Broken("the backups do not catch up: %s%s%s"
                          % (done.stdout, done.stderr, self.last_words()))
