@@ -39,6 +39,19 @@ envelope_open(struct view header, struct view peer, struct body *take_body)
     return e;
 }
 
+struct envelope *
+envelope_make(const struct message *message, struct body *take_body)
+{
+    char header[HEADER_BYTES_MAX];
+    const size_t length = message_pack(message, header, sizeof header);
+
+    if (length > 0)
+        return envelope_open((struct view){ header, length }, view_of(""), take_body);
+    if (take_body)
+        body_clear(take_body);
+    return NULL;
+}
+
 const struct message *
 envelope_message(const struct envelope *e)
 {

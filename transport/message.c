@@ -117,12 +117,12 @@ has_field(struct walker *w)
 #include "transport/messages.def"
 
 static const struct {
-    const char *name;
+    struct view name;
     const char *speaker;
     const char *hearer;
     uint32_t    fields;
 } table[] = {
-#define MESSAGE(TAG, name, from, to, doc) [TAG] = { #TAG, #from, #to, 0
+#define MESSAGE(TAG, name, from, to, doc) [TAG] = { { #TAG, sizeof #TAG - 1 }, #from, #to, 0
 #define FIELD(TYPE, name, doc) + 1
 #define END },
 #include "transport/messages.def"
@@ -179,7 +179,7 @@ count_fields(const struct message *m)
 const char *
 message_name(enum message_tag tag)
 {
-    return tag < MESSAGE_TAGS ? table[tag].name : "?";
+    return tag < MESSAGE_TAGS ? table[tag].name.at : "?";
 }
 
 const char *
@@ -222,7 +222,7 @@ message_pack(const struct message *message, void *into, size_t size)
     struct view tag;
 
     assert(message->tag < MESSAGE_TAGS);
-    tag = view_of(table[message->tag].name);
+    tag = table[message->tag].name;
     if (msgpack_pack_array(&packer, 1 + w.left) != 0 || !walk_TEXT(&w, &tag) || !walk(&w, &copy))
         return 0;
     return room.used;
@@ -242,7 +242,7 @@ find_tag(struct view name, uint32_t fields)
     enum message_tag tag;
 
     for (tag = 0; tag < MESSAGE_TAGS; tag++)
-        if (view_is(name, table[tag].name))
+        if (view_equal(name, table[tag].name))
             break;
     return tag < MESSAGE_TAGS && (fields <= table[tag].fields || may_have_more(tag)) ? tag
                                                                                      : MESSAGE_TAGS;

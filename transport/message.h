@@ -76,6 +76,8 @@ struct envelope;
 
 /* Takes the body and copies the header. NULL unless the header is a single valid message. */
 struct envelope *envelope_open(struct view header, struct view peer, struct body *take_body);
+/* A message for this process, without a socket. Takes the body. NULL: the message is too long. */
+struct envelope *envelope_make(const struct message *, struct body *take_body);
 const struct message *envelope_message(const struct envelope *);
 struct view envelope_peer(const struct envelope *); /* empty for messages within the process */
 struct body *envelope_body(struct envelope *); /* may be empty; the caller may move the body out */

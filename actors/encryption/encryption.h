@@ -8,7 +8,7 @@
  *     sends      SEALED
  *
  * Content is encrypted once: the journal, the primary and every encrypted backup get the same
- * bytes. The actor has its own thread, so the router can serve other clients meanwhile. The
+ * bytes. Another thread of the team runs the router meanwhile, if other clients wait. The
  * primary's store encrypts a file that is too large for one message while staging the file
  * (backends/sealed/sealed.h).
  */

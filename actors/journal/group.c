@@ -21,7 +21,6 @@
 enum {
     NOTED_DELAY_MS = 200, /* may wait: a lost NOTED only repeats a harmless apply */
     FULL_DELAY_MS = 1000, /* before the next attempt on a full disk */
-    QUICK_BYTES_MAX = 64 << 10,
 };
 
 /* ---- notes ------------------------------------------------------------------------ */
@@ -124,40 +123,6 @@ group_failed(struct journal *self, const struct report *report)
 
 /* ---- group commit ----------------------------------------------------------------- */
 
-/* Such a write is faster than waking another thread. */
-static bool
-is_quick(const struct op *op)
-{
-    return op->kind == PUT && !op->stage && op->size <= QUICK_BYTES_MAX;
-}
-
-/* Apply a lone quick change in this thread if the primary's store is idle. Otherwise send APPLY. */
-static void
-apply_promised(struct journal *self, const struct op *op)
-{
-    const struct change change = { .kind = op->kind,
-        .path = op->path,
-        .seq = op->seq,
-        .size = body_view(&op->body).length,
-        .is_sealed = op->is_sealed,
-        .mode = op->mode,
-        .mtime_ns = op->mtime_ns,
-        .attributes = op_attributes(op) };
-    struct message_applied m = { .attempt = op->seq };
-    struct report report = { .cause = CAUSE_NONE };
-    enum outcome outcome;
-
-    if (!self->loan || HASH_COUNT(self->ops) > 1 || !is_quick(op) ||
-        !loan_do(self->loan, &change, body_view(&op->body).at, &outcome, &report)) {
-        journal_apply(self, op, op->seq);
-        return;
-    }
-    m.outcome = outcome;
-    m.cause = report.cause;
-    m.reason = view_of(report.text);
-    primary_applied(self, &m);
-}
-
 uint64_t
 group_due_ms(const struct journal *self)
 {
@@ -197,6 +162,6 @@ group_commit(struct journal *self)
     {
         DL_DELETE(self->group, op);
         self->durable_seq = op->seq;
-        apply_promised(self, op);
+        journal_apply(self, op, op->seq);
     }
 }

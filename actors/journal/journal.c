@@ -424,7 +424,6 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->conf = a->conf;
     self->primary_kind = a->primary_kind;
     self->primary = a->primary;
-    self->loan = a->loan;
     /* With is_careless, a power cut may shorten the journal. */
     self->rollback.is_on = a->is_marked && !a->primary.is_careless;
     self->backup_count = a->backup_count;

@@ -36,7 +36,6 @@
  */
 
 #include "actors/runtime/actor.h"
-#include "actors/runtime/loan.h"
 #include "backends/backend.h"
 #include "conf/conf.h"
 
@@ -45,7 +44,6 @@ struct journal_args {
     const char *directory; /* {workspace}/.knarr */
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups during recovery */
-    struct loan *loan;           /* the handle of the primary's store; or NULL */
     bool is_marked;              /* the primary has a marker */
     struct journal_backup {
         const char *name;

@@ -176,7 +176,6 @@ struct journal {
     const struct conf *conf;
     const struct backend_kind *primary_kind;
     struct backend_args primary;
-    struct loan *loan; /* the handle of the primary's store, or NULL */
     struct journal_backup backups[BACKUPS_MAX];
     uint32_t ids[BACKUPS_MAX]; /* stable, by index */
     unsigned backup_count;

@@ -1,9 +1,5 @@
 /*
- * actor - the event loop of every actor.
- *
- * zactor_new() waits for the thread's first signal but drops the status, so a failure to open the
- * state would look like success. The thread therefore sends a second answer on the pipe: READY, or
- * the reason for the failure.
+ * actor - the turn of every actor, its start and its end. The threads are in team.c.
  *
  * The socket for clients ("strangers") is a ROUTER with every available limit set.
  */
@@ -13,19 +9,19 @@
 #include "actors/runtime/curve.h"
 #include "actors/runtime/door.h"
 #include "actors/runtime/mailbox.h"
+#include "actors/runtime/team.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/thread.h"
 
 #include <assert.h>
 #include <czmq.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 enum {
@@ -41,29 +37,11 @@ enum {
     OUTLETS_MAX = 128,
     LAST_TURNS = 256, /* after the request to stop */
     LAST_MS = 1000,   /* to finish work in progress */
-    LAST_NAP_MS = 5,
-    NAP_MAX_MS = 3600000,
-    EARS = 3,
     WATCHED_MAX = 16,
     WARN_MS = 1000,
 };
 
-#define NEVER UINT64_MAX
-
-static _Atomic uint64_t stop_by_ms = NEVER; /* NEVER until the supervisor stops all actors */
-
-struct actor {
-    char name[MAILBOX_NAME_BYTES];
-    atomic_bool is_stopping;
-    zactor_t *thread;
-};
-
-struct boot { /* on the owner's stack until the thread has answered */
-    const struct actor_kind *kind;
-    const char *name;
-    const void *args;
-    const atomic_bool *is_stopping;
-};
+static _Atomic uint64_t stop_by_ms = NO_DEADLINE; /* until the supervisor stops all actors */
 
 /*
  * A socket that the loop reads. Its descriptor signals only messages that arrive after a read found
@@ -78,18 +56,24 @@ struct host {
     const struct actor_kind *kind;
     char name[MAILBOX_NAME_BYTES];
     void *self;
-    zsock_t *pipe;
+    struct team *team;
+    struct member *member;
     struct ear mailbox, strangers;
     struct door *door; /* limits the connections of clients */
     zactor_t *curve;   /* checks the keys of clients; or NULL */
     struct outlet outlets[OUTLETS_MAX];
     size_t outlet_count;
-    pthread_mutex_t *guard; /* or NULL */
     const struct backend_kind *driven_kind;
     struct backend *const *driven; /* or NULL */
+    bool is_driving;               /* the backend has asked for a descriptor or a timeout */
     uint64_t wake_ms;
     uint64_t untold, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
-    const atomic_bool *is_stopping;  /* belongs to the owner */
+    _Atomic uint64_t leave_ms; /* set by the owner: the end of work in progress; or NO_DEADLINE */
+};
+
+struct actor {
+    struct host host;
+    struct team *own_team; /* or NULL */
 };
 
 static struct outlet *
@@ -107,8 +91,9 @@ outlet_to(struct host *host, const char *name)
  * Log only the first failed post to an ended actor. During shutdown such failures are normal,
  * because actors stop one by one.
  */
-void
-host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
+static void
+post_by_socket(struct host *host, const char *to, const struct message *message,
+    struct body *take_body)
 {
     struct outlet *outlet = outlet_to(host, to);
     void *socket = zsock_resolve(outlet_socket(outlet));
@@ -116,10 +101,28 @@ host_post(struct host *host, const char *to, const struct message *message, stru
     bool sent = message_send(socket, view_of(""), message, take_body);
 
     outlet->is_gone = !sent && errno == EAGAIN;
-    if (!sent && !(outlet->is_gone && (was_gone || stop_by_ms != NEVER)))
+    if (!sent && !(outlet->is_gone && (was_gone || stop_by_ms != NO_DEADLINE)))
         LOG(ERROR, "post_failed", "from=%s to=%s message=%s reason=%s", host->name, to,
             message_name(message->tag),
             log_quote(outlet->is_gone ? "it has ended" : strerror(errno)));
+}
+
+void
+host_post(struct host *host, const char *to, const struct message *message, struct body *take_body)
+{
+    struct member *mate = team_member(host->team, to);
+    struct envelope *envelope;
+
+    if (!mate) {
+        post_by_socket(host, to, message, take_body);
+        return;
+    }
+    envelope = envelope_make(message, take_body);
+    if (envelope)
+        member_post(mate, envelope);
+    else
+        LOG(ERROR, "post_failed", "from=%s to=%s message=%s reason=%s", host->name, to,
+            message_name(message->tag), log_quote(strerror(EMSGSIZE)));
 }
 
 enum reply
@@ -146,17 +149,10 @@ host_drive(struct host *host, const struct backend_kind *kind, struct backend *c
     host->driven = backend;
 }
 
-void
-host_guard(struct host *host, pthread_mutex_t *guard)
-{
-    host->guard = guard;
-    pthread_mutex_lock(guard);
-}
-
 bool
 host_is_stopping(const struct host *host)
 {
-    return atomic_load(host->is_stopping);
+    return host->leave_ms != NO_DEADLINE;
 }
 
 enum outcome
@@ -186,6 +182,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
         return REFUSED;
     }
     host->strangers = (struct ear){ socket, true };
+    member_watch(host->member, (int) zsock_fd(socket), SIGNAL_STRANGERS);
     return DONE;
 }
 
@@ -263,167 +260,128 @@ drain(struct host *host, struct ear *ear)
     return count;
 }
 
+/* The messages of other actors: from the team, and from the mailbox. */
+static int
+drain_actors(struct host *host)
+{
+    int count;
+
+    for (count = 0; count < TURN_MESSAGES; count++) {
+        struct envelope *envelope = member_take(host->member);
+
+        if (!envelope)
+            break;
+        hear(host, envelope, false);
+        envelope_close(&envelope);
+    }
+    return count + (host->mailbox.may_have ? drain(host, &host->mailbox) : 0);
+}
+
+/* After a single message the server is quiet, and this thread also takes the team's next turn. */
 static void
-turn(struct host *host, bool has_watched)
+settle(struct host *host, int heard)
+{
+    if (heard == 0 || !host->kind->settled)
+        return;
+    if (heard > 1)
+        team_hand_over(host->team);
+    host->kind->settled(host->self);
+}
+
+static void
+work(struct host *host)
 {
     int heard = 0;
 
-    if (has_watched) {
+    if (host->is_driving) {
         host->driven_kind->turn(*host->driven);
         heard++;
     }
-    if (host->mailbox.may_have)
-        heard += drain(host, &host->mailbox);
+    heard += drain_actors(host);
     if (host->strangers.may_have)
         heard += drain(host, &host->strangers);
-    if (host->wake_ms <= clock_ms()) {
-        host->wake_ms = NEVER;
+    if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
+        host->wake_ms = NO_DEADLINE;
         if (host->kind->woken)
             host->kind->woken(host->self);
         heard++;
     }
-    if (heard > 0 && host->kind->settled)
-        host->kind->settled(host->self);
+    settle(host, heard);
 }
 
-static int
-poll_timeout_ms(const struct host *host)
+/* Returns the time at which the backend wants a turn, or NO_DEADLINE. */
+static uint64_t
+watch_backend(struct host *host)
 {
-    uint64_t now = clock_ms();
+    struct pollfd fds[WATCHED_MAX];
+    int count = 0, timeout_ms = -1;
 
-    if (host->mailbox.may_have || host->strangers.may_have || host->wake_ms <= now)
-        return 0;
-    if (host->wake_ms == NEVER)
-        return -1;
-    return host->wake_ms - now < NAP_MAX_MS ? (int) (host->wake_ms - now) : NAP_MAX_MS;
+    if (host->driven && *host->driven && host->driven_kind->watch)
+        count = host->driven_kind->watch(*host->driven, fds, WATCHED_MAX, &timeout_ms);
+    for (int i = 0; i < count; i++)
+        member_watch_once(host->member, &fds[i], SIGNAL_BACKEND);
+    host->is_driving = count > 0 || timeout_ms >= 0;
+    return timeout_ms >= 0 ? clock_ms() + (uint64_t) timeout_ms : NO_DEADLINE;
 }
 
-static int
-watch(const struct host *host, struct pollfd *fds, int *timeout_ms)
+static void
+close_sockets(struct host *host)
 {
-    if (!host->driven || !*host->driven || !host->driven_kind->watch)
-        return 0;
-    return host->driven_kind->watch(*host->driven, fds, WATCHED_MAX, timeout_ms);
-}
-
-static struct pollfd
-descriptor(zsock_t *socket)
-{
-    return (struct pollfd){ socket ? (int) zsock_fd(socket) : -1, POLLIN, 0 };
-}
-
-static bool
-is_told_to_stop(struct host *host)
-{
-    return zsock_events(host->pipe) & ZMQ_POLLIN; /* the owner sends only $TERM */
+    door_close(&host->door);
+    zsock_destroy(&host->strangers.socket);
+    zactor_destroy(&host->curve);
+    mailbox_close(&host->mailbox.socket);
+    while (host->outlet_count > 0)
+        outlet_close(&host->outlets[--host->outlet_count]);
 }
 
 /*
- * Checking a ZeroMQ socket costs several system calls, and zmq_poll() checks each socket twice. So
- * a single poll() of the descriptors selects the sockets, and the loop reads a selected socket
- * until it is empty.
- */
-static void
-run(struct host *host)
-{
-    struct pollfd heard[EARS + WATCHED_MAX] = {
-        descriptor(host->pipe),
-        descriptor(host->mailbox.socket),
-        descriptor(host->strangers.socket),
-    };
-
-    heard[0].revents = POLLIN; /* the pipe was written to, and not checked since */
-    while (!heard[0].revents || !is_told_to_stop(host)) {
-        int own_ms = -1, watched = watch(host, heard + EARS, &own_ms);
-        const int other_ms = poll_timeout_ms(host);
-        const bool is_sooner = own_ms >= 0 && (other_ms < 0 || own_ms < other_ms);
-
-        if (host->guard)
-            pthread_mutex_unlock(host->guard);
-        poll(heard, (nfds_t) (EARS + watched), is_sooner ? own_ms : other_ms);
-        if (host->guard)
-            pthread_mutex_lock(host->guard);
-        host->mailbox.may_have |= heard[1].revents != 0;
-        host->strangers.may_have |= heard[2].revents != 0;
-        turn(host, watched > 0 || own_ms >= 0);
-    }
-}
-
-/* Give client requests in progress a short time to complete. */
-static void
-end_what_is_begun(struct host *host)
-{
-    const uint64_t until_ms = clock_ms() + LAST_MS;
-    struct pollfd mailbox = descriptor(host->mailbox.socket);
-
-    while (host->kind->is_busy && host->kind->is_busy(host->self) && clock_ms() < until_ms) {
-        int heard = drain(host, &host->mailbox);
-
-        if (host->driven && *host->driven && host->driven_kind->turn)
-            host->driven_kind->turn(*host->driven);
-        if (host->strangers.socket)
-            heard += drain(host, &host->strangers);
-        if (heard == 0)
-            poll(&mailbox, 1, LAST_NAP_MS);
-        else if (host->kind->settled)
-            host->kind->settled(host->self);
-    }
-}
-
-/*
- * Handle the messages that were posted before the request to stop. Timers no longer fire. Stopped
- * actors post no more, so LAST_TURNS only limits the messages from actors that still run.
+ * Handle the messages that were posted before the request to stop. Stopped actors post no more, so
+ * LAST_TURNS only limits the messages from actors that still run.
  */
 static void
 finish(struct host *host)
 {
     int turns = 0, heard;
 
-    end_what_is_begun(host);
     do {
-        heard = drain(host, &host->mailbox);
-        if (heard > 0 && host->kind->settled)
-            host->kind->settled(host->self);
+        host->mailbox.may_have = true;
+        heard = drain_actors(host);
+        settle(host, heard);
     } while (heard > 0 && ++turns < LAST_TURNS);
     host->kind->close(host->self);
-    if (host->guard)
-        pthread_mutex_unlock(host->guard);
-    door_close(&host->door);
-    zsock_destroy(&host->strangers.socket);
-    zactor_destroy(&host->curve);
-    mailbox_close(&host->mailbox.socket);
+    close_sockets(host);
 }
 
-static void
-thread_main(zsock_t *pipe, void *arg)
+/* Client requests in progress get a short time to complete. */
+static bool
+may_finish(const struct host *host)
 {
-    const struct boot *boot = arg;
-    struct host *host = memory_new(sizeof *host);
-    struct report report = { CAUSE_INTERNAL, "its mailbox is taken" };
-    enum outcome outcome = REFUSED;
+    return !host->kind->is_busy || !host->kind->is_busy(host->self) || host->leave_ms <= clock_ms();
+}
 
-    zsock_signal(pipe, 0);
-    prctl(PR_SET_NAME, boot->name); /* shown by top -H and perf */
-    host->kind = boot->kind;
-    snprintf(host->name, sizeof host->name, "%s", boot->name);
-    host->self = memory_new(boot->kind->size);
-    host->pipe = pipe;
-    host->wake_ms = NEVER;
-    host->is_stopping = boot->is_stopping;
-    host->mailbox = (struct ear){ mailbox_open(boot->name), true };
-    if (host->mailbox.socket)
-        outcome = boot->kind->open(host->self, host, boot->args, &report);
-    zstr_sendx(pipe, outcome == DONE ? "READY" : report.text, NULL);
-    if (outcome == DONE) {
-        run(host);
+/*
+ * Checking a ZeroMQ socket costs several system calls. So the signals of the descriptors select the
+ * sockets, and the turn reads a selected socket until the socket is empty.
+ */
+static uint64_t
+turn(void *arg, unsigned signals)
+{
+    struct host *host = arg;
+    uint64_t backend_ms, own_ms;
+
+    host->mailbox.may_have |= (signals & SIGNAL_MAILBOX) != 0;
+    host->strangers.may_have |= (signals & SIGNAL_STRANGERS) && host->strangers.socket;
+    work(host);
+    if (host_is_stopping(host) && may_finish(host)) {
         finish(host);
-        free(zstr_recv(pipe));
+        return MEMBER_HAS_ENDED;
     }
-    for (size_t i = 0; i < host->outlet_count; i++)
-        outlet_close(&host->outlets[i]);
-    mailbox_close(&host->mailbox.socket);
-    free(host->self);
-    free(host);
+    backend_ms = watch_backend(host);
+    if (host->mailbox.may_have || host->strangers.may_have)
+        return 0;
+    own_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
+    return backend_ms < own_ms ? backend_ms : own_ms;
 }
 
 /* The handler table and the protocol must agree on the receiver of each message. */
@@ -436,24 +394,58 @@ hears_only_its_own(const struct actor_kind *kind)
     return true;
 }
 
+/* Open the state in the owner's thread, and leave all turns to the team. */
+static enum outcome
+begin(struct host *host, const void *args, struct report *report)
+{
+    enum outcome outcome;
+
+    host->mailbox = (struct ear){ mailbox_open(host->name), true };
+    if (!host->mailbox.socket)
+        return report_set(report, REFUSED, CAUSE_INTERNAL, "its mailbox is taken");
+    member_watch(host->member, (int) zsock_fd(host->mailbox.socket), SIGNAL_MAILBOX);
+    outcome = host->kind->open(host->self, host, args, report);
+    if (outcome != DONE || member_start(host->member, turn, host))
+        return outcome;
+    host->kind->close(host->self);
+    return report_set(report, REFUSED, CAUSE_CONFIG, "the system refuses another thread");
+}
+
+static void
+actor_free(struct actor **actor)
+{
+    team_free(&(*actor)->own_team);
+    free((*actor)->host.self);
+    free(*actor);
+    *actor = NULL;
+}
+
 struct actor *
-actor_start(const struct actor_kind *kind, const char *name, const void *args,
+actor_start_in(struct team *team, const struct actor_kind *kind, const char *name, const void *args,
     struct report *report)
 {
     struct actor *actor = memory_new(sizeof *actor);
-    struct boot boot = { kind, name, args, &actor->is_stopping };
-    char *answer;
+    struct host *host = &actor->host;
+    struct report why = { CAUSE_NONE, "" };
 
     assert(hears_only_its_own(kind));
-    snprintf(actor->name, sizeof actor->name, "%s", name);
-    actor->thread = zactor_new(thread_main, &boot);
-    assert(actor->thread);
-    answer = zstr_recv(actor->thread);
-    if (!answer || !streq(answer, "READY")) {
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, answer ? answer : "interrupted");
-        actor_stop(&actor);
+    if (!team || !team_member(team, name))
+        team = actor->own_team = team_new(&name, 1, report);
+    if (!team) {
+        actor_free(&actor);
+        return NULL;
     }
-    freen(answer);
+    host->kind = kind;
+    snprintf(host->name, sizeof host->name, "%s", name);
+    host->self = memory_new(kind->size);
+    host->team = team;
+    host->member = team_member(team, name);
+    host->wake_ms = host->leave_ms = NO_DEADLINE;
+    if (begin(host, args, &why) != DONE) {
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
+        close_sockets(host);
+        actor_free(&actor);
+    }
     return actor;
 }
 
@@ -463,36 +455,28 @@ actors_stop_by(uint64_t ms)
     stop_by_ms = ms;
 }
 
-/* zactor_destroy() would wait forever for an actor whose disk hangs. */
 bool
 actor_stop_by(struct actor **actor, uint64_t ms)
 {
-    zsock_t *pipe = *actor ? zactor_sock((*actor)->thread) : NULL;
-    zmq_pollitem_t item = { pipe ? zsock_resolve(pipe) : NULL, -1, ZMQ_POLLIN, 0 };
-    uint64_t now = clock_ms();
+    struct host *host = *actor ? &(*actor)->host : NULL;
 
-    if (!*actor)
+    if (!host)
         return true;
-    zsock_set_sndtimeo(pipe, 0); /* the thread may have ended after a failed open */
-    if (!atomic_exchange(&(*actor)->is_stopping, true))
-        zstr_send(pipe, "$TERM");
-    if (zmq_poll(&item, 1, ms > now ? (long) (ms - now) : 0) <= 0)
+    if (!host_is_stopping(host)) {
+        host->leave_ms = clock_ms() + LAST_MS;
+        member_wake(host->member);
+    }
+    if (!member_await_end(host->member, ms))
         return false;
-    zactor_destroy(&(*actor)->thread);
-    free(*actor);
-    *actor = NULL;
+    actor_free(actor);
     return true;
 }
 
 void
 actor_stop(struct actor **actor)
 {
-    uint64_t by_ms = stop_by_ms, now = clock_ms();
-
-    while (!actor_stop_by(actor, by_ms == NEVER ? now + NAP_MAX_MS : by_ms)) {
-        if (by_ms == NEVER)
-            continue;
-        LOG(ERROR, "stop_late", "actor=%s", (*actor)->name);
-        _exit(EXIT_FAILURE);
-    }
+    if (actor_stop_by(actor, stop_by_ms))
+        return;
+    LOG(ERROR, "stop_late", "actor=%s", (*actor)->host.name);
+    _exit(EXIT_FAILURE);
 }

@@ -2,7 +2,7 @@
 #define ACTORS_RUNTIME_ACTOR_H
 
 /*
- * actor - a thread that owns its state and communicates only by messages.
+ * actor - owns its state, and communicates only by messages.
  *
  *        mailbox ──▶ on_x(self, message)  ─┐
  *     many at once   on_y(self, message)   ├─▶ outbox ──▶ other mailboxes
@@ -17,6 +17,8 @@
  * a socket. The loop drains the mailbox (up to a limit), then calls settled() once. Use settled()
  * for work that serves many messages, such as one fsync.
  *
+ * One batch is a turn. An actor has its own thread, or shares the threads of a team (team.h).
+ *
  * A "stranger" is a client that is connected to the actor's listening socket.
  */
 
@@ -24,10 +26,9 @@
 #include "base/outcome.h"
 #include "transport/message.h"
 
-#include <pthread.h>
-
 struct actor; /* the owner's handle of a running actor */
 struct host;  /* the actor's handle of the loop */
+struct team;  /* actors that share threads */
 
 struct handler {
     enum message_tag tag;
@@ -65,9 +66,6 @@ void host_wake_at(struct host *, uint64_t ms);
 /* Let the loop drive an asynchronous backend. The handle is NULL while the backend is closed. */
 void host_drive(struct host *, const struct backend_kind *, struct backend *const *);
 
-/* The loop holds the mutex except while waiting. Protects state that the actor lends out. */
-void host_guard(struct host *, pthread_mutex_t *);
-
 /* True after the owner's request to stop. The actor may then drop its remaining messages. */
 bool host_is_stopping(const struct host *);
 
@@ -85,11 +83,26 @@ void host_welcome(struct host *, const struct envelope *);
 void host_allow(struct host *, size_t connections_max); /* change the limit */
 
 /*
- * Start an actor with the mailbox `name`, and wait until the actor is ready. On failure, returns
- * NULL and a report. `args` must stay valid only during the call.
+ * Messages between the named actors need no socket, and usually no other thread. NULL, with a
+ * report: no descriptors. Free the team after the end of these actors.
  */
-struct actor *actor_start(const struct actor_kind *, const char *name, const void *args,
-    struct report *);
+struct team *team_new(const char *const *names, size_t count, struct report *);
+void team_free(struct team **);
+
+/*
+ * Open an actor with the mailbox `name`, and start the actor: in the team if the team has this name,
+ * else in a thread of its own. On failure, returns NULL and a report. `args` must stay valid only
+ * during the call.
+ */
+struct actor *actor_start_in(struct team *, const struct actor_kind *, const char *name,
+    const void *args, struct report *);
+
+static inline struct actor *
+actor_start(const struct actor_kind *kind, const char *name, const void *args,
+    struct report *report)
+{
+    return actor_start_in(NULL, kind, name, args, report);
+}
 
 /*
  * Stop the actor, wait for its end, and clear the caller's pointer. The actor still handles the

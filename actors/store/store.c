@@ -253,10 +253,7 @@ store_flush(struct store *self)
         on_flush_ended(&self->flush, RETRY, &self->down);
 }
 
-/*
- * Changes through an unsound handle would have to be repeated. The primary's handle is lent to the
- * journal and stays open.
- */
+/* Changes through an unsound handle would have to be repeated. The primary's handle stays open. */
 static bool
 is_sound(struct store *self)
 {
@@ -307,7 +304,6 @@ take_args(struct store *self, const struct store_args *args)
     self->flush_items = args->flush_items;
     self->conf = args->conf;
     self->has_replica = args->has_replica;
-    self->loan = args->loan;
     self->flush.ended = on_flush_ended;
     backend_args_keep(&self->opened, &args->backend);
     self->primary_kind = args->primary_kind;
@@ -337,8 +333,6 @@ store_close(void *arg)
         stagings_stop(self->stagings);
     intake_stop(self);
     place_tend_marker(self, true);
-    if (self->loan)
-        self->loan->backend = NULL;
     self->kind->close(&self->backend);
     place_forget_marking(self);
     DL_FOREACH_SAFE(self->started, apply, next)
@@ -355,14 +349,6 @@ store_close(void *arg)
     free(self->flushing.at);
     free(self->tickets.at);
     free(self->tickets_flushing.at);
-}
-
-static void
-lend(struct store *self)
-{
-    host_guard(self->host, &self->loan->mutex);
-    self->loan->kind = self->kind;
-    self->loan->backend = self->backend;
 }
 
 /*
@@ -389,8 +375,6 @@ store_open(void *arg, struct host *host, const void *args, struct report *report
         return outcome;
     }
     self->stagings = stagings_new(host, self->kind, self->backend, &self->prefixes);
-    if (self->loan && !self->turns) /* the borrower needs requests that end at once */
-        lend(self);
     return DONE;
 }
 

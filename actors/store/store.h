@@ -26,7 +26,6 @@
 
 #include "actors/place/judge.h"
 #include "actors/runtime/actor.h"
-#include "actors/runtime/loan.h"
 #include "backends/backend.h"
 #include "conf/conf.h"
 
@@ -50,7 +49,6 @@ struct store_args {
     uint64_t flush_items;    /* flush earlier if this many changes wait */
     const struct conf *conf; /* its policies exclude files, even if an APPLY asks for them */
     bool has_replica;        /* send OPENED to the replica */
-    struct loan *loan;       /* the primary's store lends its handle here; or NULL */
 };
 
 extern const struct actor_kind store_actor;

@@ -87,7 +87,6 @@ struct store {
     const struct backend_kind *kind;
     struct backend *backend;     /* NULL: not open yet, see `down` */
     struct stagings *stagings;   /* only for the primary, else NULL */
-    struct loan *loan;           /* likewise */
     struct backend_args opened;  /* owns its strings */
     struct known_places *places; /* an owned copy; NULL: accept any place */
     const struct backend_kind *primary_kind;

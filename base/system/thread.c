@@ -44,6 +44,8 @@ thread_start(void (*run)(void *), void *arg)
     thread->run = run;
     thread->arg = arg;
     sigfillset(&all);
+    sigdelset(&all, SIGSEGV); /* sanitizers report these two from a handler */
+    sigdelset(&all, SIGBUS);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     error = pthread_create(&thread->posix, NULL, thread_main, thread);
     pthread_sigmask(SIG_SETMASK, &before, NULL);

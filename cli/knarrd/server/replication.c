@@ -79,7 +79,6 @@ start_journal(struct server *s, struct report *report)
     args->directory = s->workspace.directory;
     args->primary_kind = tiered_kind(s->primary.wraps);
     args->primary = s->primary;
-    args->loan = &s->loan;
     args->is_marked = s->places.primary.id[0];
     args->backup_count = (unsigned) s->conf->backup_count;
     args->hands_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
@@ -89,7 +88,7 @@ start_journal(struct server *s, struct report *report)
     args->told_count = s->told_count;
     for (size_t b = 0; b < s->conf->backup_count; b++)
         describe_backup(s, b, &args->backups[b]);
-    s->journal = actor_start(&journal_actor, "journal", args, report);
+    s->journal = actor_start_in(s->team, &journal_actor, "journal", args, report);
     free(args);
     return s->journal ? DONE : REFUSED;
 }

@@ -65,11 +65,20 @@ server_start_store(struct server *s, size_t number, const struct conf_backend *b
     } else {
         args.kind = tiered_kind(s->primary.wraps);
         args.backend = s->primary;
-        args.loan = &s->loan;
     }
     store_name(name, number);
-    s->stores[number] = actor_start(&store_actor, name, &args, report);
+    s->stores[number] = actor_start_in(s->team, &store_actor, name, &args, report);
     return s->stores[number] ? DONE : REFUSED;
+}
+
+/* A write passes these actors one after the other, so one thread can take all their turns. */
+static enum outcome
+start_team(struct server *s, struct report *report)
+{
+    static const char *const names[] = { "router", "encryption", "journal", "store/0" };
+
+    s->team = team_new(names, sizeof names / sizeof *names, report);
+    return s->team ? DONE : REFUSED;
 }
 
 static enum outcome
@@ -132,7 +141,7 @@ start_encryption(struct server *s, struct report *report)
 {
     if (!s->conf->primary.is_sealed)
         return DONE;
-    s->encryption = actor_start(&encryption_actor, "encryption",
+    s->encryption = actor_start_in(s->team, &encryption_actor, "encryption",
         &(struct encryption_args){ .keys = s->conf->keys }, report);
     return s->encryption ? DONE : REFUSED;
 }
@@ -147,7 +156,7 @@ start_router(struct server *s, struct report *report)
         .run = s->workspace.run,
     };
     server_set_router_args(s);
-    s->router = actor_start(&router_actor, "router", &s->router_args, report);
+    s->router = actor_start_in(s->team, &router_actor, "router", &s->router_args, report);
     return s->router ? DONE : REFUSED;
 }
 
@@ -297,6 +306,8 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = places_know(s->conf, s->workspace.directory, &s->places, report);
     if (outcome == DONE)
+        outcome = start_team(s, report);
+    if (outcome == DONE)
         outcome = server_start_store(s, 0, &s->conf->primary, report);
     if (outcome == DONE)
         outcome = start_reader(s, report);
@@ -350,6 +361,7 @@ stop(struct server *s)
     for (size_t i = s->conf->backup_count; i-- > 0;)
         actor_stop(&s->replicas[i]);
     actor_stop(&s->renewer);
+    team_free(&s->team);
     bucket_lease_free(&s->lease);
     workspace_close(&s->workspace);
 }
@@ -372,7 +384,6 @@ server_new(struct conf *conf, const char *named)
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
     http_init(s->http);
     s->inbox = inbox_open("supervisor");
-    pthread_mutex_init(&s->loan.mutex, NULL);
     return s;
 }
 

@@ -12,7 +12,6 @@
  */
 
 #include "actors/router/router.h"
-#include "actors/runtime/loan.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/places/workspace.h"
@@ -28,7 +27,6 @@ struct server {
     struct known_places places;
     uint64_t since;              /* change numbers continue above this number */
     struct backend_args primary; /* as a tiered place */
-    struct loan loan;            /* lends the store's handle to the journal */
     struct bucket_lease *lease;  /* NULL: the primary is not in a bucket */
     struct actor *renewer;       /* renews the lease; or NULL */
 
@@ -40,6 +38,7 @@ struct server {
     bool is_stopping;  /* after a signal */
     bool wants_reload; /* after SIGHUP */
 
+    struct team *team; /* the actors on the way of a write */
     struct actor *stores[1 + BACKUPS_MAX];
     struct actor *replicas[BACKUPS_MAX]; /* serve reads from backups */
     struct actor *reader, *journal, *router;

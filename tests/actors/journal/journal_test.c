@@ -257,74 +257,6 @@ what_was_found_wrong_is_owed_for_sure_before_it_is_copied(void)
     journal_end();
 }
 
-/* ---- changes that the journal applies itself ------------------------------------------------- */
-
-static void
-lend(void)
-{
-    const struct backend_args args = { .name = "primary", .place = journal_place };
-    struct report report = { CAUSE_NONE, "" };
-
-    journal_loan.kind = backend_kind_find("local");
-    check(journal_loan.kind->open(&journal_loan.backend, &args, &report) == DONE);
-}
-
-static void
-commit_put(uint64_t request, const char *path)
-{
-    journal_say((struct message){ .tag = COMMIT,
-        .commit = { .request = request, .kind = PUT, .path = view_of(path), .mode = 0644 } });
-}
-
-static bool
-is_there(const char *path)
-{
-    struct report report;
-    struct entry entry;
-
-    return backend_look(journal_loan.kind, journal_loan.backend, path, &entry, &report) == DONE;
-}
-
-static void
-a_file_that_comes_alone_is_written_where_it_is_promised(void)
-{
-    uint64_t attempt;
-
-    journal_begin();
-    lend();
-    commit_put(1, "/a");
-    check(router_hears_the_end_of(1, CAUSE_NONE));
-    check(is_there("/a"));
-    pthread_mutex_lock(&journal_loan.mutex); /* the store is busy */
-    commit_put(2, "/b");
-    applied(0);
-    check(router_hears_the_end_of(2, CAUSE_NONE));
-    check(!is_there("/b"));
-    pthread_mutex_unlock(&journal_loan.mutex);
-    commit_mkdirs(1); /* the store is also busy until it answers */
-    attempt = attempt_at(0);
-    commit_put(3, "/c");
-    applied(0);
-    say_applied(0, attempt);
-    check(router_hears_the_end_of(3, CAUSE_NONE));
-    check(router_hears_the_end_of(1, CAUSE_NONE));
-    journal_loan.kind->close(&journal_loan.backend);
-    journal_end();
-}
-
-static void
-what_the_journal_cannot_write_itself_is_refused(void)
-{
-    journal_begin();
-    lend();
-    commit_put(1, "/.knarr~1");
-    check(router_hears_the_end_of(1, CAUSE_INVALID_PATH));
-    commit_put(2, "/a");
-    check(router_hears_the_end_of(2, CAUSE_NONE));
-    journal_loan.kind->close(&journal_loan.backend);
-    journal_end();
-}
-
 static bool
 is_down(void)
 {
@@ -505,10 +437,6 @@ static const struct test tests[] = {
         a_file_that_was_away_and_came_back_stays },
     { "a file stays that is no longer redirected", a_file_stays_that_is_no_longer_redirected },
     { "a backup is down by its own place only", a_backup_is_down_by_its_own_place_only },
-    { "a file that comes alone is written where it is promised",
-        a_file_that_comes_alone_is_written_where_it_is_promised },
-    { "what the journal cannot write itself is refused",
-        what_the_journal_cannot_write_itself_is_refused },
     { "no more than write_concurrency is under way to a backup",
         no_more_than_write_concurrency_is_under_way },
     { "what was found wrong is owed for sure before it is copied",

@@ -1,7 +1,11 @@
-/* Changes by other clients during the upload of a large file. */
+/* Requests of other clients during a write. */
 
+#include "base/disk.h"
 #include "tests/actors/support/server.h"
 #include "tests/check.h"
+
+#include <stdatomic.h>
+#include <unistd.h>
 
 #define FILE_URI "viking://resources/a.txt"
 
@@ -81,7 +85,45 @@ no_mode_is_undone(void)
     server_end();
 }
 
+static atomic_bool may_hang, hangs;
+
+static int
+hanging_datasync(int fd)
+{
+    for (hangs = may_hang; may_hang;)
+        usleep(1000);
+    return disk_real.datasync(fd);
+}
+
+/* The thread that took the write from the socket is the thread that hangs. */
+static void
+a_hanging_sync_silences_no_other_client(void)
+{
+    struct disk hanging = disk_real;
+    void *client, *other;
+
+    hanging.datasync = hanging_datasync;
+    disk = &hanging;
+    server_begin("");
+    client = client_greeted();
+    other = client_greeted();
+    client_writes(client, FILE_URI, "old");
+    may_hang = true;
+    client_say_with(client,
+        (struct message){ .tag = WRITE,
+            .write = { .id = WRITE_ID, .uri = view_of(FILE_URI), .size = 3, .acks = UINT64_MAX } },
+        "new", 3);
+    while (!hangs)
+        check(client_hears_nothing(client, 1));
+    check(has_mode(other, 0644) && client_reads(other, FILE_URI, "old"));
+    may_hang = false;
+    check(client_answer(client)->outcome == DONE && client_reads(other, FILE_URI, "new"));
+    server_end();
+    disk = &disk_real;
+}
+
 static const struct test tests[] = {
+    { "a hanging sync silences no other client", a_hanging_sync_silences_no_other_client },
     { "no mode is undone that was set meanwhile", no_mode_is_undone },
 };
 

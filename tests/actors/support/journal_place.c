@@ -12,7 +12,6 @@ char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
 struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
-struct loan journal_loan = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 static struct actor *journal;
 static struct envelope *told[TOLD_MAX]; /* from the previous journal */
 static size_t told_count;
@@ -93,7 +92,6 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
         .primary = { .name = "primary",
             .place = journal_place,
             .wraps = backend_kind_find("local") },
-        .loan = &journal_loan,
         .backup_count = count,
         .is_successor = told_count > 0,
         .told = told,

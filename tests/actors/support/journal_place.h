@@ -13,7 +13,6 @@ enum { JOURNAL_CONCURRENCY = 3 };
 extern char journal_place[64];
 /* Policies for the next journal, as in ov.conf. */
 extern const char *journal_redirects, *journal_excludes;
-extern struct loan journal_loan;
 extern struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
 extern struct envelope *journal_heard; /* the last received message */
 

@@ -16,7 +16,7 @@ char server_place[64];
 
 static struct conf *conf;
 static struct inbox *inbox;
-static struct loan loan = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+static struct team *team;
 static struct backend_args primary;
 static struct router_args router_args;
 static struct actor *store, *reader, *journal, *router;
@@ -55,7 +55,7 @@ static struct actor *
 start(const struct actor_kind *kind, const char *name, const void *args)
 {
     struct report report = { CAUSE_NONE, "" };
-    struct actor *actor = actor_start(kind, name, args, &report);
+    struct actor *actor = actor_start_in(team, kind, name, args, &report);
 
     if (!actor)
         fprintf(stderr, "%s\n", report.text);
@@ -83,7 +83,6 @@ start_journal(bool is_successor)
             .directory = directory,
             .primary_kind = backend_kind_find("local"),
             .primary = primary,
-            .loan = &loan,
             .is_successor = is_successor });
     await(SERVING);
 }
@@ -100,8 +99,10 @@ server_begin(const char *settings)
     primary = (struct backend_args){ .name = "primary" };
     primary.place = memory_copy(conf->primary.place, strlen(conf->primary.place));
     inbox = inbox_open("supervisor");
-    store = start(&store_actor, "store/0",
-        &(struct store_args){ .kind = kind, .backend = primary, .loan = &loan });
+    team = team_new((const char *[]){ "router", "journal", "store/0" }, 3, &(struct report){ 0 });
+    check(team);
+    store =
+        start(&store_actor, "store/0", &(struct store_args){ .kind = kind, .backend = primary });
     primary.is_reader = true;
     reader =
         start(&reader_actor, "reader", &(struct reader_args){ .kind = kind, .backend = primary });
@@ -156,6 +157,7 @@ server_end(void)
     actor_stop(&journal);
     actor_stop(&reader);
     actor_stop(&store);
+    team_free(&team);
     inbox_close(&inbox);
     conf_free(&conf);
     free((char *) (uintptr_t) primary.place);

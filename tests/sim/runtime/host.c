@@ -20,21 +20,13 @@
 
 #define NEVER UINT64_MAX
 
-enum {
-    TURN_NS = 3000,
-    GUARD_NS = 100000,
-    LAST_TURNS = 256,
-    SPIN_TURNS = 100,
-    FOREVER_MS = 3600000
-};
+enum { TURN_NS = 3000, LAST_TURNS = 256, SPIN_TURNS = 100, FOREVER_MS = 3600000 };
 
 struct host {
     const struct actor_kind *kind;
     char name[SIM_NAME_BYTES];
     void *self;
     struct sim_mailbox *mailbox, *strangers; /* or NULL */
-    pthread_mutex_t *guard;                  /* or NULL */
-    bool holds_guard;
     uint64_t wake_ms;
     uint64_t turns_ms, turns_in_ms; /* the number of turns in that millisecond */
     uint64_t busy_until_ns;         /* the actor waits for its disk */
@@ -110,14 +102,6 @@ void
 host_drive(struct host *host, const struct backend_kind *kind, struct backend *const *backend)
 {
     host->driven = (struct sim_driven){ .kind = kind, .backend = backend };
-}
-
-void
-host_guard(struct host *host, pthread_mutex_t *guard)
-{
-    host->guard = guard;
-    pthread_mutex_lock(guard);
-    host->holds_guard = true;
 }
 
 bool
@@ -250,14 +234,6 @@ work(struct host *host)
 }
 
 static void
-release(struct host *host)
-{
-    if (host->holds_guard)
-        pthread_mutex_unlock(host->guard);
-    host->holds_guard = false;
-}
-
-static void
 turn(struct host *host)
 {
     if (host->is_stopping)
@@ -290,25 +266,12 @@ begin_turn(struct host *host)
     sim_thread_go(host->thread);
 }
 
-/* Another actor may hold the guard and wait in the middle of a turn. */
-static bool
-take_guard(struct host *host)
-{
-    if (host->guard && !host->holds_guard)
-        host->holds_guard = pthread_mutex_trylock(host->guard) == 0;
-    return host->holds_guard || !host->guard;
-}
-
 static void
 take_turn(struct host *host)
 {
     struct sim_clock *clock = sim_clock();
 
     turns++;
-    if (!take_guard(host)) {
-        host->busy_until_ns = clock->now_ns + GUARD_NS;
-        return;
-    }
     whose_turn = host;
     begin_turn(host);
     whose_turn = NULL;
@@ -360,8 +323,6 @@ pick(uint64_t *next_ns)
     {
         const uint64_t at_ns = wanted_ns(&actor->host);
 
-        if (actor->host.busy_until_ns <= now_ns && !actor->host.is_in_turn)
-            release(&actor->host);
         if (at_ns <= now_ns && random_below(args->random, ++count) == 0)
             picked = &actor->host;
         *next_ns = earliest(*next_ns, at_ns);
@@ -411,15 +372,31 @@ sim_pass(uint64_t until_ns)
 
 /* ---- the interface for the supervisor -------------------------------------------------------- */
 
+/* The seed chooses among all orders of turns, and these include the orders in a team. */
+struct team *
+team_new(const char *const *names, size_t count, struct report *report)
+{
+    (void) names, (void) count, (void) report;
+    return memory_new(1);
+}
+
+void
+team_free(struct team **team)
+{
+    free(*team);
+    *team = NULL;
+}
+
 struct actor *
-actor_start(const struct actor_kind *kind, const char *name, const void *given,
-    struct report *report)
+actor_start_in(struct team *team, const struct actor_kind *kind, const char *name,
+    const void *given, struct report *report)
 {
     struct actor *actor = memory_new(sizeof *actor);
     struct host *host = &actor->host;
     struct report why = { CAUSE_INTERNAL, "its mailbox is taken" };
     enum outcome outcome = REFUSED;
 
+    (void) team;
     host->kind = kind;
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
@@ -429,7 +406,6 @@ actor_start(const struct actor_kind *kind, const char *name, const void *given,
     if (sim_mailbox_open(host->mailbox))
         outcome = kind->open(host->self, host, given, &why);
     whose_turn = NULL;
-    release(host);
     if (outcome != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         sim_mailbox_close(host->mailbox);
@@ -452,7 +428,6 @@ actor_stop_by(struct actor **actor, uint64_t ms)
         pass_time(ms * 1000000);
     if (!(*actor)->host.has_ended)
         return false;
-    release(&(*actor)->host);
     LL_DELETE(actors, *actor);
     free((*actor)->host.self);
     free(*actor);
