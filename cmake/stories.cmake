@@ -1,7 +1,7 @@
 # Whole-program tests: tests/stories/.  A story names its tier: quick or long (cmake/tests.cmake).
 # The size of a test is an option of its program, so a longer run needs no other build:
 #
-#     tests/stories/crash_sweep build/dev/bin --kills 10000 --seed 7
+#     tests/stories/faults/crash_sweep build/dev/bin --kills 10000 --seed 7
 add_executable(workload tests/stories/workload/main.c tests/stories/workload/plan.c
                tests/stories/workload/diary.c tests/stories/workload/asides.c
                tests/stories/workload/glance.c)
@@ -24,13 +24,14 @@ target_link_libraries(knarrd_watched PRIVATE knarr_actors knarr_history PkgConfi
 set(stories ${CMAKE_SOURCE_DIR}/tests/stories)
 set(programs ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-# story(NAME TIER [PROGRAM ARGUMENTS...]): tests/stories/NAME_story.py, if no program is given.
+# story(NAME TIER [PROGRAM ARGUMENTS...]): tests/stories/*/NAME_story.py, if no program is given.
 # No story judges by time what is not promised by time, so any may run beside another.
 function(story name tier)
   set(test ${KNARR_TEST_PREFIX}stories/${name})
   set(command ${ARGN})
   if(NOT command) # Debian's interpreter, which has python3-zmq and python3-msgpack
-    set(command /usr/bin/python3 ${stories}/${name}_story.py ${programs})
+    file(GLOB script ${stories}/*/${name}_story.py)
+    set(command /usr/bin/python3 ${script} ${programs})
   endif()
   add_test(NAME ${test} COMMAND ${command})
   test_in_tier(${test} story ${tier})
@@ -48,7 +49,7 @@ story(manners quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick)
 endif()
-busy_story(soak long ${stories}/soak ${programs} --seconds 40)
+busy_story(soak long ${stories}/faults/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)
   return() # the others would say nothing more in a build with sanitizers
 endif()
@@ -81,7 +82,7 @@ story(restore quick)
 story(versions long)
 story(encryption quick)
 story(attributes quick)
-story(attributes_slow long /usr/bin/python3 ${stories}/attributes_story.py ${programs} --slow)
+story(attributes_slow long /usr/bin/python3 ${stories}/server/attributes_story.py ${programs} --slow)
 story(page long)
 story(completion long)
 story(documents long)
@@ -116,13 +117,13 @@ busy_story(many long)
 story(service long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
 set_tests_properties(${KNARR_TEST_PREFIX}stories/service PROPERTIES RESOURCE_LOCK package)
 
-set(sweep ${stories}/crash_sweep ${programs} --jobs 4)
+set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
 busy_story(crash_sweep quick ${sweep} --kills 150)
 busy_story(crash_sweep_more long ${sweep} --kills 600 --seed 2)
 busy_story(call_sweep long ${sweep} --kills 300 --modes calls)
 busy_story(crash_sweep_ceph long ${sweep} --kills 100 --store ceph)
 busy_story(crash_sweep_swift long ${sweep} --kills 100 --store swift)
-busy_story(powercut long ${stories}/powercut ${programs} --cuts 300)
-busy_story(each_sync_matters long ${stories}/each_sync_matters ${programs})
-busy_story(uml_cuts long ${stories}/uml_cuts ${programs} --cuts 5)
+busy_story(powercut long ${stories}/faults/powercut ${programs} --cuts 300)
+busy_story(each_sync_matters long ${stories}/faults/each_sync_matters ${programs})
+busy_story(uml_cuts long ${stories}/faults/uml_cuts ${programs} --cuts 5)
 busy_story(mutants long ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR})

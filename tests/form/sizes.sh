@@ -12,7 +12,8 @@ for file in $(tree_files '*.c' '*.h'); do
     ' "$file" || status=1
 done
 
-# A folder past 25 files holds two parts.
-find actors backends base cli client conf gateway transport tests -name '*.[ch]' -printf '%h\n' | sort | uniq -c |
+# A folder past 25 files holds two parts. Folders of data may have more files.
+tree_files '*' | sed 's|^\./||' | grep -v -e '^tests/fuzz/corpus/' -e '^bench/results/' -e __pycache__ |
+    sed -e 's|^[^/]*$|./|' -e 's|/[^/]*$||' | sort | uniq -c |
     awk '$1 > 25 { print $2 ": " $1 " files"; bad = 1 } END { exit bad }' || status=1
 exit $status

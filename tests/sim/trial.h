@@ -6,7 +6,7 @@
  * failure.
  */
 
-#include "tests/sim/script.h"
+#include "tests/sim/plan/script.h"
 
 #include <stdbool.h>
 #include <stdint.h>

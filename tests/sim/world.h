@@ -10,8 +10,8 @@
  */
 
 #include "tests/history/snapshot.h"
+#include "tests/sim/plan/script.h"
 #include "tests/sim/runtime/random.h"
-#include "tests/sim/script.h"
 
 #include <stddef.h>
 #include <stdnoreturn.h>

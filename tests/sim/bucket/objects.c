@@ -1,7 +1,7 @@
 #include "tests/sim/bucket/objects.h"
 
+#include "tests/sim/plan/settings.h"
 #include "tests/sim/runtime/arena.h"
-#include "tests/sim/settings.h"
 
 #include <assert.h>
 #include <string.h>

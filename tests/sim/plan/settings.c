@@ -1,0 +1,339 @@
+#include "tests/sim/plan/settings.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    DRIFT_PPM = 100000,
+    PRIMARY_NS = 20000000, /* at most: requests wait for the primary in sequence */
+    MIB = 1 << 20,
+};
+
+static void
+choose_changeable(struct settings *s, struct random *random)
+{
+    s->backups = (unsigned) random_between(random, 1, SCRIPT_BACKUPS_FIRST);
+    s->is_sync = random_chance(random, 400);
+    s->acks = (unsigned) random_between(random, 1, s->backups);
+    s->serves_reads = random_chance(random, 500);
+    s->body_bytes = PICK(random, 65536, 65536, 1000, 0);
+    s->checkpoint_ms = PICK(random, 20, 200, 2000, 10000);
+    s->window_items = PICK(random, 16, 64, 65536);
+    s->in_flight = PICK(random, 1, 3, 4096);
+    s->flush_delay_ms = PICK(random, 0, 5, 20, 200);
+    s->flush_items = PICK(random, 1, 8, 512);
+    s->breaker_ms = PICK(random, 50, 500, 2000);
+    s->quarantine_ms = PICK(random, 100, 1000);
+    s->quarantine_after = PICK(random, 1, 1, 9);
+    s->concurrency = PICK(random, 0, 0, 1, 4);
+}
+
+bool
+settings_has(const struct settings *s, unsigned backup)
+{
+    return backup <= s->backups && !(s->left_out >> backup & 1);
+}
+
+static unsigned
+count_backups(const struct settings *s)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 1; i <= s->backups; i++)
+        count += settings_has(s, i);
+    return count;
+}
+
+/* Ensure at least one backup, and no more required acknowledgements than backups. */
+static void
+make_possible(struct settings *s)
+{
+    if (s->backups > s->known_backups || s->has_redirected)
+        s->backups = s->known_backups;
+    while (count_backups(s) == 0)
+        s->backups++;
+    if (s->acks > count_backups(s))
+        s->acks = count_backups(s);
+}
+
+void
+settings_change(struct settings *settings, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'c');
+    choose_changeable(settings, &random);
+    make_possible(settings);
+}
+
+void
+settings_change_policies(struct settings *s, uint64_t seed)
+{
+    struct random random;
+    unsigned chosen;
+
+    random_seed(&random, seed, 'f');
+    chosen = (unsigned) random_below(&random, 1U << s->known_backups) << 1;
+    s->excludes = s->redirects = 0;
+    if (random_chance(&random, 500)) {
+        s->excludes = chosen;
+        return;
+    }
+    s->has_redirected = true;
+    make_possible(s);
+    for (unsigned i = 1; i <= s->backups; i++)
+        if (settings_has(s, i))
+            s->redirects |= chosen & ~s->in_memory & 1U << i;
+}
+
+void
+settings_change_backups(struct settings *s, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'b');
+    if (s->known_backups < SCRIPT_BACKUPS_MAX)
+        s->known_backups++;
+    s->backups = s->known_backups;
+    if (!s->has_redirected && random_chance(&random, 500))
+        s->left_out |= 1U << random_between(&random, 1, s->backups - 1);
+    make_possible(s);
+}
+
+bool
+settings_want(const struct settings *s, unsigned place, const char *path)
+{
+    const size_t length = strlen(path), end = strlen(SCRIPT_EXCLUDED);
+
+    if (length < end || strcmp(path + length - end, SCRIPT_EXCLUDED) != 0)
+        return true;
+    if (s->redirects)
+        return s->redirects >> place & 1;
+    return place == 0 || !(s->excludes >> place & 1);
+}
+
+bool
+settings_seals(const struct settings *s, unsigned place)
+{
+    return s->seals && !(s->plain >> place & 1);
+}
+
+bool
+settings_forget(const struct settings *s, unsigned place)
+{
+    return s->in_memory >> place & 1;
+}
+
+bool
+settings_is_far(const struct settings *s, unsigned place)
+{
+    return s->far >> place & 1;
+}
+
+bool
+settings_is_shared(const struct settings *s, unsigned place)
+{
+    return s->shared >> place & 1;
+}
+
+bool
+settings_is_in_bucket(const struct settings *s, unsigned place)
+{
+    return s->in_buckets >> place & 1;
+}
+
+bool
+settings_waits(const struct settings *s)
+{
+    return s->far || s->in_buckets;
+}
+
+bool
+settings_may_lack(const struct settings *s, unsigned place)
+{
+    return settings_forget(s, place) && (s->fills_lazily || s->cache_bytes > 0);
+}
+
+void
+settings_choose(struct settings *s, struct random *random)
+{
+    choose_changeable(s, random);
+    s->known_backups = s->backups;
+    s->clients = (unsigned) random_between(random, 1, SCRIPT_CLIENTS_MAX);
+    s->has_ordered_disks = random_chance(random, 500);
+    s->excludes = random_chance(random, 300) ? (unsigned) random_below(random, 16) : 0;
+    if (random_chance(random, 250)) {
+        s->excludes = 0;
+        s->redirects = (unsigned) random_between(random, 1, (1U << s->backups) - 1) << 1;
+        s->has_redirected = true;
+    }
+    s->late_per_mille = PICK(random, 0, 10, 100, 300);
+    s->late_ms = PICK(random, 1, 20, 200, 3000);
+    s->batch_max = PICK(random, 1, 4, 512);
+}
+
+static void
+choose_encryption(struct settings *s, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'e');
+    s->seals = random_chance(&random, 250);
+    if (random_chance(&random, 500))
+        s->plain = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1;
+}
+
+/* Files must not be redirected to memory. */
+static void
+choose_memory(struct settings *s, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'm');
+    if (!random_chance(&random, 250))
+        return;
+    s->in_memory = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->redirects;
+    s->fills_lazily = random_chance(&random, 250);
+    s->cache_bytes = PICK(&random, 0, 0, 50000, 1000000);
+}
+
+static void
+choose_workers(struct settings *s, uint64_t seed, uint64_t per_mille)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'n');
+    if (!random_chance(&random, per_mille))
+        return;
+    s->far = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
+    s->packs = random_chance(&random, 300);
+    s->far_ns = PICK(&random, 100000, 20000000, 200000000);
+}
+
+static void
+choose_service(struct settings *s, struct random *random)
+{
+    s->answer_ns = PICK(random, 1000000, 20000000, 200000000);
+    s->slips = (unsigned) random_below(random, 1U << SLIPS);
+    s->slips_per_mille = PICK(random, 0, 5, 50, 200);
+    s->page_keys = PICK(random, 1000, 1000, 20, 3);
+    s->stall_ms = PICK(random, 1000, 5000, 30000);
+    s->connections = PICK(random, 1, 4, 32);
+    s->conditions = (enum conditions) PICK(random, CONDITIONS_HEEDED, CONDITIONS_HEEDED,
+        CONDITIONS_REFUSED, CONDITIONS_IGNORED);
+    s->deletes_singly = random_chance(random, 300);
+    s->fills_markers = random_chance(random, 300);
+    s->part_bytes = PICK(random, 8 << 20, 20000, 3000);
+}
+
+static void
+choose_stores(struct settings *s, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'o');
+    if (!random_chance(&random, 200))
+        return;
+    s->in_buckets = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
+    s->far &= ~s->in_buckets; /* the server drives a bucket itself */
+    choose_service(s, &random);
+}
+
+/* The primary uses the same service as the backups in buckets. */
+void
+settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille, unsigned slips_most)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'h');
+    if (!random_chance(&random, per_mille))
+        return;
+    if (!s->in_buckets)
+        choose_service(s, &random);
+    s->in_buckets |= 1;
+    if (s->answer_ns > PRIMARY_NS)
+        s->answer_ns = PRIMARY_NS;
+    if (s->slips_per_mille > slips_most)
+        s->slips_per_mille = slips_most;
+}
+
+/* Not with the primary in a bucket: 8 MiB may then be 2,000 parts, copied in sequence. */
+void
+settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
+{
+    struct random random;
+
+    s->segments_from = s->resumed_from = 8 * MIB;
+    random_seed(&random, seed, 'L');
+    if (!settings_is_in_bucket(s, 0) && random_chance(&random, per_mille)) {
+        s->large_per_mille = (unsigned) PICK(&random, 20, 50, 200);
+        s->segments_from = PICK(&random, MIB, MIB + 1000, 3 * MIB);
+    }
+    random_seed(&random, seed, 'R');
+    if (!s->far || !s->large_per_mille)
+        return;
+    s->resumed_from = PICK(&random, 200000, MIB, 8 * MIB); /* a smaller file fits in one message */
+    s->far_rate = PICK(&random, 0, MIB, 4 * MIB);
+}
+
+static void
+choose_second_workers(struct settings *s, uint64_t seed)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'D');
+    if (random_chance(&random, 300))
+        s->shared = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & s->far;
+}
+
+void
+settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_mille)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'd');
+    if (random_chance(&random, 300))
+        s->drift_ppm = (int64_t) random_below(&random, 2 * DRIFT_PPM) - DRIFT_PPM;
+    if (random_chance(&random, 500))
+        s->fault_ns = PICK(&random, 1000000, 20000000);
+    choose_encryption(s, seed);
+    choose_memory(s, seed);
+    choose_workers(s, seed, workers_per_mille);
+    choose_stores(s, seed);
+    choose_second_workers(s, seed);
+    random_seed(&random, seed, 'A');
+    s->has_attributes = random_chance(&random, 400);
+}
+
+/* Not with the primary in a bucket: OpenViking would wait for answers before any loop runs. */
+void
+settings_choose_guests(struct settings *s, uint64_t seed, uint64_t per_mille)
+{
+    struct random random;
+
+    random_seed(&random, seed, 'v');
+    s->has_guests = !settings_is_in_bucket(s, 0) && random_chance(&random, per_mille);
+}
+
+void
+settings_print(const struct settings *s, FILE *out)
+{
+    fprintf(out,
+        "%u backups, %s, %u clients, %s disks%s%s; bodies in the journal up to %" PRIu64
+        ", checkpoints each %" PRIu64 " ms%s%s%s%s%s%s%s%s%s\n",
+        s->backups, s->is_sync ? "sync" : "async", s->clients,
+        s->has_ordered_disks ? "ordered" : "loose", s->excludes ? ", some files excluded" : "",
+        s->redirects ? ", some files redirected" : "", s->body_bytes, s->checkpoint_ms,
+        s->drift_ppm ? "; the clock drifts" : "", s->has_guests ? "; OpenViking runs at times" : "",
+        !s->seals      ? ""
+            : s->plain ? "; encrypted, but for some backups"
+                       : "; encrypted",
+        s->large_per_mille ? "; files above 1 MiB" : "",
+        s->in_memory ? "; some backups in memory" : "",
+        s->shared    ? "; workers, some for one directory"
+            : s->far ? "; workers"
+                     : "",
+        s->in_buckets & 1 ? "; the primary in a bucket" : "",
+        s->in_buckets >> 1 ? "; some backups in buckets" : "",
+        s->has_attributes ? "; attributes" : "");
+}

@@ -1,0 +1,162 @@
+#!/usr/bin/python3
+"""The commands of docs/RECIPES.md, docs/DAY.md and README.md, straight from the documents (see transcript.py).
+
+An ordinary user runs the commands in a temporary directory, which stands for /home/ann and /mnt.  Free ports stand for the
+usual ports, and a local Swift stands for s3.example.com.
+
+The commands of the reference stand alone, and often need a broken disk.  So the test runs them against one healthy server, and
+accepts a refusal, but no mistake in the arguments.
+"""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+
+import paths  # noqa: F401
+from support import backup, has, main, same
+from transcript import Shell, is_equal
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+from services import Swift, free_ports
+
+PROGRAMS = "knarr", "knarrd", "knarr-worker", "knarr-gateway", "openviking", "openviking-server"
+
+
+def document(name):
+    with open(os.path.join(HERE, "../../..", name)) as file:
+        return file.read()
+
+
+def new_machine(place, more=()):
+    """A shell of ann.  The programs are copies, because ann may have no right to enter the build."""
+    http, workers, s3 = free_ports(3)
+    if os.geteuid() == 0:
+        place.nobody()
+    for directory in "bin", "home/ann", "mnt":
+        os.makedirs(place.path(directory))
+        os.chown(place.path(directory), place.as_user.get("user", -1), -1)
+    for name in PROGRAMS:
+        shutil.copy(os.path.join(place.programs, name), place.path("bin"))
+    stand_ins = {"/home/ann": place.path("home/ann"), "/mnt/": place.path("mnt/"), "knarr init ": "knarr init --port %d " % http,
+                 "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
+                 "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
+    environment = {"HOME": place.path("home/ann"), "PATH": place.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
+                   **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
+    return Shell(["bash"], stand_ins, cwd=place.path("home/ann"), env=environment, umask=0o022, **place.as_user)
+
+
+@contextlib.contextmanager
+def machine_for(place, text):
+    with contextlib.ExitStack() as stack:
+        more = {}
+        if "s3.example.com" in text:
+            service = stack.enter_context(Swift())
+            service.ask("PUT", "/my-bucket")
+            more = {"https://s3.example.com": service.url, "KEY-ID": service.key, "SECRET-KEY": service.secret}
+        yield stack.enter_context(new_machine(place, more))
+
+
+def told(text):
+    def story(place):
+        with machine_for(place, text) as shell:
+            shell.compare(text)
+    return story
+
+
+def readme(place):
+    """The commands of "A first configuration".  quickstart, the package and the image have their own tests."""
+    text = document("README.md").split("\n## A first configuration")[1].split("\n## ")[0]
+    configuration = {**json.loads(re.search(r"```json\n(.*?)```", text, re.S)[1]), "server": {"port": free_ports(1)[0]}}
+    commands = re.findall(r"^    ([a-z].*?)(?:   .*)?$", text, re.M)
+    same(len(commands), 7)
+    with new_machine(place) as shell:
+        shell.run("mkdir /mnt/usb; echo '%s' >ov.conf" % json.dumps(configuration))
+        for command in commands:
+            status, output = shell.run(command + (" 2>log &" if command.startswith("openviking-server --config") else ""))
+            same(status, 0, command + "\n" + output)
+        has(output, "multi-write check")
+
+
+def unplugged(place):
+    with new_machine(place) as shell:
+        shell.compare("\n".join("<!-- %s -->" % step for step in [
+            "run: mkdir /mnt/usb; knarr init --dir knarr --disk /mnt/usb/knarr",
+            """run: sed -i -e 's/"disk"/"usb-disk"/' -e '/^        ]/i ,{"name": "second-disk", "backend": "local", """
+            """"local": {"local_dir": "/mnt/second"}}' .openviking/ov.conf; knarrd 2>log &""",
+            "run: knarr write a --content a --wait && knarr sync wait",
+            "run: kill %knarrd; wait; mv /mnt/usb /mnt/away; knarrd 2>log &",
+            "run: for n in $(seq 21 32); do head -c 96000 /dev/zero | knarr put - photos/$n.jpg; done",
+            "until: knarr sync status | grep -c '^down  *12 \\|there is nothing\\|^idle' | grep -x 3"]))
+        shell.compare(document("README.md"))
+
+
+REFERENCE = ("README.md", "docs/OPERATIONS.md", "docs/HTTP.md", "docs/PYTHON.md", "docs/ENVELOPE.md", "docs/ARCHITECTURE.md",
+             "docs/INTERNALS.md")
+COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
+SHORT = "plan", "restore", "restore --missing"  # knarrd only prints its usage
+STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
+             "DIR": "photos", "SEQ": "1", "TIME": "1s", "N": "1", "BYTES": "1", "SECONDS": "60", "KEY": "eu-west",
+             "tcp://server:1934": "tcp://127.0.0.1:1"}
+
+
+def commands_in(text):
+    """The commands in blocks and in sentences, with every optional part, and the first of two alternatives."""
+    parts = re.split(r"^ *```.*$", text, flags=re.M)
+    prose = "\n".join(parts[0::2])
+    lines = "\n".join(parts[1::2]).splitlines() + re.findall(r"^ {4,}(\S.*)$", prose, re.M)
+    lines += [" ".join(span.split()) for span in re.findall(r"`([^`]*)`", prose)]
+    for line in lines:
+        for part in re.split(r"   | # | <", line.strip().removeprefix("$ "))[0].split(" && "):
+            if found := re.fullmatch(COMMAND, part.strip()):
+                words = shlex.split(re.sub(r"[][]|\|\w+", "", found[1]))
+                yield tuple(STAND_INS.get(word, re.sub(r"^(~|/etc/knarr)?/", "./", word)) for word in words)
+
+
+def mistake_in(place, name, *words):
+    """A sentence may name a command without its arguments."""
+    done = place.run(*words, name=name)
+    said = done.stderr.decode()
+    if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|unexpected", said)):
+        return None
+    is_short = re.search(r"missing argument|takes the name|must say what", said) or " ".join(words) in SHORT
+    return None if is_short else said
+
+
+def reference(place):
+    commands = list(dict.fromkeys(command for name in REFERENCE for command in commands_in(document(name))))
+    assert len(commands) > 100, commands
+    place.configure([backup("b", place.path("b"), keep_days=1), backup("c", place.path("c"))])
+    place.start()
+    for directory in "photos", "keys":
+        os.mkdir(place.path(directory))
+    for name in "file", "*.jpg":
+        open(place.path(name), "w").close()
+    mistakes = {}
+    for command in commands:
+        mistakes[" ".join(command)] = mistake_in(place, *command)
+        if "pause" in command or "limit" in command:  # a later command may wait for the backup
+            place.knarr("sync", "resume", "b")
+    same({command: said for command, said in mistakes.items() if said}, {})
+    for wrong in "sync stats", "verify --mend", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
+        assert mistake_in(place, "knarr", *wrong.split()), wrong
+
+
+def comparison(_):
+    assert is_equal("a  0.5 s\n...\nz\n", "a 12.0 s\nb\nc\nz\n")
+    for found in "idle 1\n", "down 2\n", "down 1\nmore\n", "down 1\n[exit status 1]\n", "":
+        assert not is_equal("down 1\n", found), found
+
+
+beginning, *recipes = document("docs/RECIPES.md").split("\n## ")
+stories = [("the comparison ignores only the parts that vary", comparison),
+           ("README: a first configuration", readme), ("README: a disk is unplugged", unplugged),
+           ("the start of the S3 API", told(document("docs/S3.md").split("\n## Settings")[0])),
+           ("the programs understand every command of the reference", reference),
+           ("a newcomer's day", told(document("docs/DAY.md")))]
+stories += [("recipe: " + recipe.split("\n")[0], told(beginning + "\n" + recipe)) for recipe in recipes]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,274 @@
+#!/usr/bin/python3
+"""import, put -r and get -r: a directory goes to the server and comes back. Progress on a terminal."""
+
+import json
+import os
+import pty
+import re
+import select
+import signal
+import stat
+import subprocess
+
+import paths  # noqa: F401
+from support import PATIENCE_SECONDS, LeftOut, content_of, flaky, has, main, same, tree, until
+
+URI = "viking://resources/copy"
+MIB = 1 << 20
+LONG_AGO_NS = 981173106_123456789
+
+
+def make(place, files, top="source"):
+    for name, content in files.items():
+        os.makedirs(os.path.dirname(place.path(top, name)), exist_ok=True)
+        with open(place.path(top, name), "wb") as file:
+            file.write(content)
+
+
+def on(place, where, *names):
+    return place.path({"primary": "data/viking"}.get(where, where), "default/resources/copy", *names)
+
+
+def attributes(directory, of_directories=True):
+    found = {}
+    for name in [b".", *tree(directory)]:
+        about = os.stat(os.path.join(os.fsencode(directory), name))
+        has_time = of_directories or not stat.S_ISDIR(about.st_mode)
+        is_lent = about.st_mode & stat.S_ISUID  # backends/local/local_rights.c
+        found[name] = (oct(about.st_mode & (0o577 if is_lent else 0o777)), about.st_mtime_ns if has_time else None)
+    return found
+
+
+def serve(place, *items, **more):
+    place.configure(list(items) or None, **more)
+    place.start()
+
+
+def times_and_modes(place):
+    make(place, {"a": b"a", "keys/k": b"k", "closed/deep/large": os.urandom(100_000)})
+    os.mkdir(place.path("source/empty"))
+    for name, mode in (("a", 0o666), ("keys", 0o700), ("keys/k", 0o400), ("closed", 0o555), ("", 0o750)):
+        os.chmod(place.path("source", name), mode)
+    for number, name in enumerate([b".", *tree(place.path("source"))]):
+        os.utime(place.path("source", os.fsdecode(name)), ns=(0, LONG_AGO_NS + number))
+    serve(place)
+    same(place.knarr("import", "source", URI, "--wait"), "3 files: 3 sent, 0 were there\n")
+    same(attributes(on(place, "primary")), attributes(place.path("source")))
+    same(attributes(on(place, "b1"), False), attributes(place.path("source"), False))
+    same(place.knarr("get", "-r", URI, "got"), "3 files: 3 fetched, 0 were there\n")
+    same(attributes(place.path("got")), attributes(place.path("source")))
+    same(tree(place.path("got")), tree(place.path("source")))
+
+    os.mkdir(place.path("home"), 0o700)
+    place.knarr("get", "-r", URI, "home")
+    same(stat.S_IMODE(os.stat(place.path("home")).st_mode), 0o700, "the mode of an existing top")
+
+
+def only_differences(place):
+    make(place, {"d/%d" % i: b"old" for i in range(300)})
+    for i in range(300):
+        os.utime(place.path("source/d/%d" % i), ns=(0, LONG_AGO_NS))
+    serve(place)
+    place.knarr("put", "-r", "source", URI, "--wait")
+    place.in_sync()
+    place.knarr("get", "-r", URI, "got")
+    before = place.status()["promised"]
+    same(place.knarr("put", "-r", "source", URI), "300 files: 0 sent, 300 were there\n")
+    same(place.status()["promised"], before, "changes without a difference")
+
+    make(place, {"d/1": b"new", "d/2": b"longer", "d/added": b""})
+    os.utime(place.path("source/d/1"), ns=(0, LONG_AGO_NS + 1))
+    os.utime(place.path("source/d/2"), ns=(0, LONG_AGO_NS))
+    os.chmod(place.path("source/d/3"), 0o600)
+    same(place.knarr("put", "-r", "source", URI), "301 files: 3 sent, 298 were there\n")
+    same(place.status()["promised"] - before, 5, "three files, a mode, and the time of the directory")
+    same(place.knarr("get", "-r", URI, "got"), "301 files: 3 fetched, 298 were there\n")
+    same(tree(place.path("got")) == tree(place.path("source")), True)
+    same(attributes(place.path("got/d")) == attributes(place.path("source/d")), True)
+
+
+def exclude_and_dry_run(place):
+    kept = ["a.c", "d/build/y", "d/cache", "d/x.o"]
+    make(place, {name: b"x" for name in kept + ["a.tmp", "d/b.tmp", "build/x", "cache/x", "d/obj/x.o", "d/m/n/o"]})
+    os.symlink("a.c", place.path("source/link.tmp"))
+    words = [word for pattern in ("*.tmp", "/build", "cache/", "obj/*.o", "m/**") for word in ("--exclude", pattern)]
+    serve(place)
+    said = place.knarr("import", "source", URI, "--dry-run", *words).splitlines()
+    same((sorted(said[:-1]), said[-1]), (kept, "4 files: 4 to send, 0 were there"))
+    same(os.path.exists(on(place, "primary")), False)
+    has(place.refused("put", "-n", "source/a.c", URI, code=2), "need a directory")
+    place.knarr("import", "source", URI, *words)
+    same(sorted(place.on_primary()), ["copy/" + name for name in kept])
+
+    said = place.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
+    same(json.loads(said), {"uri": URI + "/a.c", "path": "got/a.c", "size": 1})
+    same(os.path.exists(place.path("got")), False)
+    place.knarr("get", "-r", URI, "got", "--exclude", "d")
+    same(tree(place.path("got")), {b"a.c": b"x"})
+
+
+def failures(place):
+    make(place, {"d/a": b"", "d/e/b": b"", "f": b""})
+    serve(place)
+    same(len(place.refused("import", "source", "viking://nowhere/x").splitlines()), 1)
+    place.write(URI + "/d", "a file")
+    has(place.refused("import", "source", URI + "/d"), "the target must be a directory")
+    done = place.run("import", "source", URI)
+    same((done.returncode, done.stdout, len(done.stderr.splitlines())),
+         (1, b"3 files: 1 sent, 0 were there, 2 failed\n", 1), done.stderr)
+
+
+def interrupt(place):
+    """The backup is down, so the first large file waits, and the second file cannot begin."""
+    make(place, {"a": os.urandom(100_000), "b": os.urandom(100_000)})
+    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
+    place.knarr("mkdir", URI, "--wait")
+    place.say("control", "all down")
+    client = place.begin("import", "source", URI, "--wait")
+    until(lambda: os.path.exists(on(place, "primary", "a")), "the first file")
+    client.send_signal(signal.SIGTERM)  # a test runner in the background ignores SIGINT
+    has(client.communicate(timeout=PATIENCE_SECONDS)[1].decode(), "the same command goes on")
+    same(client.returncode, -signal.SIGTERM)
+    same(place.knarr("import", "source", URI), "2 files: 1 sent, 1 was there\n")
+
+    for words in (["--wait"], ["--acks", "1"]):  # nothing to send, but the backup lacks the files
+        has(place.refused("import", "source", URI, "--timeout", "0.1", *words), "b1")
+    place.say("control", "")
+    same(place.knarr("import", "source", URI, "--acks", "1"), "2 files: 0 sent, 2 were there\n")
+    same(tree(on(place, "b1")), tree(place.path("source")))
+
+
+def unknown_size(place):
+    serve(place)
+    place.knarr("put", "/proc/version", URI + "/version")
+    same(content_of(on(place, "primary", "version")), content_of("/proc/version"))
+    place.knarr("import", "/proc/sys/kernel/random", URI + "/random")
+    same(content_of(on(place, "primary", "random/boot_id")), content_of("/proc/sys/kernel/random/boot_id"))
+
+
+def holes(place):
+    os.mkdir(place.path("source"))
+    with open(place.path("source/image"), "wb") as file:
+        for offset in (5, 3 * MIB - 1, 9 * MIB + 70_000):
+            file.seek(offset)
+            file.write(b"data")
+        file.truncate(16 * MIB)
+    if os.stat(place.path("source/image")).st_blocks * 512 > MIB:
+        raise LeftOut("this file system has no holes")
+    serve(place)
+    place.knarr("import", "source", URI, "--wait")
+    place.knarr("get", "-r", URI, "got")
+    place.write(URI + "/long", "x")
+    place.knarr("truncate", URI + "/long", str(16 * MIB), "--wait")
+    for path in (on(place, "primary", "image"), on(place, "b1", "image"), place.path("got/image")):
+        same(content_of(path) == content_of(place.path("source/image")), True, path)
+        same(os.stat(path).st_blocks * 512 < 2 * MIB, True, path)
+    for path in (on(place, "primary", "long"), on(place, "b1", "long")):
+        same(content_of(path) == b"x".ljust(16 * MIB, b"\0"), True, path)
+        same(os.stat(path).st_blocks * 512 < 2 * MIB, True, path)
+
+
+NAMES = ["What now?.md", "C#.md", "a\\b", "c:d", "{calendar:day}", "a%20b", "%23", "50%", "d#?\\/..\\e"]
+
+
+def names(place):
+    make(place, {name: name.encode() for name in NAMES})
+    serve(place)
+    place.knarr("import", "source", URI, "--wait")
+    same(tree(on(place, "b1")), tree(place.path("source")))
+    has(place.knarr("import", "source", URI), "0 sent")
+    place.knarr("get", "-r", URI, "got")
+    same(tree(place.path("got")), tree(place.path("source")))
+
+    same(place.knarr("read", URI + "/C%23.md"), "C#.md")
+    has(place.refused("write", URI + "/C#.md", "--content", "x"), "%23")
+    place.knarr("put", "source/a\\b", "viking://resources/alone/")
+    os.mkdir(place.path("alone"))
+    place.knarr("get", "viking://resources/alone/a%5Cb", "alone")
+    same(tree(place.path("alone")), {b"a\\b": b"a\\b"})
+    for entry in json.loads(place.knarr("ls", "--json", URI)):
+        place.knarr("rm", "-r", entry["uri"])
+    same(tree(on(place, "primary")), {})
+
+
+# ---- progress ----------------------------------------------------------------------------------------
+
+
+def on_a_terminal(place, words, pattern, then, meanwhile=lambda: None):
+    """Calls `then` when the terminal shows the pattern. The command must end well, with a clear line."""
+    ours, theirs = pty.openpty()
+    client = subprocess.Popen([os.path.join(place.programs, "knarr"), *words], cwd=place.directory, env=place.environment(),
+                              stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=theirs)
+    place.clients.append(client)
+    shown = bytearray()
+
+    def read():
+        while select.select([ours], [], [], 0)[0]:
+            shown.extend(os.read(ours, 65536))
+        return shown
+
+    def shows():
+        meanwhile()
+        return re.search(pattern, read()) or client.poll() is not None
+
+    until(shows, "the progress line")
+    then()
+    until(lambda: read() and client.poll() is not None, "the end")
+    until(lambda: re.search(pattern, read()) and b"\r\033[K" in re.split(rb"\r\d", shown)[-1], "a clear line after the progress")
+    same(client.returncode, 0, shown)
+    os.close(ours)
+    os.close(theirs)
+
+
+def progress_of_waits(place):
+    make(place, {"a": b"a" * 1000, "b": b"b" * 1000, "c": b""})
+    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
+    place.knarr("mkdir", URI, "--wait")
+    place.say("control", "all down")
+    place.knarr("import", "source", URI)
+    piped = place.begin("sync", "wait")
+    on_a_terminal(place, ["sync", "wait"], rb"\r0 of \d files", lambda: place.say("control", ""))
+    same(b"\r" in piped.communicate(timeout=PATIENCE_SECONDS)[1], False, "progress in a pipe")
+
+
+def progress_of_import(place):
+    """The first file waits for the backup for more than half a second."""
+    make(place, {"a": os.urandom(MIB), "b": os.urandom(MIB)})
+    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
+    place.knarr("mkdir", URI, "--wait")
+    place.say("control", "all down")
+
+    def heal_late():
+        if os.path.exists(on(place, "primary", "a")) and not healed:
+            healed.append(place.run("sync", "wait", "--timeout", "0.6"))
+            place.say("control", "")
+
+    healed = []
+    on_a_terminal(place, ["import", "source", URI, "--wait"], rb"\r1 of 2 files  1.0 of 2.0 MiB  \d+ files/s  \d+:\d\d",
+                  lambda: None, heal_late)
+
+
+def progress_of_verify(place):
+    make(place, {str(i): b"x" * 1024 for i in range(20)})
+    serve(place, flaky("b1", place.path("b1"), place.say("control", "")))
+    place.knarr("import", "source", URI, "--wait")
+    place.say("control", "read slow 200 path=/copy/")
+    on_a_terminal(place, ["verify", "--content"], rb"\r\d+ of 20 files  \d+ of 20 KiB", lambda: place.say("control", ""))
+
+
+stories = [
+    ("files and directories keep their times and modes, there and back", times_and_modes),
+    ("a second copy moves only the differences", only_differences),
+    ("--exclude leaves files out, and --dry-run changes nothing", exclude_and_dry_run),
+    ("a directory that cannot be made is one error, and its files are counted", failures),
+    ("the same command continues after an interrupt, and waits for the earlier files, too", interrupt),
+    ("a file with a wrong size is read to its end", unknown_size),
+    ("holes take no space in any place", holes),
+    ("names that a URI forbids are stored, listed, fetched and removed", names),
+    ("sync wait shows its progress, on a terminal only", progress_of_waits),
+    ("import shows files, bytes, rate and remaining time", progress_of_import),
+    ("verify shows its progress", progress_of_verify),
+]
+
+if __name__ == "__main__":
+    main(stories)

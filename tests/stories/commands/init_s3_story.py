@@ -1,0 +1,46 @@
+#!/usr/bin/python3
+"""knarr init with a bucket of a real S3 service."""
+
+import os
+
+import paths  # noqa: F401
+from init_story import INIT, follow_advice
+from support import content_of, has, main, same
+from terminal import Terminal
+
+from services import Swift
+
+
+def bucket(place):
+    with Swift() as service:
+        def refused(name, secret):
+            done = place.run(*INIT, "--dir", "other", "--config", "other.conf", "--bucket", name, "--s3-endpoint",
+                             service.url, "--access-key", service.key, stdin=secret.encode() + b"\n")
+            same((done.returncode, os.path.exists(place.path("other.conf"))), (1, False), done.stderr)
+            assert secret.encode() not in done.stdout + done.stderr
+            return done.stderr.decode()
+
+        terminal = Terminal(place, ["knarr", *INIT])
+        terminal.answer("Directory", "")
+        terminal.answer("second disk", "")
+        for address, secret in (service.url, "wrong-secret"), ("", service.secret):
+            terminal.answer("S3 bucket", service.bucket + "/first")
+            terminal.answer("  Address", address)
+            terminal.answer("  Region", "")
+            terminal.answer("  Access key", service.key)
+            terminal.answer("  Secret key", secret)
+        status, said = terminal.end()
+        same((status, service.secret in said, "wrong-secret" in said), (0, False, False), said)
+        same((os.stat(place.conf).st_mode & 0o777, service.secret.encode() in content_of(place.conf)), (0o600, True))
+        has(follow_advice(place, said)[1], "bucket (s3)")
+        same(place.stop(), 0)
+        service.ask("PUT", "/%s/photos/a.jpg" % service.bucket, body=b"mine")
+        for prefix in "/first", "/photos", "":
+            has(refused(service.bucket + prefix, service.secret), "has files")
+        has(refused("no-such-bucket", service.secret), "NoSuchBucket")
+
+
+stories = [("init checks the bucket first, and shows no secret", bucket)]
+
+if __name__ == "__main__":
+    main(stories)

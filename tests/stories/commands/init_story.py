@@ -1,0 +1,130 @@
+#!/usr/bin/python3
+"""knarr init: with questions, with options, and with wrong answers.  The bucket is in init_s3_story.py."""
+
+import json
+import os
+import shlex
+import signal
+
+import paths  # noqa: F401
+from support import content_of, has, main, needs_root, same, tree
+from terminal import Terminal
+
+INIT = ["init", "--port", "0"]
+
+
+def create(place, path, text="mine"):
+    os.makedirs(os.path.dirname(place.path(path)), exist_ok=True)
+    with open(place.path(path), "w") as file:
+        file.write(text)
+
+
+def follow_advice(place, said):
+    """Runs the three commands at the end of the output."""
+    server, *commands = [shlex.split(line) for line in said.strip().splitlines()[-3:]]
+    same((server[0], server[-1]), ("knarrd", "&"))
+    place.start()
+    return [place.knarr(*words[1:]) for words in commands]
+
+
+def with_options(place):
+    place.conf = place.path("it's", "ov.conf")
+    os.makedirs(place.path("disk/lost+found"))
+    said = place.knarr(*INIT, "--dir", "$HOME \"files\"", "--disk", "~/disk", "--config", place.conf)
+    has(said, "Wrote " + place.conf, "Backup disk:", "PASS")
+    same([os.stat(path).st_mode & 0o777 for path in (place.conf, place.path("it's"))], [0o600, 0o700])
+    same(json.loads(content_of(place.conf))["storage"]["workspace"], place.path('$HOME "files"'))
+    has(follow_advice(place, said)[1], "disk (local)")
+    for directory in '$HOME "files"/viking', "disk":
+        same(content_of(place.path(directory, "default/resources/hello.txt")), b"hello")
+
+
+def with_questions(place):
+    create(place, "photos/a.jpg")
+    terminal = Terminal(place, ["knarr", *INIT])
+    terminal.answer("Directory for your files", "photos")
+    terminal.expect("has files, such as 'a.jpg'")
+    terminal.answer("[~/knarr]", "")
+    terminal.answer("second disk", "knarr/viking/inside")
+    terminal.expect("inside")  # the echo
+    terminal.answer("second disk", " disk ")
+    terminal.answer("S3 bucket", "")
+    status, said = terminal.end()
+    same(status, 0, said)
+    follow_advice(place, said)
+    same(content_of(place.path("disk/default/resources/hello.txt")), b"hello")
+    same(tree(place.path("photos")), {b"a.jpg": b"mine"})
+
+
+def without_backups(place):
+    said = place.knarr(*INIT, "--dir", "files")
+    has(said, "no backup yet")
+    has(follow_advice(place, said)[1], "There are no backups.")
+
+
+def refusals(place):
+    create(place, "photos/a.jpg")
+    create(place, "old/.knarr-place")
+    before = tree(place.directory)
+    for code, words, reason in [
+            (2, [], "terminal"), (2, ["files"], "unexpected argument"), (2, ["--dir", ""], "empty"),
+            (2, ["--dsik", "d"], "did you mean '--disk'"), (2, ["--dir", "d", "--region", "r"], "need --bucket"),
+            (1, ["--dir", "photos"], "has files"), (1, ["--disk", "photos"], "has files"),
+            (1, ["--disk", "old"], ".knarr-place"), (1, ["--dir", "photos/a.jpg"], "Not a directory"),
+            (1, ["--dir", "d", "--disk", "d/viking"], "primary"), (1, ["--dir", b"\xff"], "UTF-8"),
+            (1, ["--bucket", "b", "--s3-endpoint", "ftp://host"], "https://"),
+            (1, ["--bucket", "b", "--access-key", "id"], "secret key")]:
+        said = place.refused(*INIT, *words, code=code)
+        has(said, reason)
+        same(len([line for line in said.splitlines() if not line.startswith("Usage:")]), 1, said)
+    same(tree(place.directory), before)
+    os.symlink("nowhere", place.conf)
+    has(place.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    os.remove(place.conf)
+    create(place, "ov.conf")
+    has(place.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    same(content_of(place.conf), b"mine")
+
+
+def appears_meanwhile(place):
+    terminal = Terminal(place, ["knarr", *INIT])
+    terminal.answer("Directory", "")
+    terminal.answer("second disk", "")
+    create(place, "ov.conf")
+    terminal.answer("S3 bucket", "")
+    same((terminal.end()[0], content_of(place.conf)), (1, b"mine"))
+
+
+def interrupted(place):
+    terminal = Terminal(place, ["knarr", *INIT])
+    terminal.answer("Directory", "")
+    terminal.expect("second disk")
+    terminal.type("\x04")
+    same(terminal.end()[0], 1)
+    terminal = Terminal(place, ["knarr", *INIT, "--bucket", "b", "--access-key", "id"])
+    terminal.expect("Secret key")
+    terminal.type("half\x03")
+    status, said = terminal.end()
+    same((status, terminal.echoes, "half" in said, os.path.exists(place.conf)), (-signal.SIGINT, True, False, False))
+
+
+def doctor_fails(place):
+    """By the permissions, root may write to /proc.  Only the probe of doctor shows the truth."""
+    needs_root()
+    said = place.knarr(*INIT, "--dir", "files", "--disk", "/proc/knarr", code=1)
+    has(said, "FAIL", "knarr doctor")
+    assert "knarrd &" not in said, said
+
+
+stories = [
+    ("init with options writes a configuration, and the next commands work", with_options),
+    ("init asks again after a wrong answer", with_questions),
+    ("init says that a server without backups has a single copy", without_backups),
+    ("init refuses files, configurations and mistakes, and changes nothing", refusals),
+    ("init keeps a configuration that appears during the questions", appears_meanwhile),
+    ("an interrupted init writes nothing, and the terminal echoes again", interrupted),
+    ("init fails if doctor fails", doctor_fails),
+]
+
+if __name__ == "__main__":
+    main(stories)

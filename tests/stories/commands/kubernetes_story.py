@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+"""The example in docker/kubernetes: what its manifests would run in a cluster, run here.
+
+A volume is a directory here, and where a manifest or a configuration names a path on it, that directory is meant. Commands
+are the manifests' own, and keys are made as the README says.
+"""
+
+import os
+import re
+import subprocess
+
+import yaml
+
+import paths  # noqa: F401
+from services import free_ports
+from support import content_of, has, main, same, until
+
+EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docker/kubernetes")
+IMAGE_COMMAND = ["knarrd"]
+SECRETS = """
+kubectl() # create secret generic NAME [--from-file PATH]...
+{
+    into=secrets/$4
+    mkdir -p "$into"
+    shift 4
+    while [ $# -gt 0 ]; do
+        if [ -d "$2" ]; then cp "$2"/* "$into"; else cp "$2" "$into"; fi
+        shift 2
+    done
+}
+"""
+
+
+def make_secrets(place):
+    """By the commands of the README's paragraph on keys."""
+    with open(os.path.join(EXAMPLE, "README.md")) as file:
+        paragraph = file.read().split("**Keys**")[1].split("**Run**")[0]
+    commands = [line for line in paragraph.splitlines() if line.startswith("    ")]
+    has(paragraph, "knarr keygen", "kubectl create secret")
+    subprocess.run(["sh", "-euc", SECRETS + "\n".join(commands)], cwd=place.directory, env=place.environment(),
+                   stdout=subprocess.DEVNULL, check=True)
+
+
+class Pod:
+    """The first one of a manifest's set; `elsewhere` says what stands here for what."""
+
+    def __init__(self, place, manifest, elsewhere):
+        self.place, self.elsewhere = place, elsewhere
+        self.path = place.path(manifest)
+        with open(os.path.join(EXAMPLE, manifest + ".yaml")) as file:
+            objects = {one["kind"]: one for one in yaml.safe_load_all(file)}
+        self.conf = objects["ConfigMap"]
+        claims = objects["StatefulSet"]["spec"].get("volumeClaimTemplates", [])
+        self.spec = objects["StatefulSet"]["spec"]["template"]["spec"]
+        self.volumes = {one["name"]: one for one in self.spec["volumes"] + [claim["metadata"] for claim in claims]}
+        for container in self.spec["initContainers"]:
+            subprocess.run(self.command(container), check=True)
+        self.container, = self.spec["containers"]
+
+    def directory(self, name):
+        """Of a volume, which is made when it is first asked for."""
+        volume, path = self.volumes[name], os.path.join(self.path, name)
+        if "secret" in volume:
+            return self.place.path("secrets", volume["secret"]["secretName"])
+        os.makedirs(path, exist_ok=True)
+        if "configMap" in volume:
+            same(volume["configMap"]["name"], self.conf["metadata"]["name"])
+        return path
+
+    def here(self, container, text):
+        known = {**self.elsewhere,
+                 **{mount["mountPath"]: self.directory(mount["name"]) for mount in container["volumeMounts"]}}
+        longest_first = sorted(map(re.escape, known), key=len, reverse=True)
+        return re.sub("|".join(longest_first), lambda found: known[found.group()], text)
+
+    def command(self, container):
+        return [self.here(container, word) for word in container.get("command", IMAGE_COMMAND)]
+
+    def environment(self):
+        return {**self.place.environment(), "OPENVIKING_CONFIG_FILE": os.path.join(self.path, "conf", "ov.conf")}
+
+    def start(self):
+        for name, text in self.conf["data"].items():
+            with open(os.path.join(self.directory("conf"), name), "w") as file:
+                file.write(self.here(self.container, text))
+        self.place.servers.insert(0, subprocess.Popen(
+            self.command(self.container), cwd=self.place.directory, env=self.environment(), stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=self.place.log))
+
+    def run(self, *words):
+        return subprocess.run(words, env=self.environment(), cwd=self.place.directory, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
+
+
+def example(place):
+    clients, workers = free_ports(2)
+    elsewhere = {"*:1934": "*:%d" % clients, "*:1935": "*:%d" % workers,
+                 "STORAGE.EXAMPLE.COM:1935": "127.0.0.1:%d" % workers}
+    make_secrets(place)
+    server, worker = [Pod(place, manifest, elsewhere) for manifest in ("server", "worker-volume")]
+    server.start()
+    until(lambda: server.run(*server.container["readinessProbe"]["exec"]["command"]).returncode == 0, "it is ready")
+    worker.start()
+    done = server.run("knarr", "write", "viking://resources/a", "--content", "hello", "--acks", "1")
+    same(done.returncode, 0, done.stderr)
+    same(content_of(os.path.join(worker.directory("data"), "region-b/default/resources/a")), b"hello")
+
+
+main([("the example for Kubernetes runs as its manifests say", example)])

@@ -1,0 +1,209 @@
+#!/usr/bin/python3
+"""The Python client in client/python: after `pip install`, with fsspec, and when things fail."""
+
+import io
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+ROOT = os.path.join(HERE, "../../..")
+sys.dont_write_bytecode = True
+
+import paths  # noqa: F401
+import knarr
+from knarr.filesystem import KnarrFileSystem
+from services import free_ports
+from support import PATIENCE_SECONDS, content_of, flaky, has, main, same, tree, until
+
+MIB = 1 << 20
+
+
+def started(place, **more):
+    place.configure(**more)
+    place.start()
+    return knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS)
+
+
+def read(store, name):
+    with store.open(name) as file:
+        return file.read()
+
+
+def failure(kind, function, *arguments, **more):
+    try:
+        function(*arguments, **more)
+    except kind as error:
+        return error
+    raise AssertionError("no %s" % kind.__name__)
+
+
+def installed(place):
+    """From a copy, because pip builds in the source tree.  The examples of the documents run as printed."""
+    shutil.copytree(os.path.join(ROOT, "client/python"), place.path("source/client/python"))
+    os.mkdir(place.path("source/docs"))
+    for name in ("pyproject.toml", "docs/PYTHON.md"):
+        shutil.copy(os.path.join(ROOT, name), place.path("source", name))
+    environment = {**place.environment(), "PYTHONPATH": place.path("site")}
+
+    def python(*words):
+        done = subprocess.run([sys.executable, *words], cwd=place.directory, env=environment, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        same(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    python("-m", "pip", "install", "--isolated", "--no-index", "--no-deps", "--no-build-isolation", "--target", "site",
+           "./source")
+    started(place)
+    with open(place.path("a.jpg"), "wb") as file:
+        file.write(b"photo")
+    examples = re.findall(r"```python\n(.*?)```", content_of(os.path.join(ROOT, "docs/PYTHON.md")).decode(), re.S)
+    same([python("-c", text) for text in examples], ["['viking://resources/photos/a.jpg'] 5\n", "['resources/table.csv']\n"])
+    same(content_of(place.path("copy.jpg")), b"photo")
+    same(content_of(place.path("b1/default/resources/table.csv")), b"a,b\n1,2\n")
+    has(python(os.path.join(ROOT, "docs/examples/python_client.py")), "hello.txt 6\nhello\n")
+    same(place.knarr("--version"), "knarr %s\n" % knarr.__version__)
+
+
+def files(place):
+    store = started(place)
+    content = os.urandom(20 * MIB + 3)  # more than the server's credit
+    for size in (0, 1, MIB, MIB + 1, len(content)):
+        receipt = store.put(io.BytesIO(content[:size]), "d/a", wait=True)
+        same((receipt.size, receipt.acked), (size, 1))
+        assert read(store, "d/a") == content_of(place.path("b1/default/resources/d/a")) == content[:size], size
+    with store.open("d/a") as file:
+        for offset, length in ((5, 7), (7 * MIB - 1, 6 * MIB), (len(content) - 2, 9), (len(content) + 1, 1)):
+            file.seek(offset)
+            assert file.read(length) == content[offset:offset + length], offset
+    for mode, text in (("x", "één\n"), ("a", "two\n")):
+        with store.open("d/e/.text", mode) as file:
+            file.write(text)
+    with store.open("viking://resources/d/e/.text", "r") as file:
+        same(list(file), ["één\n", "two\n"])
+    store.mv("d/a", "d/\udcff")
+    same([entry.uri.rstrip("/")[len("viking://resources/d/"):] for entry in store.ls("d", recursive=True)],
+         ["e", "e/.text", "\udcff"])
+    same(failure(FileExistsError, store.open("d/e/.text", "x").close).cause, "already_exists")
+    failure(knarr.Error, store.rm, "d")
+    failure(ValueError, store.rm, "", recursive=True)
+    store.rm("d", recursive=True)
+    failure(FileNotFoundError, store.open, "d/e/.text")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: store.put(io.BytesIO(b"%d" % number), "many/%d" % number), range(40)))
+    with mock.patch("knarr.client.PAGE_ENTRIES", 7):
+        same(sorted(int(read(store, entry.uri)) for entry in store.ls("many")), list(range(40)))
+
+
+def nothing_half(place):
+    store = started(place)
+    store.put(io.BytesIO(b"old"), "a")
+
+    def interrupted(mode, data):
+        with store.open("a", mode) as file:
+            file.write(data)
+            raise KeyError
+
+    for mode, data in (("wb", b"new"), ("w", "new"), ("wb", bytes(3 * MIB))):
+        failure(KeyError, interrupted, mode, data)
+        store.open("a", mode).write(data)  # never closed
+        same(read(store, "a"), b"old")
+    stage = place.path("data/viking/.knarr-stage")
+    until(lambda: not os.path.isdir(stage) or not os.listdir(stage), "the uploads are dropped")
+    store.put(io.BytesIO(bytes(3 * MIB)), "b")
+    with store.open("b") as file:
+        file.read(1)
+        store.put(io.BytesIO(bytes(4 * MIB)), "b")
+        same(failure(knarr.Error, file.read).cause, "conflict")
+    store.get("a", place.path("local"))
+    failure(FileNotFoundError, store.get, "missing", place.path("local"))
+    same(content_of(place.path("local")), b"old")
+
+
+def server_fails(place):
+    store = started(place, items=[flaky("b1", place.path("b1"), place.say("control", "all down"))])
+    error = failure(knarr.Error, store.put, io.BytesIO(b"1"), "a", wait=True, timeout=0.05)
+    same(error.seq > 0, True, "the primary has the change")
+    place.stop()
+    place.start()
+    same(read(store, "a"), b"1")
+    file = store.open("a", "wb")
+    file.write(bytes(3 * MIB))
+    place.stop(signal.SIGKILL)
+    failure(TimeoutError, knarr.Client(place.endpoint(), timeout=0.1).ls)
+    place.start()
+    failure(ConnectionError, file.close)
+    same(read(store, "a"), b"1")
+
+
+def with_keys(place):
+    port, = free_ports(1)
+    for name in ("keys/server", "keys/laptop"):
+        place.knarr("keygen", name)
+    place.configure(knarr={"endpoint": "tcp://*:%d" % port, "curve_dir": place.path("keys")})
+    place.start()
+    store = knarr.Client("tcp://127.0.0.1:%d" % port, server_key=place.path("keys/server"), key=place.path("keys/laptop"),
+                         account="ann", timeout=PATIENCE_SECONDS)
+    store.put(io.BytesIO(b"1"), "a")
+    same(content_of(place.path("data/viking/ann/resources/a")), b"1")
+
+
+def with_fsspec(place):
+    started(place)
+    system = KnarrFileSystem(place.endpoint(), timeout=PATIENCE_SECONDS)
+    system.pipe({"resources/d/a": b"0123456789", "viking://resources/d/e/b": b"b"})
+    system.makedirs("resources/d/empty", exist_ok=True)
+    same(system.cat_file("resources/d/a", 2, -3), b"23456")
+    same(system.find("resources/d"), ["resources/d/a", "resources/d/e/b"])
+    same((system.du("resources/d"), system.isdir("resources/d/e"), system.exists("resources/d/a/x")), (11, True, False))
+    system.get("resources/d", place.path("got"), recursive=True)
+    same(tree(place.path("got")), {b"a": b"0123456789", b"e": None, b"e/b": b"b", b"empty": None})
+    system.put(place.path("got"), "resources/again", recursive=True)
+    system.mv("resources/again/a", "resources/again/c")
+    same(system.cat("resources/again/c"), b"0123456789")
+    system.rm("resources/d", recursive=True)
+    same(system.find("resources"), ["resources/again/c", "resources/again/e/b"])
+    same(system.ls("resources", detail=False), ["resources/again"])
+
+
+def signs_in_names(place):
+    with started(place) as store:
+        names = ["C#.md", "a%20b", "why?"]
+        for name in names:
+            store.put(io.BytesIO(name.encode()), "d#/" + name)
+        same(sorted(place.on_primary()), ["d#/" + name for name in names])
+        same([read(store, entry.uri).decode() for entry in store.ls("d#")], names)
+        same(read(store, "d%23/C%23.md"), b"C#.md")
+
+
+def protocol_example(place):
+    def run(*words):
+        return subprocess.run([sys.executable, os.path.join(ROOT, "docs/examples/knarr_client.py"), place.endpoint(), *words],
+                              check=True, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout
+
+    place.configure()
+    place.start()
+    content = os.urandom(3 * MIB + 1)
+    with open(place.path("source"), "wb") as file:
+        file.write(content)
+    has(run("put", place.path("source"), "viking://resources/a"), "%d bytes" % len(content))
+    run("get", "viking://resources/a", place.path("got"))
+    same(content_of(place.path("got")) == content, True)
+    has(run("ls", "viking://resources"), "viking://resources/a")
+
+
+main([
+    ("the example of the protocol puts, gets and lists", protocol_example),
+    ("names with # and ? work as typed", signs_in_names),
+    ("pip installs the client, and the examples run", installed),
+    ("put, get, open, ls and rm work for all sizes, and from several threads", files),
+    ("no failure leaves half a file", nothing_half),
+    ("the client reports missing backups and lost uploads, and survives a restart", server_fails),
+    ("the client uses keys", with_keys),
+    ("fsspec lists, copies and removes", with_fsspec),
+])

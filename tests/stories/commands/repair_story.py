@@ -1,0 +1,297 @@
+#!/usr/bin/python3
+"""`knarr verify --repair` mends wrong copies from a right one, and reads avoid a damaged copy."""
+
+import json
+import os
+import signal
+
+import msgpack
+import zmq
+
+import paths  # noqa: F401
+import encryption_story
+from read_story import reading
+from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until, without_checksums
+
+ROOT = "viking://resources/"
+PRIMARY = "data/viking"
+LARGE = bytes(range(256)) * 10000  # three pieces
+KEEPERS = 6  # the field of a RECORD
+
+
+def at(place, where, name=""):
+    return place.path(where, "default/resources", name)
+
+
+def begin(place, **more):
+    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], **more)
+    place.start()
+
+
+def put(place, name, content):
+    place.knarr("put", "-", ROOT + name, "--wait", stdin=content)
+
+
+def settle(place):
+    """After a restart, no log of a backup can write a file again."""
+    place.in_sync()
+    same(place.stop(), 0)
+    place.start()
+    place.in_sync()
+
+
+def rot(path, offset=0):
+    """One other byte; size and time stay."""
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        file.seek(offset, os.SEEK_END if offset < 0 else os.SEEK_SET)
+        byte = file.read(1)[0]
+        file.seek(-1, os.SEEK_CUR)
+        file.write(bytes([byte ^ 1]))
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def edit(path, content):
+    """As another program would, an hour later."""
+    later = os.stat(path).st_mtime_ns + 3600 * 10 ** 9
+    with open(path, "wb") as file:
+        file.write(content)
+    os.utime(path, ns=(later, later))
+
+
+def repair(place, code=0):
+    """{(name, place): (problem, right copy, result)}"""
+    told = json.loads(place.knarr("verify", "--repair", "--json", code=code))
+    return {(one["path"].removeprefix("/default/resources/"), one["place"]): (one["problem"], one["right"], one["result"])
+            for one in told["findings"]}
+
+
+def ask(place, tag, *fields, body=None):
+    """The answer to one request, and the message in its body."""
+    with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
+        socket.linger, socket.rcvtimeo = 0, 1000 * PATIENCE_SECONDS
+        socket.connect(place.endpoint())
+        socket.send(msgpack.packb(["GREET", 1, "story", "", ""]))
+        socket.recv()
+        socket.send_multipart([msgpack.packb([tag, 1, *fields])] + ([body] if body else []))
+        frames = socket.recv_multipart()
+        return msgpack.unpackb(frames[0]), tag == "LIST_RECORDS" and msgpack.unpackb(frames[1])
+
+
+def backups_mended(place):
+    begin(place)
+    for name, content in (("small", b"good"), ("large", LARGE), ("d/gone", b"x"), ("edited", b"ours")):
+        put(place, name, content)
+    settle(place)
+    rot(at(place, "b1", "small"))
+    rot(at(place, "b2", "large"), -1)
+    os.remove(at(place, "b1", "d/gone"))
+    os.rmdir(at(place, "b1", "d"))
+    edit(at(place, "b2", "edited"), b"theirs")
+    with open(at(place, "b1", "extra"), "w") as file:
+        file.write("unknown")
+    same(repair(place), {("small", "b1"): ("damaged", "primary", "mended"),
+                         ("large", "b2"): ("damaged", "primary", "mended"),
+                         ("d", "b1"): ("missing", "primary", "mended"),
+                         ("d/gone", "b1"): ("missing", "primary", "mended"),
+                         ("edited", "b2"): ("different", "primary", "mended"),
+                         ("extra", "b1"): ("extra", None, "held")})
+    wanted = tree(at(place, PRIMARY))
+    same(tree(at(place, "b1")) == {**wanted, b"extra": b"unknown"}, True)
+    same([content for name, content in tree(at(place, "b2")).items() if wanted.get(name) != content], [b"theirs"])
+    same((place.status("b1")["held"], place.status("b2")["held"]), (1, 1))
+
+
+def primary_mended(place):
+    """A rename reads the damaged bytes, and must not record their hash."""
+    begin(place)
+    for name, content in (("small", b"good"), ("large", LARGE), ("lost", b"x"), ("old", LARGE[:70000]), ("mode", b"m")):
+        put(place, name, content)
+    place.knarr("chmod", "600", ROOT + "mode")
+    settle(place)
+    times = os.stat(at(place, PRIMARY, "large")).st_mtime_ns
+    for where, name in ((PRIMARY, "small"), ("b1", "small"), (PRIMARY, "large"), (PRIMARY, "old"), (PRIMARY, "mode")):
+        rot(at(place, where, name))
+    os.remove(at(place, PRIMARY, "lost"))
+    place.knarr("mv", ROOT + "old", ROOT + "new", "--wait")
+    found = repair(place)
+    same((found["small", "primary"], found["small", "b1"]), (("damaged", "b2", "mended"),) * 2)
+    same(found["lost", "primary"], ("missing", "b1", "mended"))
+    same(found["new", "primary"], ("damaged", "b1", "mended"))
+    place.in_sync()
+    place.knarr("verify", "--content")
+    same([content_of(at(place, PRIMARY, name)) for name in ("small", "large", "lost", "mode")] == [b"good", LARGE, b"x", b"m"],
+         True)
+    same(os.stat(at(place, PRIMARY, "large")).st_mtime_ns, times)
+    same(os.stat(at(place, PRIMARY, "mode")).st_mode & 0o777, 0o600)
+
+
+def nothing_changed(place):
+    os.makedirs(at(place, PRIMARY))
+    with open(at(place, PRIMARY, "taken-over"), "w") as file:
+        file.write("no hash")
+    begin(place)
+    for name in ("all", "edited", "blocked", "both", "tagged"):
+        put(place, name, b"good")
+    settle(place)
+    rot(without_checksums(at(place, "b1", "taken-over")))
+    for where in (PRIMARY, "b1", "b2"):
+        rot(at(place, where, "all"))
+    edit(at(place, PRIMARY, "edited"), b"mine")
+    mtime_ns = os.stat(at(place, PRIMARY, "tagged")).st_mtime_ns
+    edit(at(place, PRIMARY, "tagged"), b"good, with tags")
+    os.utime(at(place, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
+    rot(at(place, PRIMARY, "both"))
+    edit(at(place, "b1", "both"), b"mine")
+    os.remove(at(place, "b1", "blocked"))
+    os.makedirs(at(place, "b1", "blocked/photos"))
+    before = [tree(at(place, where)) for where in (PRIMARY, "b1", "b2")]
+    has(place.knarr("verify", "--repair", code=1), "taken-over  not mended: no hash is recorded",
+        "all  not mended: no copy has the recorded hash", "edited  right: b1; not mended: another program",
+        "tagged  right: b1; not mended: another program",
+        "both  right: b2; not mended: another program", "is in the way", "\n0 mended")
+    place.in_sync()
+    same([tree(at(place, where)) for where in (PRIMARY, "b1", "b2")], before)
+    same(place.stop(), 0)
+    has(place.refused("verify", "--repair"), "needs the running server")
+
+
+def late_write(place):
+    """As if a client had been faster than the repair."""
+    def cause(content, mtime_ns):
+        return ask(place, "PUT_BACK", ROOT + "a", 4, len(content), 0, mtime_ns, body=content)[0][3]
+
+    begin(place)
+    put(place, "a", b"good")
+    mtime_ns = os.stat(at(place, PRIMARY, "a")).st_mtime_ns
+    same((cause(b"evil", mtime_ns), cause(b"good", mtime_ns - 1), cause(b"good", mtime_ns)), ("conflict", "conflict", "none"))
+    place.knarr("rm", ROOT + "a")
+    same(cause(b"good", mtime_ns), "conflict")
+    same(tree(at(place, PRIMARY)), {})
+
+
+def past_refused(place):
+    """Such a path would be pending for ever."""
+    begin(place)
+    same(ask(place, "REPAIR", "/.knarr-at/1778580123000000000/default/resources/a", "b1", 4, 0)[0][3], "invalid_path")
+    place.in_sync()
+
+
+def encrypted(place):
+    encryption_story.begin(place)
+    for name in ("a", "b", "c"):
+        put(place, name, b"good")
+    settle(place)
+    for where, name in ((PRIMARY, "a"), ("sealed", "b"), ("plain", "c")):
+        rot(at(place, where, name), -1)
+    same(repair(place), {("a", "primary"): ("damaged", "sealed", "mended"), ("b", "sealed"): ("damaged", "primary", "mended"),
+                         ("c", "plain"): ("damaged", "primary", "mended")})
+    place.in_sync()
+    place.knarr("verify", "--content")
+
+
+def redirected(place):
+    begin(place, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.big$"], "target": ["b1", "b2"]}]})
+    put(place, "a.big", b"good")
+    until(lambda: not os.path.exists(at(place, PRIMARY, "a.big")) and
+          ask(place, "LIST_RECORDS", "/default/resources/a.big", 0, 0, "")[1][KEEPERS] == 0b11, "both keep the content")
+    same(repair(place), {})
+    rot(at(place, "b1", "a.big"))
+    same(place.knarr("read", ROOT + "a.big"), "good")
+    same(repair(place), {("a.big", "b1"): ("damaged", "b2", "mended")})
+    same(content_of(at(place, "b1", "a.big")), b"good")
+    same(place.knarr("read", ROOT + "a.big"), "good")
+
+
+def not_served(place):
+    place.configure([reading(backup("b1", place.path("b1")))], knarr={"read_patience_ms": 1000 * PATIENCE_SECONDS})
+    place.start()
+    put(place, "small", b"pay 100")
+    put(place, "large", LARGE)
+    settle(place)
+    until(lambda: place.knarr("read", ROOT + "small") and place.status()["reads"]["hits"], "the backup answers")
+    rot(without_checksums(at(place, "b1", "small")))
+    rot(without_checksums(at(place, "b1", "large")))
+    same(place.knarr("read", ROOT + "small"), "pay 100")
+    has(place.refused("read", ROOT + "large"), "the copy on 'b1' is damaged")
+    same(place.run("read", ROOT + "large").stdout == LARGE, True)
+
+
+def beside_clients(place):
+    place.configure()
+    place.start()
+    clients = place.workload()
+    until(lambda: place.status()["applied"] > 50, "the clients write")
+    for _ in range(3):
+        told = json.loads(place.run("verify", "--repair", "--json").stdout)
+        same([one for one in told["findings"] if one["problem"] in ("damaged", "unsure")], [])
+    place.judge(clients)
+
+
+def scheduled(place):
+    begin(place)
+    put(place, "a", b"good")
+    settle(place)
+    rot(at(place, "b1", "a"))
+    same(os.path.exists(place.path("data/.knarr/repair.log")), False)
+    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], knarr={"repair_interval_s": 86400})
+    place.knarr("reload")
+    until(lambda: "repair_done" in place.said(), "the run ends")
+    has(content_of(place.path("data/.knarr/repair.log")).decode(), "1 mended")
+    same(content_of(at(place, "b1", "a")), b"good")
+    same(place.stop(signal.SIGTERM), 0)
+
+
+def downloads_checked(place):
+    begin(place)
+    files = {"d/small": b"good", "d/large": LARGE}
+    for name, content in {**files, "edited": b"ours", "lost": b"lost"}.items():
+        put(place, name, content)
+    settle(place)
+    for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
+        rot(without_checksums(at(place, where, name)))
+    edit(at(place, PRIMARY, "edited"), b"mine")
+    for name, content in ("d/small", b"good"), ("edited", b"mine"), ("lost", b"most"):
+        done = place.run("cat", ROOT + name)
+        same((done.returncode, done.stdout), (0, content))
+        has(done.stderr.decode(), "warning", "verify --repair")
+    done = place.run("cat", ROOT + "d/large")
+    same((done.returncode, len(done.stdout) < len(LARGE)), (1, True))
+    has(done.stderr.decode(), "is damaged on 'primary'")
+    place.knarr("get", "-r", ROOT + "d", "d")
+    same({name: content_of(place.path(name)) for name in files} == files, True)
+    for name in files:
+        has(place.refused("cp", ROOT + name, ROOT + "copy"), "is damaged")
+    same(os.path.exists(at(place, PRIMARY, "copy")), False)
+
+
+def redirected_download(place):
+    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))],
+                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["(pdf)"], "target": ["b1", "b2"]}]})
+    place.start()
+    put(place, "a.pdf", LARGE)
+    until(lambda: not os.path.exists(at(place, PRIMARY, "a.pdf")), "the file leaves the primary")
+    for damaged in "b1", "b2":
+        rot(without_checksums(at(place, damaged, "a.pdf")))
+        place.knarr("get", ROOT + "a.pdf", "a.pdf")
+        same(content_of(place.path("a.pdf")) == LARGE, True)
+        rot(at(place, damaged, "a.pdf"))
+
+
+stories = [
+    ("damaged and missing copies are mended, and unknown files stay", backups_mended),
+    ("the primary is mended from the backup with the recorded hash", primary_mended),
+    ("without a copy that is known to be right, nothing changes", nothing_changed),
+    ("the write of a repair never replaces a newer change", late_write),
+    ("a path of the past cannot be repaired", past_refused),
+    ("encrypted files are mended", encrypted),
+    ("redirected files are mended", redirected),
+    ("a damaged copy without checksums on a backup is not served", not_served),
+    ("without checksums, a download takes a right copy instead of a damaged primary, or fails", downloads_checked),
+    ("without checksums, a download of a large redirected file takes the right copy", redirected_download),
+    ("a repair beside writing clients finds no damage and breaks no promise", beside_clients),
+    ("the server starts a repair by its schedule", scheduled),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,701 @@
+#!/usr/bin/python3
+"""The primary's disk is dead: `knarr restore` brings all files back from a backup."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import paths  # noqa: F401
+from disk_story import Mounted
+from encryption_story import configure as encrypt
+from encryption_story import finds_nothing
+from places_story import newer_is_set_aside
+from redirect_story import ZIP, away, extensions, redirecting, seen
+from remote_story import FAR, Worker
+from s3_story import store
+from services import Ceph
+from support import END_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
+
+ROOT = "viking://resources/"
+SECRET = "nobody may read this on the disk"
+
+
+def two(place):
+    place.configure([backup("b", place.path("b")), backup("c", place.path("c"))])
+
+
+def fill(place):
+    """Files of all kinds; the server has ended, and each backup has all of them."""
+    place.start()
+    place.write(ROOT + "a", SECRET)
+    place.knarr("put", "-", ROOT + "d/empty", stdin=b"")
+    place.knarr("put", "-", ROOT + "d/e/large", stdin=os.urandom(1 << 20) * 5 + b"end")
+    place.knarr("mkdir", ROOT + "nothing")
+    place.in_sync()
+    same(place.stop(), 0)
+
+
+def lose(place, *, catalog=False):
+    """Another, empty disk is where the primary was."""
+    shutil.rmtree(place.path("data/viking"))
+    os.mkdir(place.path("data/viking"))
+    if catalog:
+        shutil.rmtree(place.path("data/.knarr"))
+
+
+def metadata(directory):
+    """The mode and time of each file, and the mode of each directory."""
+    found = {}
+    for path in tree(directory):
+        stat = os.stat(os.path.join(os.fsencode(directory), path))
+        found[path] = stat.st_mode, not os.path.isdir(os.path.join(os.fsencode(directory), path)) and stat.st_mtime_ns
+    return found
+
+
+def goes_on(place, *backups):
+    """The server starts with all files, each backup gets what is new, and none loses a file."""
+    whole = tree(place.path("data/viking"))
+    place.start()
+    place.in_sync()
+    place.write(ROOT + "new", "after the restore", "--wait")
+    place.in_sync()
+    for name in backups:
+        same(place.status(name)["state"], "idle")
+        same(tree(place.path(name)), {**whole, b"default/resources/new": b"after the restore"}, name)
+    same(place.stop(), 0)
+
+
+def refuses(place, *words):
+    server = place.run(name="knarrd")
+    same(server.returncode, 1)
+    has(server.stderr.decode(), *words)
+
+
+def new_disk(place):
+    two(place)
+    fill(place)
+    os.chmod(place.path("b/default/resources/a"), 0o640)
+    os.chmod(place.path("b/default/resources/d"), 0o555)
+    whole, details = tree(place.path("b")), metadata(place.path("b"))
+    time_ns = os.stat(place.path("b/default/resources/d")).st_mtime_ns
+    lose(place)
+    refuses(place, "Is the disk mounted?", "knarr restore")
+    has(place.knarr("restore", "b"), "restored 3 files, 5.0 MiB, from 'b' in 0:0")
+    same(tree(place.path("data/viking")), whole)
+    same(metadata(place.path("data/viking")), details)
+    same(os.stat(place.path("data/viking/default/resources/d")).st_mtime_ns, time_ns)
+    os.chmod(place.path("b/default/resources/d"), 0o755)
+    os.chmod(place.path("data/viking/default/resources/d"), 0o755)
+    goes_on(place, "b", "c")
+
+
+def catalog_lost(place):
+    """The whole workspace was on that disk: the backups know the restored primary by its marker."""
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    lose(place, catalog=True)
+    refuses(place, "new and empty, but backup 'b' has", "knarr restore b")
+    has(place.knarr("restore", "b"), "restored 3 files, 5.0 MiB, from 'b'")
+    same(tree(place.path("data/viking")), whole)
+    goes_on(place, "b", "c")
+
+
+def by_root(place):
+    """The server runs as another user, who owns the files afterwards."""
+    needs_root()
+    two(place)
+    fill(place)
+    for catalog in False, True:
+        for directory in "data", "b", "c":
+            subprocess.run(["chown", "-R", "65534:65534", place.path(directory)], check=True)
+        lose(place, catalog=catalog)
+        if catalog:
+            os.chown(place.path("data"), 0, 0)
+        place.knarr("restore", "b")
+        found = subprocess.run(["find", place.path("data"), "!", "-user", "65534"], capture_output=True, check=True)
+        same(found.stdout, b"")
+
+
+def only_into_empty(place):
+    """What was written since is neither replaced nor removed."""
+    two(place)
+    fill(place)
+    place.start()
+    place.write(ROOT + "a", "another one", "--wait")
+    place.in_sync()
+    has(place.refused("restore", "b"), "stop the server first")
+    same(place.stop(), 0)
+    primary = place.path("data/viking/default/resources/")
+    has(place.refused("restore", "b"), "there are files at", "knarr restore b --missing", "knarr restore b --newer")
+    os.remove(primary + "d/e/large")
+    os.utime(primary + "d/empty", ns=(0, 10 ** 9))
+    with open(primary + "a", "w") as file:
+        file.write("newer than the backup")
+    has(place.knarr("restore", "b", "--missing", ROOT + "nothing"), "restored 0 files")
+    has(place.knarr("restore", "b", "--missing", ROOT + "d/e/large"), "restored 1 file, 5.0 MiB")
+    same(os.stat(primary + "d/empty").st_mtime_ns, 10 ** 9)
+    has(place.knarr("restore", "b", "--newer"), "restored 1 file, 0 B")
+    same(os.stat(primary + "d/empty").st_mtime_ns > 10 ** 9, True)
+    same(content_of(primary + "a"), b"newer than the backup")
+
+
+def while_serving(place):
+    """Files that somebody removed from the primary's disk come back, and clients go on."""
+    two(place)
+    fill(place)
+    acme = ("--account", "acme", "--wait")
+    place.start()
+    place.write(ROOT + "a", "of another account", *acme)
+    place.knarr("chmod", "600", ROOT + "d/e/large", "--wait")
+    same(place.stop(), 0)
+    whole, details = tree(place.path("b")), metadata(place.path("b"))
+    os.remove(place.path("data/viking/acme/resources/a"))
+    os.remove(place.path("data/viking/default/resources/a"))
+    os.remove(place.path("data/viking/default/resources/d/e/large"))
+    place.knarr("accept", "b")  # so the next start compares the backup
+    place.start()
+    until(lambda: "3 files are missing on the primary" in place.knarr("sync", "status"), "it is noticed")
+    has(place.knarr("restore", "b", "--missing", ROOT + "d"), "restored 1 file, 5.0 MiB, from 'b'")
+    has(place.knarr("restore", "b", "--missing"), "restored 2 files, 50 B, from 'b'")
+    has(place.knarr("restore", "b", "--missing"), "restored 0 files")
+    same(tree(place.path("data/viking")), whole)
+    same(metadata(place.path("data/viking")), details)
+    place.in_sync()
+    same(metadata(place.path("b")), details)
+    has(place.refused("restore", "d", "--missing"), "no backup 'd'")
+    same(place.stop(), 0)
+
+
+def unnoticed(place):
+    """No comparison has met the files.  A removal is pending, and a file is only on the backup: both stay away."""
+    two_that_fail(place)
+    place.write(ROOT + "removed/x", "x")
+    place.write(ROOT + "gone", "x")
+    place.in_sync()
+    primary = place.path("data/viking/default/resources/")
+    os.remove(primary + "a")
+    shutil.rmtree(primary + "d")
+    with open(place.path("b/default/resources/held"), "w"):
+        pass
+    advice = "knarr restore b --missing"
+    has(place.knarr("verify", code=1), advice)
+    has(place.knarr("plan", "--apply", "--wait"), "3 files are missing on the primary and are on 'b': " + advice)
+    place.in_sync()
+    place.say("b.control", "change fail refused permission_denied")
+    place.knarr("rm", ROOT + "gone")
+    place.knarr("rm", "-r", ROOT + "removed")
+    has(place.knarr("restore", "b", "--missing"), "restored 3 files", "3 left out")
+    same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
+    place.say("b.control", "")
+
+
+def account_vanished(place):
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    shutil.rmtree(place.path("data/viking/default"))
+    place.knarr("accept", "b")  # so the next start compares the backup
+    place.start()
+    until(lambda: place.status("b")["missing"] == 3, "each file is noticed")
+    place.in_sync()
+    listed = json.loads(place.knarr("prune", "b", "--json"))
+    same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
+    has(place.knarr("restore", "b", "--newer", ROOT + "a"), "restored 1 file")
+    has(place.knarr("restore", "b", "--missing"), "restored 2 files")
+    del whole[b"default/resources/nothing"]  # an empty directory
+    same(tree(place.path("data/viking")), whole)
+
+
+def set_back(place):
+    """The workspace comes from yesterday's snapshot, and 'b' has the changes since."""
+    place.configure([backup("b", place.path("b"))])
+    fill(place)
+    shutil.copytree(place.path("data"), place.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
+    place.start()
+    place.write(ROOT + "a", "newer")
+    place.write(ROOT + "later/b", "new")
+    place.knarr("chmod", "600", ROOT + "later/b")
+    place.write(ROOT + "later/c", "new", "--wait")
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("data"))
+    os.rename(place.path("snapshot"), place.path("data"))
+
+
+def newer_while_serving(place):
+    """The server goes on with yesterday's files, gets the newer ones, and then uses the backup again."""
+    set_back(place)
+    whole, details = tree(place.path("b")), metadata(place.path("b"))
+    place.start()
+    until(lambda: "knarr restore b --newer" in place.status("b")["reason"], "the backup is ahead")
+    place.write(ROOT + "d/today", "after the snapshot")
+    place.knarr("rm", "-r", ROOT + "d/e")
+    has(place.knarr("restore", "b", "--newer", ROOT + "later/b"), "restored 1 file, 3 B, from 'b'")
+    same(place.status("b")["state"], "down")
+    has(place.knarr("restore", "b", "--newer"), "restored 2 files, 8 B, from 'b'")
+    place.in_sync()
+    whole[b"default/resources/d/today"] = b"after the snapshot"
+    for path in b"default/resources/d/e", b"default/resources/d/e/large":
+        del whole[path]
+    for where in "data/viking", "b":
+        same(tree(place.path(where)), whole, where)
+        found = metadata(place.path(where))
+        for path in b"default/resources/a", b"default/resources/later/b":
+            same(found[path], details[path], where)
+    has(place.knarr("restore", "b", "--newer"), "restored 0 files")
+
+
+def newer_in_part(place):
+    """Without a server: while the backup has newer files, the server keeps away from it."""
+    set_back(place)
+    has(place.knarr("restore", "b", "--newer", ROOT + "later"), "restored 2 files")
+    place.start()
+    until(lambda: "knarr restore b --newer" in place.status("b")["reason"], "the backup is ahead")
+    same(place.stop(), 0)
+    same(content_of(place.path("b/default/resources/a")), b"newer")
+    has(place.knarr("restore", "b", "--newer"), "restored 1 file")
+    goes_on(place, "b")
+
+
+def only_the_backup_has(place, *names):
+    """The primary never had these files; the server has noticed, and runs."""
+    for name in names:
+        path = place.path("b/default/resources", name)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "w") as file:
+            file.write(name)
+    place.knarr("accept", "b")  # so the next start compares the backup
+    place.start()
+    until(lambda: place.status("b")["held"] == len(names), "it is noticed")
+    place.in_sync()
+
+
+def pruned(place):
+    """With a server and without: the same list, and then the files are gone."""
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    only_the_backup_has(place, "x", "d/new/y")
+    listed = json.loads(place.knarr("prune", "b", "--json"))
+    same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "held"), (ROOT + "x", "held")])
+    same(place.stop(), 0)
+    same(json.loads(place.knarr("prune", "b", "--json")), listed)
+    has(place.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
+    owner = str(os.geteuid() or 65534)  # root prunes for another user
+    for directory in "data", "b":
+        subprocess.run(["chown", "-R", owner, place.path(directory)], check=True)
+    has(place.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
+    same(tree(place.path("b")), whole)
+    same(subprocess.run(["find", place.path("data"), place.path("b"), "!", "-user", owner], capture_output=True,
+                        check=True).stdout, b"")
+    has(place.knarr("prune", "b"), "'b' has no file that the primary does not have")
+    only_the_backup_has(place, "x")
+    has(place.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
+    place.in_sync()
+    same(tree(place.path("b")), whole)
+
+
+def pruned_with_care(place):
+    """Without a server: what came to the primary meanwhile stays, and nothing is removed at another place."""
+    two(place)
+    fill(place)
+    only_the_backup_has(place, "x", "y")
+    same(place.stop(), 0)
+    shutil.copy(place.path("b/default/resources/x"), place.path("data/viking/default/resources/x"))
+    os.rename(place.path("b"), place.path("away"))
+    has(place.refused("prune", "b", "--yes"), "no files of 'b'", "Is its disk mounted?")
+    shutil.copytree(place.path("c"), place.path("b"))
+    has(place.refused("prune", "b", "--yes"), "another place than that of 'b'")
+    shutil.rmtree(place.path("b"))
+    os.rename(place.path("away"), place.path("b"))
+    has(place.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
+    same(os.path.exists(place.path("b/default/resources/x")), True)
+    same(os.path.exists(place.path("b/default/resources/y")), False)
+
+
+def comes_back(place, name):
+    """A file that somebody removed from the primary's disk; the server runs, and stops at the end."""
+    lost = place.path("data/viking/default/resources/a")
+    content, time_ns = content_of(lost), os.stat(lost).st_mtime_ns
+    os.remove(lost)
+    place.knarr("accept", name)  # so the next start compares the backup
+    place.start()
+    until(lambda: place.status(name)["missing"] == 1, "it is noticed")
+    has(place.knarr("restore", name, "--missing"), "restored 1 file, 32 B, from '%s'" % name)
+    same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
+    has(place.knarr("restore", name, "--newer"), "restored 0 files")
+    same(place.stop(), 0)
+
+
+def beside_photos(place):
+    """The backup shares its directory with somebody's files, and no catalog knows the accounts."""
+    two(place)
+    fill(place)
+    place.start()
+    place.write(ROOT + "a", "of another account", "--account", "acme", "--wait")
+    place.in_sync()
+    whole = tree(place.path("b"))
+    os.mkdir(place.path("b/My album"))
+    for name in ("1.jpg", "My album/2.jpg"):
+        with open(place.path("b", name), "w") as file:
+            file.write("mine")
+    has(place.knarr("verify"), 'unknown    b  "/1.jpg"', 'unknown    b  "/My album"')
+    has(place.knarr("restore", "b", "--newer"), "/1.jpg is no account", "/My album is no account", "restored 0 files")
+    same(place.stop(), 0)
+    lose(place, catalog=True)
+    has(place.knarr("restore", "b"), "/1.jpg is no account", "/My album is no account", "restored 4 files",
+        "knarr restore b --missing --force")
+    same(tree(place.path("data/viking")), whole)
+    has(place.knarr("restore", "b", "--missing", "--force"), "restored 2 files")
+    same(tree(place.path("data/viking")), tree(place.path("b")))
+
+
+def interrupted(place):
+    """Ctrl-C, kill -9, a full disk: no server starts with a part of the files, and the same command goes on."""
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    lose(place)
+    environment = {**place.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
+    restoring = subprocess.Popen([os.path.join(place.programs, "knarr"), "restore", "b"], cwd=place.directory,
+                                 env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                                 stderr=subprocess.PIPE)
+    os.waitid(os.P_PID, restoring.pid, os.WSTOPPED)
+    restoring.send_signal(signal.SIGINT)
+    restoring.send_signal(signal.SIGCONT)
+    has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
+    refuses(place, "only a part of backup 'b'", "knarr restore b")
+    has(place.refused("restore", "c"), "there are files")
+    a = os.stat(place.path("data/viking/default/resources/a")).st_ino
+    place.knarr("restore", "b")
+    same(os.stat(place.path("data/viking/default/resources/a")).st_ino, a)
+    same(tree(place.path("data/viking")), whole)
+    goes_on(place, "b", "c")
+
+
+def too_small(place):
+    two(place)
+    fill(place)
+    shutil.rmtree(place.path("data/viking"))
+    with Mounted(place, "data/viking", 1 << 20):
+        has(place.refused("restore", "b"), "the files of 'b' have 5.0 MiB, and there is room for")
+
+
+def no_backup(place):
+    """A name or a place that is wrong gets a sentence, and nothing is made or changed there."""
+    two(place)
+    fill(place)
+    lose(place)
+    has(place.refused("restore", "d"), "there is no backup 'd'", "there is 'b', 'c'")
+    os.rename(place.path("b"), place.path("away"))
+    has(place.refused("restore", "b"), "no files of 'b'", "Is its disk mounted?")
+    same(os.path.exists(place.path("b")), False)
+    os.mkdir(place.path("b"))
+    has(place.refused("restore", "b"), "no files of 'b'", "Is its disk mounted?")
+    with open(place.path("b/photo"), "w"):
+        pass
+    has(place.refused("restore", "b"), "no backup of a workspace")
+    same(os.listdir(place.path("b")), ["photo"])
+    same(place.run("restore").returncode, 2)
+    has(place.refused("restore", "b", ROOT + "a", code=2), "knarr restore b --missing " + ROOT + "a")
+
+
+def in_place(place):
+    """Nothing is copied: the backup's directory is the primary."""
+    two(place)
+    fill(place)
+    whole = tree(place.path("b"))
+    large = os.stat(place.path("b/default/resources/d/e/large")).st_ino
+    has(place.refused("restore", "b", "--in-place"), "there are files at")
+    lose(place)
+    has(place.knarr("restore", "b", "--in-place"), "are the primary now")
+    same(tree(place.path("data/viking")), whole)
+    same(os.stat(place.path("data/viking/default/resources/d/e/large")).st_ino, large)
+    place.configure([backup("c", place.path("c"))])
+    goes_on(place, "c")
+
+
+def in_place_elsewhere(place):
+    """On another disk a link leads there."""
+    with Mounted(place, "b", 32 << 20):
+        two(place)
+        fill(place)
+        lose(place)
+        has(place.knarr("restore", "b", "--in-place"), "leads to")
+        same(os.readlink(place.path("data/viking")), place.path("b"))
+        place.configure([backup("c", place.path("c"))])
+        goes_on(place, "c")
+
+
+def two_that_fail(place):
+    """Backups that can be told to take no more changes."""
+    place.configure([flaky("b", place.path("b"), place.say("b.control", "")),
+                     flaky("c", place.path("c"), place.say("c.control", ""))])
+    fill(place)
+    place.start()
+    place.in_sync()
+
+
+def has_last(place, **files):
+    """The server starts, and each place has these files."""
+    place.say("b.control", "")
+    place.say("c.control", "")
+    place.start()
+    place.in_sync()
+    for where in "data/viking", "b", "c":
+        for name, content in files.items():
+            same(content_of(place.path(where, "default/resources", name)), content, where)
+    same(place.stop(), 0)
+
+
+def on_another_backup(place):
+    two_that_fail(place)
+    place.say("b.control", "change down")
+    place.write(ROOT + "a", "newer")
+    place.write(ROOT + "new", "new")
+    place.knarr("rm", "-r", ROOT + "d")
+    until(lambda: place.status("c")["state"] == "idle", "c has them")
+    same(place.stop(), 0)
+    lose(place)
+    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'", "restored 0 files")
+    same(tree(place.path("data/viking")), tree(place.path("c")))
+    lose(place, catalog=True)
+    has(place.knarr("restore", "b"), "1 file that 'b' lacked came from 'c'")
+    same(content_of(place.path("data/viking/default/resources/a")), b"newer")
+    place.knarr("restore", "c", "--missing")
+    has_last(place, a=b"newer", new=b"new")
+
+
+def in_the_journal(place):
+    """Also beside a large file, which was on the lost disk alone."""
+    two_that_fail(place)
+    place.say("b.control", "change down")
+    place.say("c.control", "change down")
+    place.write(ROOT + "a", "newer")
+    place.knarr("put", "-", ROOT + "lost", stdin=b"x" * (1 << 20))
+    place.write(ROOT + "new", "new")
+    place.stop(signal.SIGKILL)
+    lose(place)
+    place.knarr("restore", "b")
+    has_last(place, a=b"newer", new=b"new")
+
+
+def after_a_power_cut(place):
+    """What a power cut took from the backup is in the log of its place."""
+    place.configure([backup("b", place.path("b"))])
+    place.start()
+    place.write(ROOT + "a", "older", "--wait")
+    place.in_sync()
+
+    def is_logged():
+        place.write(ROOT + "a", "whole", "--wait")
+        return os.path.exists(place.path("b/.knarr-intake"))
+
+    until(is_logged, "the backup has a log")
+    place.stop(signal.SIGKILL)
+    os.truncate(place.path("b/default/resources/a"), 0)
+    lose(place, catalog=True)
+    place.knarr("restore", "b")
+    same(content_of(place.path("data/viking/default/resources/a")), b"whole")
+
+
+def read_only(place):
+    """The last copy may be mounted so that nobody changes it."""
+    with Mounted(place, "b", 32 << 20) as disk:
+        two(place)
+        fill(place)
+        disk.remount("ro")
+        lose(place)
+        has(place.knarr("restore", "b"), "restored 3 files")
+        same(tree(place.path("data/viking")), tree(place.path("b")))
+
+
+def long_away(place):
+    """A backup that was away in the last run: the other one is not changed before its files are asked for."""
+    two(place)
+    fill(place)
+    os.rename(place.path("b"), place.path("away"))
+    place.start()
+    place.write(ROOT + "a", "newer")
+    place.write(ROOT + "new", "new")
+    until(lambda: place.status("c")["state"] == "idle", "c has them")
+    same(place.stop(), 0)
+    whole = tree(place.path("c"))
+    os.rename(place.path("away"), place.path("b"))
+    lose(place)
+    has(place.knarr("restore", "b"), "'b' lacks the last changes, so .knarr was set aside as .knarr.old-1")
+    place.start()
+    until(lambda: "knarr restore c --newer" in place.knarr("sync", "status"), "c is not taken for an older one")
+    same(place.stop(), 0)
+    same(tree(place.path("c")), whole)
+    has(place.knarr("restore", "c", "--newer"), "restored 2 files")
+    same(tree(place.path("data/viking")), whole)
+    goes_on(place, "b", "c")
+
+
+def kept_out(place):
+    """A policy keeps some files from the backup."""
+    place.configure([backup("b", place.path("b"), excludes=[extensions("zip")]), backup("c", place.path("c"))])
+    fill(place)
+    place.start()
+    place.write(ROOT + "d/a.zip", "zip")
+    place.in_sync()
+    same(place.stop(), 0)
+    whole = tree(place.path("c"))
+    lose(place)
+    has(place.knarr("restore", "b"), "1 file that 'b' lacked came from 'c'", "restored 3 files")
+    same(tree(place.path("data/viking")), whole)
+
+
+def from_bucket(place):
+    with Ceph() as service:
+        place.configure([store(service), backup("c", place.path("c"))])
+        fill(place)
+        whole, details = tree(place.path("c")), metadata(place.path("c"))
+        lose(place)
+        has(place.knarr("restore", "store"), "restored 3 files, 5.0 MiB, from 'store'")
+        same(tree(place.path("data/viking")), whole)
+        same(metadata(place.path("data/viking")), details)
+        goes_on(place, "c")
+        comes_back(place, "store")
+
+
+def bucket_in_place(place):
+    """Its files are served from where they are, once the configuration says so."""
+    with Ceph() as service:
+        place.configure([store(service), backup("c", place.path("c"))])
+        fill(place)
+        lose(place)
+        has(place.knarr("restore", "store", "--in-place"), '"backend": "s3"', '"bucket": "%s"' % service.bucket)
+        place.primary = {key: store(service)[key] for key in ("backend", "s3")}
+        place.configure([backup("c", place.path("c"))])
+        place.start()
+        same(place.knarr("read", ROOT + "a"), SECRET)
+        place.write(ROOT + "new", "after the restore", "--wait")
+        place.in_sync()
+        same(len(service.objects("openviking/default/resources/")) > 3, True)
+        same(place.stop(), 0)
+
+
+def from_worker(place):
+    place.configure([FAR, backup("c", place.path("c"))])
+    worker = Worker(place)
+    fill(place)
+    lose(place)
+    has(place.knarr("restore", "far"), "restored 3 files, 5.0 MiB, from 'far'")
+    same(tree(place.path("data/viking")), tree(place.path("c")))
+    goes_on(place, "c", "far")
+    comes_back(place, "far")
+    same(worker.stop(), 0)
+
+
+def worker_was_not_asked(place):
+    """The server starts on an empty workspace, because the worker connects later; and a client writes."""
+    place.configure([FAR])
+    worker = Worker(place)
+    fill(place)
+    whole = tree(place.path("far"))
+    shutil.rmtree(place.path("data"))
+    place.start()
+    until(lambda: "belongs to the workspace at" in place.status("far")["reason"], "the backup is down")
+    place.write(ROOT + "since", "new")
+    same(place.stop(), 0)
+    same(tree(place.path("far")), whole)
+    has(place.refused("restore", "far"), "knarr restore far --missing")
+    has(place.knarr("restore", "far", "--missing"), "restored 3 files")
+    place.knarr("accept", "far")
+    same(tree(place.path("data/viking")), {**whole, b"default/resources/since": b"new"})
+    goes_on(place, "far")
+    same(worker.stop(), 0)
+
+
+def aside_in_bucket(place):
+    with Ceph() as service:
+        place.configure([store(service)])
+        newer_is_set_aside(place, "store")
+        same(place.stop(), 0)
+
+
+def aside_at_worker(place):
+    place.configure([FAR])
+    worker = Worker(place)
+    newer_is_set_aside(place, "far")
+    same(place.stop(), 0)
+    same(worker.stop(), 0)
+
+
+def encrypted(place):
+    """What comes from a plain backup is encrypted, too; without the key nothing is changed."""
+    encrypt(place)
+    fill(place)
+    for name in "sealed", "plain":
+        lose(place)
+        has(place.knarr("restore", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
+        finds_nothing(place, "data/viking", what=SECRET)
+        place.start()
+        place.in_sync()
+        same(place.knarr("read", ROOT + "a"), SECRET)
+        same(place.stop(), 0)
+        comes_back(place, name)
+    lose(place)
+    os.rename(place.path("keys"), place.path("lost"))
+    has(place.refused("restore", "sealed"), "master.key is missing")
+    same(os.path.exists(place.path("keys")), False)
+
+
+def redirected(place):
+    """A redirected file stays on its backups, and clients see it as before."""
+    redirecting(place, ZIP)
+    place.write(ROOT + "a", "aa")
+    place.write(ROOT + "d/b.zip", "bbb")
+    away(place, "d/b.zip")
+    same(place.stop(), 0)
+    for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
+        lose(place, catalog=catalog)
+        has(place.knarr("restore", name), "restored 1 file, 2 B")
+        same(files_in(place.path("data/viking")), ["default/resources/a"])
+        place.start()
+        place.in_sync()
+        seen(place, **{"a": "aa", "d/b.zip": "bbb"})
+        has(place.knarr("restore", name, "--newer"), "restored 0 files")
+        same(place.stop(), 0)
+
+
+stories = [
+    ("a new disk gets all files of a backup, with their modes and times", new_disk),
+    ("also where .knarr was on the lost disk", catalog_lost),
+    ("root restores files for the user of the server", by_root),
+    ("files that are there are neither replaced nor removed", only_into_empty),
+    ("with a running server, files that are missing come back", while_serving),
+    ("also before a comparison has noticed them, but no removed or held file", unnoticed),
+    ("and so do the files of a whole account", account_vanished),
+    ("and so do newer files, after the primary was set back", newer_while_serving),
+    ("a part of the newer files is not all", newer_in_part),
+    ("what only the backup has is listed, and removed when told", pruned),
+    ("and nothing else is removed", pruned_with_care),
+    ("files beside the accounts are named, and restored only when told", beside_photos),
+    ("a restore that was interrupted goes on", interrupted),
+    ("a disk that is too small is told before the work", too_small),
+    ("a backup that is none is told, and not touched", no_backup),
+    ("a backup's own place becomes the primary", in_place),
+    ("and so does one on another disk", in_place_elsewhere),
+    ("changes that the backup lacked come from another one", on_another_backup),
+    ("and changes that no backup has from the journal", in_the_journal),
+    ("and what a power cut took from the log of the backup", after_a_power_cut),
+    ("a backup that is mounted read-only is enough", read_only),
+    ("a backup that was long away empties no other one", long_away),
+    ("files that a policy keeps from the backup come from another one", kept_out),
+    ("a bucket brings the files back", from_bucket),
+    ("and can be the primary itself", bucket_in_place),
+    ("a worker brings the files back", from_worker),
+    ("also after a client wrote to a new, empty workspace", worker_was_not_asked),
+    ("an encrypted backup does", encrypted),
+    ("a version that was set aside comes back from a bucket", aside_in_bucket),
+    ("and from a worker", aside_at_worker),
+    ("redirected files are there as before", redirected),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,220 @@
+#!/usr/bin/python3
+"""What a place tells of the files in it, without anybody reading them; and who compares that: `knarr verify`."""
+
+import hashlib
+import json
+import os
+import signal
+
+import paths  # noqa: F401
+from encryption_story import configure, put
+from proxy import Proxy
+from s3_story import MIB, ROOT, content, not_sent_again, notes, on, store
+from services import Ceph, Swift
+from support import PATIENCE_SECONDS, backup, has, main, same, until
+
+PARTS = {"part_bytes": 5 * MIB}
+
+
+def labels(service, name, prefix="openviking/default/resources/"):
+    """What a HEAD tells, but for what S3 itself has to say."""
+    status, headers, _ = service.ask("HEAD", "/%s/%s" % (service.bucket, prefix + name))
+    same(status, 200, name)
+    return {key[len("x-amz-meta-"):].lower(): value for key, value in headers.items()
+            if key.lower().startswith("x-amz-meta-")}
+
+
+def labelled(place, service):
+    """By the change that made it and a hash of its content, also of one that went in parts, was moved or copied."""
+    place.configure([store(service, s3=PARTS)])
+    place.start()
+    receipt = json.loads(place.write(ROOT + "small", "hello", "--wait", "--json"))
+    found = labels(service, "small")
+    same((found["knarr-seq"], found["sha256"]), (str(receipt["seq"]), hashlib.sha256(b"hello").hexdigest()))
+    receipt = json.loads(place.knarr("put", "-", ROOT + "large", "--wait", "--json", stdin=os.urandom(12 * MIB)))
+    told = (str(receipt["seq"]), receipt["hash"], str(5 * MIB))
+    for name, *change in (("large",), ("large", "chmod", "600", ROOT + "large"), ("moved", "mv", ROOT + "large", ROOT + "moved")):
+        if change:
+            place.knarr(*change)
+            place.in_sync()
+        found = labels(service, name)
+        same((found["knarr-seq"], found["knarr-xxh3"], found["knarr-part-bytes"]), told, name)
+
+
+def misnamed(place, service):
+    """The hash is that of what is there: who finds that other bytes came than those that were promised tells none."""
+    with Proxy(service) as proxy:
+        place.configure([store(proxy, s3=PARTS)])
+        place.start()
+        proxy.judge = lambda method, path: "refuse"
+        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 12 * MIB)
+        same(place.stop(), 0)
+        with open(place.path("data/viking/default/resources/large"), "r+b") as file:
+            file.write(b"y")
+        proxy.judge = lambda method, path: None
+        place.start()
+        place.in_sync()
+        same(content(service, "large") == b"y" + b"x" * (12 * MIB - 1), True)
+        same("knarr-xxh3" in labels(service, "large"), False)
+        same(notes(service), [])
+
+
+def sealed(place, service):
+    """Of what is encrypted nobody learns the hash of the content."""
+    configure(place, store(service, s3=PARTS))
+    place.start()
+    put(place, "small", 5, "x", "--wait")
+    put(place, "large", 12 * MIB, "x", "--wait")
+    same(labels(service, "small")["sha256"], hashlib.sha256(content(service, "small")).hexdigest())
+    same(sorted(labels(service, "large")), ["knarr-part-bytes", "knarr-seq", "mode", "mtime"])
+
+
+def not_again(place, service):
+    """What was there before kill -9, and is not noted as that anywhere, costs a HEAD and no upload."""
+    with Proxy(service) as proxy:
+        def kill(method, path):
+            if method == "DELETE" and ".knarr-uploads" in path:
+                place.servers[-1].send_signal(signal.SIGKILL)
+        place.configure([store(proxy, s3=PARTS)])
+        place.start()
+        proxy.judge = kill
+        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
+        same(place.servers[-1].wait(PATIENCE_SECONDS), -signal.SIGKILL)
+        place.stop()
+        not_sent_again(place, proxy, service)
+
+
+def fill(place):
+    for name in ("a", "a-b", "d/a", "d/e/a", "d-e", "e/a"):
+        place.write(ROOT + name, name)
+    place.write(ROOT + "a.zip", "not for everybody")
+    place.knarr("mkdir", ROOT + "empty")
+    place.knarr("chmod", "600", ROOT + "d/a")
+    place.knarr("put", "-", ROOT + "large", stdin=os.urandom(12 * MIB))
+    place.in_sync()
+
+
+def told(place, *options):
+    """{backup: [what is wrong, ...]}, and by the exit status that something is."""
+    done = place.run("verify", "--json", *options, name="knarrd")
+    found = {one["name"]: ["%(problem)s %(path)s %(how)s" % path for path in one["paths"]] for one in json.loads(done.stdout)}
+    same(done.returncode, int(any(found.values())), done.stdout + done.stderr)
+    return found
+
+
+def compared(place, service):
+    """Each difference is named, with a server and without; and no object is read for it."""
+    with Proxy(service) as proxy:
+        place.configure([store(proxy, s3=PARTS), backup("b1", place.path("b1"), excludes=[
+            {"type": "FileExtensionPolicy", "extensions": ["zip"]}]), {"name": "cache", "backend": "memory"}])
+        place.start()
+        fill(place)
+        proxy.count()
+        same(told(place), {"store": [], "b1": [], "cache": []})
+        same(told(place, "--content"), {"store": [], "b1": [], "cache": []})
+        same([request for request in proxy.count() if request.startswith("GET") and "list-type" not in request], [])
+        has(place.knarr("verify"), "store: 8 files, 0 missing, 0 extra, 0 different", "cache: not compared")
+
+        there = "/%s/openviking/default/resources/" % service.bucket
+        service.ask("DELETE", there + "d/e/a")
+        service.ask("PUT", there + "d/f", body=b"nobody's")
+        service.ask("PUT", there + "a", body=b"b")
+        wrong = place.path("b1/default/resources")
+        os.truncate(wrong + "/d-e", 1)
+        os.chmod(wrong + "/e/a", 0o600)
+        os.rmdir(wrong + "/empty")
+        os.link(wrong + "/a", wrong + "/a.zip")
+        found = {"store": ["different /default/resources/a time", "missing /default/resources/d/e/a ", "extra /default/resources/d/f "],
+                 "b1": ["extra /default/resources/a.zip excluded", "different /default/resources/d-e size",
+                        "different /default/resources/e/a mode", "missing /default/resources/empty "], "cache": []}
+        same(told(place), found)
+        same(place.stop(), 0)
+        same(told(place), found)
+        place.start()
+        place.knarr("plan", "--apply", "--wait")
+        place.in_sync()
+        same(told(place), {"store": ["extra /default/resources/d/f "],
+                           "b1": ["different /default/resources/e/a mode"], "cache": []})
+
+
+def each_byte(place, service):
+    """What has the right size and time is right for `verify`, and not for `verify --content`."""
+    with Proxy(service) as proxy:
+        configure(place, store(proxy, s3=PARTS), backup("b1", place.path("b1"), encryption={"enabled": False}))
+        place.start()
+        fill(place)
+        proxy.count()
+        same(told(place, "--content"), {"store": [], "b1": []})
+        gets = [path for path, times in proxy.count().items() for _ in range(times) if path[:3] == "GET" and "?" not in path]
+        same({path.rsplit("/")[-1] for path in gets}, {"large"})  # its header, which says how large it is
+        same(len(gets) < 12, True, gets)  # MiB that it has
+        same(place.stop(), 0)
+    configure(place, store(service, s3=PARTS), backup("b1", place.path("b1"), encryption={"enabled": False}))
+    place.start()
+    large = place.path("b1/default/resources/large")
+    time_ns = os.stat(large).st_mtime_ns
+    with open(large, "r+b") as file:
+        file.seek(11 * MIB)
+        file.write(b"another")
+    os.utime(large, ns=(time_ns, time_ns))
+    same(told(place), {"store": [], "b1": []})
+    same(told(place, "--content"), {"store": [], "b1": ["different /default/resources/large content"]})
+
+
+def other_bytes(place, service):
+    """An object that says all that the right one says, but for its bytes."""
+    place.configure([store(service, s3=PARTS)])
+    place.start()
+    fill(place)
+    found = labels(service, "a-b")
+    same(service.ask("PUT", "/%s/openviking/default/resources/a-b" % service.bucket, body=b"a+b",
+                     x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0], 200)
+    same(told(place), {"store": []})
+    same(told(place, "--content"), {"store": ["different /default/resources/a-b content"]})
+
+
+def unreachable(place, service):
+    """Who cannot be asked is not well."""
+    place.configure([])
+    place.start()
+    place.write(ROOT + "a", "hello")
+    same(place.stop(), 0)
+    place.configure([store(service, s3={"bucket": "nobodys"}), backup("b1", place.path("b1"))])
+    done = place.run("verify")
+    same(done.returncode, 1)
+    has(done.stdout.decode(), "store: not compared: ", "NoSuchBucket", "b1: not compared: ")
+    same(os.path.exists(place.path("b1")), False)
+
+
+def left_uploads(place, service):
+    """doctor counts what was begun and not ended, and whose it is; however many there are."""
+    with Proxy(service) as proxy:
+        place.configure([store(proxy, s3=PARTS)])
+        place.start()
+        proxy.judge = lambda method, path: "stall" if "partNumber=3" in path else None
+        place.knarr("put", "-", ROOT + "large", stdin=b"x" * 23 * MIB)
+        until(lambda: proxy.failed["stall"], "two parts are there")
+        place.stop(signal.SIGKILL)
+        proxy.judge = lambda method, path: None
+        for i in range(1001):  # one more than the service tells at once
+            same(service.ask("POST", "/%s/openviking/theirs/%d" % (service.bucket, i), "uploads=")[0], 200)
+        same(service.ask("POST", "/%s/elsewhere" % service.bucket, "uploads=")[0], 200)
+        has(place.knarr("doctor"), "1 unfinished, and 1001 that others began, or a crash")
+
+
+stories = [
+    ("each object says which change made it, and its hash", on(Ceph, labelled)),
+    ("and so in a store of other people's making", on(Swift, labelled)),
+    ("no object says a hash that it has not", on(Ceph, misnamed)),
+    ("nor that of what was encrypted", on(Ceph, sealed)),
+    ("verify names what is missing, too much, or different", on(Ceph, compared)),
+    ("also in a store of other people's making", on(Swift, compared)),
+    ("verify --content compares each byte, also of what is encrypted", on(Ceph, each_byte)),
+    ("and finds an object that only looks like the right one", on(Ceph, other_bytes)),
+    ("a place that cannot be asked is told by verify", on(Ceph, unreachable)),
+    ("doctor tells our unfinished uploads from others'", on(Ceph, left_uploads)),
+    ("an upload that was completed before kill -9 is known by what the object says", on(Ceph, not_again)),
+]
+
+if __name__ == "__main__":
+    main(stories)

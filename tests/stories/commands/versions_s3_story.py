@@ -1,0 +1,78 @@
+#!/usr/bin/python3
+"""`knarr restore --at` with the versions that a bucket keeps itself."""
+
+import base64
+import hashlib
+
+import paths  # noqa: F401
+from encryption_story import configure as encrypt
+from s3_story import on, store
+from services import Ceph
+from support import has, main, same, until
+from versions_story import ROOT, files, moment, round_trip
+
+VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+        "<Mode>COMPLIANCE</Mode><Days>9</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
+LIFECYCLE = ("<LifecycleConfiguration><Rule><ID>old</ID><Filter><Prefix>openviking/</Prefix></Filter>"
+             "<Status>Enabled</Status><NoncurrentVersionExpiration><NoncurrentDays>%d</NoncurrentDays>"
+             "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>")
+
+
+def set_up(service, bucket, what, text):
+    md5 = base64.b64encode(hashlib.md5(text.encode()).digest()).decode()
+    status, _, body = service.ask("PUT", "/" + bucket, what + "=", text.encode(), content_md5=md5,
+                                  content_type="application/xml")
+    same(status, 200, body)
+
+
+def long_history(place, service):
+    """The versions of one key fill more than a page of a listing."""
+    place.knarr("put", "-", ROOT + "busy/a", stdin=b"first")
+    place.knarr("put", "-", ROOT + "busy/b", stdin=b"behind the page")
+    before = moment(place)
+    place.knarr("rm", "-r", ROOT + "busy", "--wait")
+    key = "/%s/openviking/default/resources/busy/a" % service.bucket
+    for _ in range(60):
+        same(service.ask("PUT", key, body=b"later")[0], 200)
+    service.ask("DELETE", key)
+    place.knarr("restore", "b", ROOT + "busy", "--at", before)
+    same((files(place)["busy/a"], files(place)["busy/b"]), (b"first", b"behind the page"))
+
+
+def versioned(place, service):
+    place.configure([store(service, "b", keep_days=7)])
+    has(place.knarr("doctor", code=1), "enable versioning")
+    place.start()
+    until(lambda: "enable versioning" in place.knarr("sync", "status"), "the backup is down, with the reason")
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    round_trip(place)
+    long_history(place, service)
+    has(place.refused("restore", "b", "--at", "8d"), "keeps versions for 7 days")
+    place.in_sync()
+    place.knarr("verify")
+    same(place.stop(), 0)
+    has(place.knarr("doctor"), "for ever")
+    set_up(service, service.bucket, "lifecycle", LIFECYCLE % 3)
+    has(place.knarr("doctor", code=1), "after 3 days")
+
+
+def locked(place, service):
+    same(service.ask("PUT", "/locked", x_amz_bucket_object_lock_enabled="true")[0], 200)
+    set_up(service, "locked", "object-lock", LOCK)
+    set_up(service, "locked", "lifecycle", LIFECYCLE % 9)
+    encrypt(place, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
+    place.start()
+    round_trip(place)
+    place.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
+    same(place.stop(), 0)
+    has(place.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")
+
+
+stories = [
+    ("a bucket needs versioning, and then its files come back", on(Ceph, versioned)),
+    ("also encrypted files, from a bucket with Object Lock", on(Ceph, locked)),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,354 @@
+#!/usr/bin/python3
+"""Random requests, and a reference model that says what each must answer.
+
+Lanes have a directory each, so that the model knows what is there while the server has
+much to do at once.  All the time a backup fails, or the server is killed; policies send
+files to some backups, instead of the primary or not at all.  In the end every place has
+just what the policies say.
+
+KNARR_MODEL_OPERATIONS is how many (100,000); KNARR_STORY_SEED where chance begins.
+"""
+
+import json
+import os
+import random
+import signal
+
+import msgpack
+
+import paths  # noqa: F401
+from reference import Tree
+from support import backup, flaky, main, same, tree, until
+
+from knarr.connection import Connection, Error
+
+OPERATIONS = int(os.environ.get("KNARR_MODEL_OPERATIONS", 100000))
+SEED = int(os.environ.get("KNARR_STORY_SEED", 1))
+LANES = 32
+MIB = 1 << 20
+NAMES = ["a.zip", "b.txt", "c.tmp", "d", "E.ZIP"]
+HOW = {"replace": 0, "append": 1, "create": 2, "at": 3}
+ROOT = "viking://resources/"
+
+
+def chance_of(*parts):
+    return random.Random("%s" % ((SEED,) + parts,))
+
+
+# ---- what policies say -----------------------------------------------------------------------
+
+
+def configure(place):
+    """Archives are on "one" and "two", what is large on "two"; "rest" serves reads, and gets no c.tmp."""
+    place.configure(
+        [flaky("one", place.path("one"), place.say("one.control", "")),
+         flaky("two", place.path("two"), place.say("two.control", "")),
+         backup("rest", place.path("rest"),
+                excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}],
+                operations=[{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}])],
+        agfs={"redirects": [
+            {"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["one", "two"]},
+            {"type": "FileOverSizePolicy", "max_size_mb": 1, "target": ["two"]}]},
+        knarr={"durability": "process", "checkpoint_interval_ms": 300, "breaker_max_ms": 50})
+
+
+def holders(path, content):
+    if path.lower().endswith(".zip"):
+        return ("one", "two")
+    if len(content) > MIB:
+        return ("two",)
+    return ("primary", "one", "two") + (() if path.endswith(".tmp") else ("rest",))
+
+
+# ---- lanes -------------------------------------------------------------------------------------
+
+
+class Lane:
+    """One request after the other, in a directory of its own."""
+
+    def __init__(self, number):
+        self.name = "lane%d" % number
+        self.chance = chance_of(self.name)
+        self.tree = self.next = Tree()
+        self.request = None  # under way: (tag, fields, body, judge)
+        self.done = 0
+
+    def uri(self, path):
+        return ROOT + self.name + ("/" + path if path else "")
+
+    def path(self):
+        """Often something that is there."""
+        known = [path for path in self.tree.entries if path]
+        if known and self.chance.random() < 0.6:
+            return self.chance.choice(known)
+        return "/".join(self.chance.choices(NAMES, k=self.chance.choice((1, 1, 2, 2, 3))))
+
+    def bytes(self):
+        size = self.chance.choice((0, 1, 100, 3000))
+        if self.chance.random() < 0.004:
+            size = self.chance.randrange(MIB - 2, 5 * MIB // 2)
+        return self.chance.randbytes(min(size, 64)) * (size // 64 + 1) if size > 64 else \
+            self.chance.randbytes(size)
+
+    # ---- requests ------------------------------------------------------------------
+
+    def choose(self):
+        kinds = (self.write, self.write, self.write, self.truncate, self.delete, self.delete_empty,
+                 self.make, self.move, self.move, self.mode, self.read, self.read, self.stat, self.list)
+        self.next = self.tree.copy()
+        self.request = self.chance.choice(kinds)(self.path())
+
+    def change(self, tag, cause, *fields, body=b""):
+        """Of the tree: `cause` is what the model says."""
+        def judge(answer, answered, _):
+            same((answer, answered[2]), ("ANSWER", cause or "none"), answered[3])
+        return tag, (*fields, 2**64 - 1, 0, 0), body, judge
+
+    def write(self, path):
+        how, offset, data = self.chance.choice(list(HOW)), self.chance.choice((0, 5, 4000)), self.bytes()
+        cause = self.next.write(path, how, offset, data)
+        return self.change("WRITE", cause, self.uri(path), HOW[how], offset if how == "at" else 0,
+                           len(data), 0, body=data)
+
+    def truncate(self, path):
+        size = self.chance.choice((0, 7, 5000))
+        return self.change("TRUNCATE", self.next.truncate(path, size), self.uri(path), size)
+
+    def delete(self, path):
+        recursive = self.chance.random() < 0.5
+        return self.change("DELETE", self.next.delete(path, recursive), self.uri(path), int(recursive))
+
+    def delete_empty(self, path):
+        return self.change("DELETE_EMPTY", self.next.delete_empty(path), self.uri(path))
+
+    def make(self, path):
+        return self.change("MAKE", self.next.make(path), self.uri(path), 0)
+
+    def move(self, path):
+        to = self.path()
+        return self.change("MOVE", self.next.move(path, to), self.uri(path), self.uri(to))
+
+    def mode(self, path):
+        mode = self.chance.choice((0o700, 0o755, 0o750) if self.tree.is_directory(path) else
+                                  (0o600, 0o640, 0o644))
+        return self.change("MODE", self.next.set_mode(path, mode), self.uri(path), mode)
+
+    def read(self, path):
+        offset, length = self.chance.choice((0, 0, 3, 9000)), self.chance.choice((10, 1 << 17))
+        cause, content = self.tree.read(path, offset, length)
+
+        def judge(answer, answered, body):
+            if cause:
+                same((answer, answered[2]), ("ANSWER", cause))
+            else:
+                same((answer, body), ("CONTENT", content))
+                same(answered[2], len(self.tree.content(path)), "size")
+        return "READ", (self.uri(path), offset, length, 0, 0, 0, 0), b"", judge
+
+    def stat(self, path):
+        def judge(answer, answered, body):
+            if self.tree.is_there(path):
+                same(self.told(body), {path: self.tree.told(path)})
+            else:
+                same((answer, answered[2]), ("ANSWER", "not_found"))
+        return "STAT", (self.uri(path),), b"", judge
+
+    def list(self, path):
+        path = "" if self.chance.random() < 0.7 else path
+        cause, found = self.tree.list(path)
+
+        def judge(answer, answered, body):
+            if cause:
+                same((answer, answered[2]), ("ANSWER", cause))
+            elif answered[2]:  # a busy server ends a page early
+                assert self.told(body).items() <= found.items(), "%s is no part of %s" % (self.told(body), found)
+            else:
+                same(self.told(body), found)
+        return "LIST", (self.uri(path), "", 10000, 0, 1), b"", judge
+
+    def told(self, body):
+        found, unpacker = {}, msgpack.Unpacker()
+        unpacker.feed(body)
+        for _, uri, is_directory, mode, size, _ in unpacker:
+            found[uri[len(ROOT) + len(self.name) + 1:]] = (mode, size, bool(is_directory))
+        return found
+
+
+# ---- the server, and what happens to it -----------------------------------------------------
+
+
+class Clients:
+    """One connection for all lanes, each with one request under way."""
+
+    def __init__(self, place, lanes):
+        self.place = place
+        self.lanes = lanes
+        self.again = 0  # requests that had to be repeated
+        self.connect()
+
+    def connect(self):
+        self.knarr = Connection(self.place.endpoint(), timeout=240)
+        self.asked = {}
+
+    def ask(self, lane):
+        tag, fields, body, _ = lane.request
+        chunk = self.knarr.chunk
+        id = self.knarr.request(tag, *fields, body=body[:chunk])
+        for offset in range(chunk, len(body), chunk):
+            piece = body[offset:offset + chunk]
+            self.knarr.send("DATA", id, offset, int(offset + len(piece) == len(body)), body=piece)
+        self.asked[id] = lane
+
+    def hear(self):
+        """The lane whose request has ended; None: it is to be asked again."""
+        while True:
+            until(lambda: self.knarr.socket.poll(1000) or self.place.servers[-1].poll() is not None,
+                  "the server answers", 240)
+            assert self.place.servers[-1].poll() is None, "the server has ended"
+            header, *body = self.knarr.socket.recv_multipart()
+            tag, *fields = msgpack.unpackb(header)
+            if tag != "GO" and fields[0] in self.asked:
+                break
+        lane = self.asked.pop(fields[0])
+        if tag == "ANSWER" and fields[1] == 1:  # a file is on a backup that fails
+            assert not fields[4], "a change that is there is to be repeated: %s" % fields
+            for name in ("one", "two"):
+                self.place.say(name + ".control", "")
+            self.again += 1
+            self.ask(lane)
+            return None
+        try:
+            lane.request[3](tag, fields, body[0] if body else b"")
+        except AssertionError as failure:
+            raise AssertionError("%s, request %d: %s %s: %s" % (
+                lane.name, lane.done, lane.request[0], lane.request[1], failure)) from None
+        lane.tree = lane.next
+        lane.done += 1
+        return lane
+
+
+def begin_trouble(place, chance):
+    trouble = chance.choice(("", "all down", "change fail retry io", "flush lose retry io", "all slow 3"))
+    for name in ("one", "two"):
+        place.say(name + ".control", "")
+    place.say(chance.choice(("one", "two")) + ".control", trouble)
+
+
+def found_in(clients, lane):
+    """The tree as the server tells it, content and all."""
+    knarr, entries, body, after, has_more = clients.knarr, {}, b"", "", True
+    while has_more:
+        knarr.request("LIST", lane.uri(""), after, 10000, 0, 1)
+        try:
+            _, (_, _, has_more, after), page = knarr.receive("PAGE")
+        except Error as failure:
+            assert failure.cause == "not_found", failure
+            return {}
+        body += page
+    for path, (mode, size, is_directory) in lane.told(body).items():
+        content = None if is_directory else b""
+        while content is not None and len(content) < size:
+            knarr.request("READ", lane.uri(path), len(content), knarr.chunk, 0, 0, 0, 0)
+            content += knarr.receive("CONTENT")[2]
+        entries[path] = (mode, content)
+    return entries
+
+
+def brief(contents, path):
+    """Short enough to be read."""
+    content = contents.get(path, 0)
+    return "nothing" if content == 0 else "a directory" if content is None else \
+        "%d bytes %r" % (len(content), content[:8])
+
+
+def unlike(found, wanted):
+    """{path: (found, wanted)}"""
+    modes = [{path: mode for path, (mode, _) in entries.items()} for entries in (found, wanted)]
+    contents = [{path: content for path, (_, content) in entries.items()} for entries in (found, wanted)]
+    return {path: [(mode.get(path), brief(content, path)) for mode, content in zip(modes, contents)]
+            for path in found.keys() | wanted.keys() if found.get(path) != wanted.get(path)}
+
+
+def without_top(tree):
+    return {path: entry for path, entry in tree.entries.items() if path}
+
+
+def kill(place, clients):
+    """What was under way is there as a whole, or not at all."""
+    place.stop(signal.SIGKILL)
+    for name in ("one", "two"):
+        place.say(name + ".control", "")
+    place.start()
+    clients.connect()
+    for lane in clients.lanes:
+        found = found_in(clients, lane)
+        before, after = without_top(lane.tree), without_top(lane.next)
+        assert found in (before, after), "%s after a kill in %s %s: not as before: %s, nor as after: %s" % (
+            lane.name, *lane.request[:2], unlike(found, before), unlike(found, after))
+        if found != before:
+            lane.tree = lane.next
+
+
+# ---- the story ----------------------------------------------------------------------------------
+
+
+def places_are_right(place, lanes):
+    for name in ("one", "two"):
+        place.say(name + ".control", "")
+    place.in_sync()
+    wanted = {where: {} for where in ("primary", "one", "two", "rest")}
+    directories = set()
+    for lane in lanes:
+        for path, (_, content) in lane.tree.entries.items():
+            full = (lane.name + ("/" + path if path else "")).encode()
+            if content is None:
+                directories.add(full)
+            for where in holders(path, content) if content is not None else ():
+                wanted[where][full] = content
+    for where, files in wanted.items():
+        root = place.path("data/viking" if where == "primary" else where, "default/resources")
+
+        def wrong():
+            """{path: (what is there, what should be)}; a directory need not be where no file ever was."""
+            found = tree(root)
+            return {path: (brief(found, path), brief(files, path)) for path in found.keys() | files.keys()
+                    if found.get(path, 0) != files.get(path, 0) and
+                    not (found.get(path, 0) is None and path in directories)}
+
+        try:
+            until(lambda: not wrong(), "%s has what policies say" % where)
+        except AssertionError as failure:
+            raise AssertionError("%s, except at %s" % (failure, sorted(wrong().items())[:9])) from None
+
+
+def as_the_model_says(place):
+    print("seed %d" % SEED, flush=True)
+    configure(place)
+    place.start()
+    lanes = [Lane(number) for number in range(LANES)]
+    clients, chance = Clients(place, lanes), chance_of("trouble")
+    kills = done = 0
+    while done < OPERATIONS:
+        next_kill = done + chance.randrange(OPERATIONS // 20)
+        for lane in lanes:
+            lane.choose()
+            clients.ask(lane)
+        while done < next_kill:
+            lane = clients.hear()
+            if not lane:
+                continue
+            done += 1
+            if done % 500 == 0:
+                begin_trouble(place, chance)
+            lane.choose()
+            clients.ask(lane)
+        kill(place, clients)
+        kills += 1
+    places_are_right(place, lanes)
+    print("%d operations, %d kills, %d repeated" % (done, kills, clients.again), flush=True)
+
+
+stories = [("every answer and every place is as the model says", as_the_model_says)]
+
+if __name__ == "__main__":
+    main(stories)

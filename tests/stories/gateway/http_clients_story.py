@@ -1,0 +1,284 @@
+#!/usr/bin/python3
+"""OpenViking's own command line and Python SDK, every command that a storage server can serve.
+
+Exit status 77: no registry can be reached, and nothing was told.
+"""
+
+import atexit
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import paths  # noqa: F401
+import registries
+from http_support import serve
+from support import PATIENCE_SECONDS, content_of, flaky, has, main, same, until
+
+R = "viking://resources"
+A = R + "/docs/a.txt"
+
+
+class CommandLine:
+    """`ov` as its users have it: a home with a configuration."""
+
+    def __init__(self, place, **settings):
+        self.place = place
+        self.home = place.path("home")
+        os.makedirs(os.path.join(self.home, ".openviking"), exist_ok=True)
+        self.configure("ovcli.conf", url=place.url, timeout=60, **settings)
+        self.configure("ovcli.settings.conf", language="en")
+
+    def configure(self, name, **settings):
+        with open(os.path.join(self.home, ".openviking", name), "w") as file:
+            json.dump(settings, file)
+
+    def run(self, *words, code=0):
+        done = subprocess.run([PROGRAM, *words], cwd=self.place.directory, stdin=subprocess.DEVNULL, capture_output=True,
+                              timeout=PATIENCE_SECONDS, env=dict(os.environ, HOME=self.home))
+        same(done.returncode, code, "%s\n%s%s" % (words, done.stdout.decode(), done.stderr.decode()))
+        return (done.stdout if code == 0 else done.stderr).decode()
+
+    def result(self, *words):
+        """What the server has answered."""
+        said = self.run("-o", "json", *words)
+        return json.loads(said[said.index('{"ok"'):])["result"]
+
+    def refused(self, code, *words):
+        """By the server, with this code."""
+        has(self.run(*words, code=1), "[%s]" % code)
+
+
+def system(place):
+    serve(place)
+    ov = CommandLine(place)
+    has(ov.run("health"), "Connected (Healthy)")
+    has(ov.run("version"), "Server:")
+    has(ov.run("config", "validate"), "reachable")
+    same(ov.result("system", "status"), {"initialized": True, "user": "default"})
+    for wait in (("wait",), ("system", "wait", "--timeout", "60")):
+        same(ov.result(*wait)["Semantic"]["error_count"], 0)
+    same(ov.result("task", "list"), [])
+    ov.refused("NOT_FOUND", "task", "status", "x")
+    ov.refused("NOT_FOUND", "task", "cancel", "x")
+    ov.refused("NOT_FOUND", "admin", "list-accounts")
+
+
+def content(place):
+    serve(place)
+    ov = CommandLine(place)
+    same(ov.result("write", A, "--content", "one\ntwo\n", "--wait", "--timeout", "60")["written_bytes"], 8)
+    same(content_of(place.path("b1/default/resources/docs/a.txt")), b"one\ntwo\n")
+    ov.run("write", A, "--content", "three", "--append")
+    same(ov.run("read", A), "one\ntwo\nthree\n")
+    ov.run("write", R + "/new.md", "--content", "new", "--mode", "create")
+    ov.refused("ALREADY_EXISTS", "write", R + "/new.md", "--content", "x", "--mode", "create")
+    ov.refused("UNIMPLEMENTED", "write", A, "--content", "x", "--tags", "a=b")
+    with open(place.path("from"), "w") as file:
+        file.write("zwölf Boxkämpfer\n" * 200000)
+    ov.run("write", R + "/large.txt", "--from-file", place.path("from"))
+    same(place.knarr("read", R + "/large.txt"), "zwölf Boxkämpfer\n" * 200000)
+    binary = os.urandom(5000000)
+    with open(place.path("binary"), "wb") as file:
+        file.write(binary)
+    place.knarr("put", place.path("binary"), R + "/binary")
+    ov.run("get", R + "/binary", place.path("got"))
+    same(content_of(place.path("got")) == binary, True)
+    ov.refused("NOT_FOUND", "read", R + "/nothing")
+    ov.refused("INVALID_ARGUMENT", "read", R + "/docs")
+
+
+def directories(place):
+    serve(place)
+    ov = CommandLine(place)
+    ov.run("mkdir", R + "/docs/deep", "--description", "what is deep")
+    same(ov.run("abstract", R + "/docs/deep"), "what is deep\n")
+    has(ov.run("overview", R + "/docs"), "not ready")
+    for name in ("b.txt", "A.txt", "c.txt", ".hidden"):
+        ov.run("write", R + "/docs/" + name, "--content", name)
+    same([entry["uri"].split("/")[-1] for entry in ov.result("ls", R + "/docs")], ["deep", "A.txt", "b.txt", "c.txt"])
+    same(ov.result("ls", "-s", "-a", R + "/docs")[1], R + "/docs/.hidden")
+    page = ("--offset", "1", "--limit", "2", "--sort-by", "name", "--sort-order", "desc")
+    same(ov.result("ls", "-s", R + "/docs", *page), [R + "/docs/c.txt", R + "/docs/b.txt"])
+    same(ov.result("ls", "-r", "-s", R), [R + "/docs", R + "/docs/deep", *(R + "/docs/" + n for n in ("A.txt", "b.txt", "c.txt"))])
+    has(ov.run("ls", "-f", "name,size,mode,mtime,locked,count,id,tags", R), "docs/", "drwxr-xr-x", " 5 ")
+    ov.refused("UNIMPLEMENTED", "ls", "--tags", "a=b", R)
+    has(ov.run("tree", R), "docs/", "  deep/", "  A.txt")
+    same((ov.result("stat", R + "/docs")["count"], ov.result("stat", R + "/docs/A.txt")["size"]), (5, 5))
+    same(ov.result("attrs", "get", R + "/docs/A.txt")["attrs"], {"tags": []})
+
+
+def moving(place):
+    serve(place)
+    ov = CommandLine(place)
+    ov.run("write", A, "--content", "a")
+    ov.run("mv", A, R + "/docs/b.txt")
+    ov.refused("NOT_FOUND", "read", A)
+    ov.run("cp", R + "/docs/b.txt", A)
+    ov.refused("CONFLICT", "cp", R + "/docs/b.txt", A)
+    ov.refused("FAILED_PRECONDITION", "cp", R + "/docs", R + "/copy")
+    ov.refused("INVALID_ARGUMENT", "cp", "-r", R + "/docs", R + "/docs/copy")
+    ov.refused("NOT_FOUND", "cp", "-r", R + "/docs", R + "/none/copy")
+    ov.run("cp", "-r", R + "/docs", R + "/copy")
+    same(ov.result("ls", "-r", "-s", "-a", R + "/copy"), [R + "/copy/a.txt", R + "/copy/b.txt"])
+    ov.refused("FAILED_PRECONDITION", "rm", R + "/docs")
+    has(ov.run("rm", "-r", R + "/docs", "--wait", "--timeout", "60"), "(3 items)")
+    same(os.path.exists(place.path("b1/default/resources/docs")), False)
+    has(ov.run("rm", R + "/docs"), "(0 items)")
+
+
+def searching(place):
+    serve(place)
+    ov = CommandLine(place)
+    ov.run("write", A, "--content", "first\nSecond line")
+    ov.run("write", R + "/docs/sub/b.md", "--content", "second file")
+    same(ov.result("glob", "**/*.md", "-u", R), {"matches": [R + "/docs/sub/b.md"], "count": 1})
+    has(ov.run("glob", "*/*.txt", "-u", R, "-f", "name,size"), "a.txt", "17 B")
+    found = ov.result("grep", "second", "-u", R, "-i")
+    same([(match["uri"], match["line"]) for match in found["matches"]], [(A, 2), (R + "/docs/sub/b.md", 1)])
+    same(ov.result("grep", "second", "-u", R, "-i", "-x", R + "/docs/sub", "-L", "4")["count"], 1)
+
+
+def lagging(place):
+    """`ov` reads these numbers from a table."""
+    serve(place, items=[flaky("b2", place.path("b2"), place.say("control", ""))])
+    ov = CommandLine(place)
+    place.in_sync()
+    until(lambda: re.search(r"Pending +0\n +In progress +0\n +Errors +0\n", ov.run("status")), "nothing is pending")
+    place.say("control", "all down")
+    place.write(A, "a")
+    until(lambda: re.search(r"Pending +[1-9]", ov.run("status")), "b2 lacks something")
+    until(lambda: "backup 'b2' is down" in ov.run("status", "--verbose"), "b2 is down")
+    has(ov.run("status", "--verbose"), "[b2] (unhealthy)")
+    has(ov.run("observer", "queue"), "TOTAL")
+
+
+def packages(place):
+    serve(place)
+    ov = CommandLine(place)
+    ov.run("write", R + "/docs/a.md", "--content", "a")
+    ov.run("export", R + "/docs", place.path("docs.ovpack"))
+    ov.refused("CONFLICT", "import", place.path("docs.ovpack"), R)
+    same(ov.result("import", place.path("docs.ovpack"), R + "/in"), {"uri": R + "/in/docs"})
+    same(ov.run("read", R + "/in/docs/a.md"), "a\n")
+    ov.run("backup", place.path("all.ovpack"))
+    ov.run("rm", "-r", R + "/docs")
+    ov.run("restore", place.path("all.ovpack"), "--on-conflict", "overwrite")
+    same(ov.run("read", R + "/docs/a.md"), "a\n")
+
+
+def syncing(place):
+    serve(place)
+    ov = CommandLine(place)
+    ov.run("write", A, "--content", "a", "--wait")
+    status = ov.result("system", "backend", "sync-status", R)
+    same((status["path"], status["entry_count"], status["pending_target_count"]), ("/default/resources", 1, 0))
+    same(status["entries"][0]["targets"][0]["in_sync"], True)
+    same(ov.result("system", "backend", "sync-retry", R)["failed"], 0)
+    ov.refused("NOT_FOUND", "system", "backend", "sync-status", R + "/nothing")
+
+
+def not_served(place):
+    """Each says so, and none that nothing was found."""
+    serve(place)
+    ov = CommandLine(place)
+    for words in (("find", "x"), ("search", "x"), ("reindex", R), ("snapshot", "log"), ("acl", "get", R), ("session", "list"),
+                  ("skills", "list"), ("task", "watch", "ls"), ("system", "consistency", R)):
+        ov.refused("UNIMPLEMENTED", *words)
+
+
+def with_a_key(place):
+    serve(place, server={"root_api_key": "root"})
+    ov = CommandLine(place, api_key=place.knarr("key", "ann", "--admin", name="knarr-gateway").strip())
+    has(ov.run("health"), "ann", "admin")
+    ov.run("write", A, "--content", "a")
+    ov.run("system", "backend", "sync-status", R)
+    ov = CommandLine(place, api_key="wrong")
+    has(ov.run("read", A, code=1), "API")
+
+
+SDK_SCRIPT = """
+import os, sys
+from openviking_sdk import SyncHTTPClient
+from openviking_sdk import errors
+
+R = "viking://resources"
+client = SyncHTTPClient(url=sys.argv[1])
+client.initialize()
+assert client.health() is True
+client.mkdir(R + "/docs")
+written = client.write(R + "/docs/a.txt", "one\\ntwo\\nthree", wait=True)
+assert written["written_bytes"] == 13, written
+client.write(R + "/docs/a.txt", "\\nfour", mode="append")
+assert client.read(R + "/docs/a.txt") == "one\\ntwo\\nthree\\nfour"
+assert client.read(R + "/docs/a.txt", offset=1, limit=2) == "two\\nthree\\n"
+binary = os.urandom(100000)
+import base64
+batch = client.batch_write(R + "/docs", [{"uri": R + "/docs/binary", "content_base64": base64.b64encode(binary).decode()},
+                                         {"uri": R + "/docs/b.txt", "content": "b", "mode": "create"}])
+assert sorted(batch["created"]) == [R + "/docs/b.txt", R + "/docs/binary"], batch
+assert client.download_bytes(R + "/docs/binary") == binary
+entries = client.ls(R + "/docs")
+assert [(e["name"], e["size"], e["isDir"]) for e in entries] == [("a.txt", 18, False), ("b.txt", 1, False), ("binary", 100000, False)], entries
+assert client.ls_page(R + "/docs", limit=2)["has_more"] is True
+assert [e["rel_path"] for e in client.tree(R)] == ["docs", "docs/a.txt", "docs/b.txt", "docs/binary"]
+assert client.stat(R + "/docs")["isDir"] is True
+assert client.glob("**/*.txt", R)["count"] == 2
+assert client.grep(R, "thr")["matches"][0]["line"] == 3
+client.mv(R + "/docs/b.txt", R + "/docs/c.txt")
+client.rm(R + "/docs/c.txt")
+package = client.export_ovpack(R + "/docs", os.path.join(os.environ["HOME"], "docs.ovpack"))
+assert client.import_ovpack(package, R + "/in") == R + "/in/docs"
+assert client.download_bytes(R + "/in/docs/binary") == binary
+client.wait_processed()
+assert client.list_tasks() == [] and client.get_task("x") is None
+try:
+    client.read(R + "/nothing")
+    raise SystemExit("a file that is not there was read")
+except errors.NotFoundError as error:
+    assert R + "/nothing" in str(error), error
+try:
+    client.write(R + "/docs/a.txt", "x", mode="create")
+    raise SystemExit("a file was made twice")
+except errors.AlreadyExistsError as error:
+    assert R + "/docs/a.txt" in str(error), error
+try:
+    client.find("x")
+    raise SystemExit("there is no index")
+except errors.UnimplementedError:
+    pass
+client.close()
+"""
+
+
+def python_sdk(place):
+    serve(place)
+    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, place.url], capture_output=True, timeout=PATIENCE_SECONDS,
+                          env=dict(os.environ, PYTHONPATH=SDK, HOME=place.directory))
+    same(done.returncode, 0, done.stderr.decode())
+
+
+WITH_COMMAND_LINE = [
+    ("ov asks how the server is", system),
+    ("ov writes, reads and gets", content),
+    ("ov lists directories in its own order", directories),
+    ("ov moves, copies and removes", moving),
+    ("ov searches names and text", searching),
+    ("ov exports, imports, backs up and restores", packages),
+    ("ov sees what the backups have", syncing),
+    ("ov status shows what the backups lack", lagging),
+    ("what needs an index is refused with the reason", not_served),
+    ("ov has a key", with_a_key),
+]
+WITH_SDK = [("the Python SDK does all that files need", python_sdk)]
+
+if __name__ == "__main__":
+    clients = tempfile.mkdtemp(prefix="knarr-clients-")
+    atexit.register(shutil.rmtree, clients, ignore_errors=True)
+    PROGRAM, SDK = registries.command_line(clients), registries.sdk(clients)
+    if not PROGRAM and not SDK:
+        sys.exit(77)
+    main((WITH_COMMAND_LINE if PROGRAM else []) + (WITH_SDK if SDK else []))

@@ -1,0 +1,299 @@
+#!/usr/bin/python3
+"""OVPack: directories that go from one server to another, and packages that are not what they say."""
+
+import hashlib
+import io
+import json
+import os
+import struct
+import zipfile
+import zlib
+
+import paths  # noqa: F401
+from http_support import ask, on_primary, serve
+from support import content_of, has, main, same, tree
+
+R = "viking://resources"
+FILES = {"a.md": b"hello\n", "empty": b"", ".hidden": b"h", "docs/.abstract.md": b"---\nx: 1\n---\ntext",
+         "docs/deep/文件 (1).md": b"bytes \xff\x00", "large": os.urandom(3000000)}
+NOTHING = hashlib.sha256(b"").hexdigest()
+
+
+# ---- a package, written after OpenViking's own format ----------------------------------------
+
+
+def directories(paths):
+    found = {""}
+    for path in paths:
+        while "/" in path:
+            path = path.rsplit("/", 1)[0]
+            found.add(path)
+    return sorted(found)
+
+
+def manifest_of(name, uri, files, **more):
+    hashes = [{"path": path, "sha256": hashlib.sha256(files[path]).hexdigest(), "size": len(files[path])}
+              for path in sorted(files, key=str.encode)]
+    content = json.dumps(hashes, ensure_ascii=False, separators=(",", ":"), sort_keys=True)
+    return {"kind": "openviking.ovpack", "format_version": 3, "root": {"name": name, "uri": uri, "scope": "resources"},
+            "entries": [{"path": path, "kind": "directory"} for path in directories(files)] +
+                       [{"kind": "file", **file} for file in hashes],
+            "content_sha256": hashlib.sha256(content.encode()).hexdigest(),
+            "index": {"records": {"path": "_ovpack/index_records.jsonl", "count": 0, "sha256": NOTHING}}, **more}
+
+
+def package(name="proj", uri=R + "/proj", files=None, manifest=None, extra=None, other=None):
+    """`extra`: more members. `other`: content that differs from the manifest's."""
+    files = FILES if files is None else files
+    members = {"%s/files/%s" % (name, path and path + "/"): b"" for path in directories(files)}
+    members.update(("%s/files/%s" % (name, path), data) for path, data in {**files, **(other or {})}.items())
+    members[name + "/_ovpack/index_records.jsonl"] = b""
+    members[name + "/_ovpack/manifest.json"] = json.dumps(manifest or manifest_of(name, uri, files)).encode()
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+        for member, data in {**members, **(extra or {})}.items():
+            archive.writestr(member, data)
+    return out.getvalue()
+
+
+def backup(files):
+    root = {"name": "openviking-backup", "uri": "viking://", "scope": "root", "package_type": "backup"}
+    manifest = manifest_of("openviking-backup", "viking://", files, root=root, scopes=["resources", "user"])
+    return package("openviking-backup", files=files, manifest=manifest)
+
+
+# ---- the requests -----------------------------------------------------------------------------
+
+
+def upload(place, content, **headers):
+    body = b"".join((b'--x--y\r\nContent-Disposition: form-data; name="upload_mode"\r\n\r\nlocal\r\n',
+                     b'--x--y\r\nContent-Disposition: form-data; name="file"; filename="a.ovpack"\r\n\r\n', content,
+                     b"\r\n--x--y--\r\n"))
+    return ask(place, "POST", "/api/v1/resources/temp_upload", body,
+               headers={"Content-Type": "multipart/form-data; boundary=x--y", **headers}).result()["temp_file_id"]
+
+
+def put(place, content, parent=None, **more):
+    """import, or restore if there is no parent."""
+    body = {"temp_file_id": upload(place, content), **({"parent": parent} if parent else {}), **more}
+    return ask(place, "POST", "/api/v1/pack/" + ("import" if parent else "restore"), body)
+
+
+def get(place, uri=None):
+    """export, or backup."""
+    answer = ask(place, "POST", "/api/v1/pack/" + ("export" if uri else "backup"), {"uri": uri} if uri else None)
+    same((answer.status, answer.headers["Content-Type"]), (200, "application/zip"), answer.body[:500])
+    return answer.body
+
+
+def expected(files):
+    return {**{path.encode(): None for path in directories(files) if path},
+            **{path.encode(): data for path, data in files.items()}}
+
+
+# ---- the stories --------------------------------------------------------------------------------
+
+
+def there_and_back(place):
+    serve(place)
+    same(put(place, package(), R + "/in").result(), {"uri": R + "/in/proj"})
+    same(on_primary(place, "in/proj"), expected(FILES))
+    changed = place.path("data/viking/default/resources/in/proj/a.md")
+    os.chmod(changed, 0o600)
+    os.utime(changed, (1500000000, 1500000000))
+    content = get(place, R + "/in/proj")
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        same(archive.testzip(), None)
+        found = json.loads(archive.read("proj/_ovpack/manifest.json"))
+    wanted = manifest_of("proj", R + "/in/proj", FILES)
+    order = lambda entry: entry["path"]
+    for entry in found["entries"]:
+        entry.pop("mode", None)
+        entry.pop("mtime_ns", None)
+        if entry["kind"] == "directory":
+            same(entry.pop("size"), 0)
+    found["entries"].sort(key=order)
+    wanted["entries"].sort(key=order)
+    same(found, wanted)
+    same(put(place, content, R + "/other").result(), {"uri": R + "/other/proj"})
+    same(on_primary(place, "other/proj"), expected(FILES))
+    found = os.stat(place.path("data/viking/default/resources/other/proj/a.md"))
+    same((found.st_mode & 0o777, found.st_mtime), (0o600, 1500000000))
+    place.in_sync()
+    same(tree(place.path("b1/default/resources")), on_primary(place))
+
+
+def of_openviking(place):
+    """A package that OpenViking 0.5.2 has made, with records of its index."""
+    serve(place)
+    seed = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../fuzz/corpus/pack/openviking")
+    same(put(place, content_of(seed)[1:], R).result(), {"uri": R + "/proj"})
+    found = on_primary(place, "proj")
+    same((len(found), found[b"readme.md"], found[b"docs/a.md"]), (14, b"hello", "text with ümlaut".encode()))
+
+
+def conflicts(place):
+    serve(place)
+    place.write(R + "/proj/old", "stays")
+    put(place, package(), R).error(409, "CONFLICT")
+    same(put(place, package(), R, on_conflict="skip").result(), {"uri": R + "/proj"})
+    same(on_primary(place, "proj"), {b"old": b"stays"})
+    same(put(place, package(), R, on_conflict="overwrite").result(), {"uri": R + "/proj"})
+    same(on_primary(place, "proj"), expected(FILES))
+    same(sorted(os.listdir(place.path("data/viking/default/resources"))), ["proj"])
+
+
+def whole_server(place):
+    """A restore adds to what is there."""
+    serve(place)
+    files = {"resources/a/b": b"new", "resources/c": b"file", "user/default/note.md": b"note"}
+    place.write(R + "/a", "a file in the place of a directory")
+    place.write(R + "/c/d", "the reverse")
+    place.write(R + "/kept", "kept")
+    put(place, backup(files)).error(409, "CONFLICT")
+    same(put(place, backup(files), on_conflict="overwrite").result(), {"uri": "viking://"})
+    restored = {b"a": None, b"a/b": b"new", b"c": b"file", b"kept": b"kept"}
+    same(on_primary(place), restored)
+    same(tree(place.path("data/viking/default/user")), {b"default": None, b"default/note.md": b"note"})
+    content = get(place)
+    place.knarr("rm", "-r", R + "/a")
+    put(place, content, on_conflict="overwrite").result()
+    same(on_primary(place), restored)
+
+
+def places(place):
+    """Where a package may go."""
+    serve(place)
+    project = package()
+    for content, parent in ((project, "viking://"), (project, "viking://user/default"),
+                            (package("resources", R), R + "/a"), (backup({"resources/a": b""}), R), (project, None),
+                            (package("x", "viking://user/ann/x"), "viking://user/ann/deeper"),
+                            (package("x", "viking://agent/x"), "viking://agent")):
+        put(place, content, parent).error(400, "INVALID_ARGUMENT")
+    put(place, project, R, vector_mode="require").error(400, "INVALID_ARGUMENT")
+    same(put(place, package("x", "viking://user/ann/x"), "viking://user/bob").result()["uri"], "viking://user/bob/x")
+    same(put(place, package("resources", R), "viking://", on_conflict="overwrite").result()["uri"], R)
+    same(on_primary(place), expected(FILES))
+    body = {"temp_file_id": "0" * 32, "parent": R}
+    ask(place, "POST", "/api/v1/pack/import", body).error(403, "PERMISSION_DENIED")
+    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/a.md"}).error(400, "INVALID_ARGUMENT")
+    ask(place, "POST", "/api/v1/pack/export", {"uri": R + "/none"}).error(404, "NOT_FOUND")
+
+
+def overlapping():
+    """A ZIP bomb: the bytes of each member are a quotation of the next member's header, and then all of the next
+    member (D. Fifield, "A better zip bomb", 2019)."""
+    packer = zlib.compressobj(9, zlib.DEFLATED, -15)
+    data = bytes(1000000)
+    packed = packer.compress(data) + packer.flush()
+    files, members = {}, []
+    for i in reversed(range(50)):
+        name = ("p/files/%02d" % i).encode()
+        files["%02d" % i] = data
+        fields = struct.pack("<HHHHHLLLHH", 20, 2048, 8, 0, 33, zlib.crc32(data), len(packed), len(data), len(name), 0)
+        header = b"PK\3\4" + fields + name
+        members.append((name, fields, len(packed) + len(header)))
+        data = header + data
+        packed = struct.pack("<BHH", 0, len(header), 0xffff - len(header)) + header + packed
+    out = packed[5:]  # the first header is not quoted
+    total = len(out)
+    members = [(name, fields, total - length) for name, fields, length in members]
+    for name, content in ((b"p/files/", b""), (b"p/_ovpack/index_records.jsonl", b""),
+                          (b"p/_ovpack/manifest.json", json.dumps(manifest_of("p", R + "/p", files)).encode())):
+        size = len(content)
+        fields = struct.pack("<HHHHHLLLHH", 20, 2048, 0, 0, 33, zlib.crc32(content), size, size, len(name), 0)
+        members.append((name, fields, len(out)))
+        out += b"PK\3\4" + fields + name + content
+    central = b"".join(b"PK\1\2" + struct.pack("<H", 20) + fields + struct.pack("<HHHLL", 0, 0, 0, 0, offset) + name
+                       for name, fields, offset in members)
+    count = len(members)
+    return out + central + b"PK\5\6" + struct.pack("<HHHHLLH", 0, 0, count, count, len(central), len(out), 0)
+
+
+def hostile(place):
+    """Everything is checked before anything is changed."""
+    serve(place)
+    place.write(R + "/proj/old", "stays")
+    good = package()
+    small = {"a": b"a"}
+    size = manifest_of("proj", R + "/proj", small)
+    size["entries"][1]["size"] = 1 << 50
+    for content, reason in (
+            (b"", "no directory"), (b"PK\5\6" + bytes(18), "no directory"), (good[:-30], "no ZIP"), (good[100:], "no ZIP"),
+            (package(other={"a.md": b"hellO\n"}), "'a.md' does not have the size and the SHA-256"),
+            (package(other={"a.md": b"hello"}), "'a.md' does not have the size"),
+            (package(extra={"proj/files/../../evil": b""}), "'proj/files/../../evil'"),
+            (package(extra={"/etc/evil": b""}), ""), (package(extra={"other/files/a": b""}), ""),
+            (package(extra={"proj/_ovpack/x": b""}), "'proj/_ovpack/x'"),
+            (package(files=small, manifest=size), ""),
+            (package(manifest=manifest_of("proj", R + "/proj", {**FILES, "more": b""})), "'more' is in the manifest"),
+            (package(manifest=manifest_of("other", R + "/other", FILES)), "'other'"),
+            (package(manifest={**manifest_of("proj", R + "/proj", FILES), "format_version": 2}), "version 2"),
+            (package(manifest=[{}] * 100000), "too many values"), (package(manifest=["x" * 3000000]), "too long"),
+            (overlapping(), "overlap")):
+        error = put(place, content, R, on_conflict="overwrite").error(400, "INVALID_ARGUMENT")
+        has(error["message"], reason)
+        same(on_primary(place), {b"proj": None, b"proj/old": b"stays"}, reason)
+    error = put(place, package(files={"a": b"", "{calendar:never}": b""}), R, on_conflict="overwrite").error(400, "INVALID_URI")
+    has(error["message"], "{calendar:never}")
+    same(on_primary(place), {b"proj": None, b"proj/old": b"stays"})
+    same(content_of(place.path("b1/default/resources/proj/old")), b"stays")
+
+
+def many_entries(place):
+    """The limits of a manifest grow with the archive.  The wrong scope ends the import after all checks."""
+    serve(place)
+    files = {"%s %d" % ("文" * 60, i): b"" for i in range(5000)}
+    manifest = manifest_of("proj", R + "/proj", files)
+    for entry in manifest["entries"]:
+        entry.update(mode=0o700, mtime_ns=1 << 60)
+    has(put(place, package(files=files, manifest=manifest), "viking://user/ann").error(400, "INVALID_ARGUMENT")["message"], "cannot become")
+
+
+def unwritable_names(place):
+    """Such files are older than the server.  Only the file directly below user could not be restored."""
+    for path in ("resources/d/C# notes", "resources/d/what?/a", "resources/d/a%20b", "resources/d/%23/%5C", "user/b.txt"):
+        os.makedirs(os.path.dirname(place.path("data/viking/default", path)), exist_ok=True)
+        with open(place.path("data/viking/default", path), "w") as file:
+            file.write(path)
+    os.mkdir(place.path("data/viking/default/resources/d/empty #1"))
+    before = on_primary(place)
+    serve(place)
+    has(ask(place, "POST", "/api/v1/pack/backup").error(400, "INVALID_ARGUMENT")["message"], "user/b.txt", "Rename")
+    place.knarr("rm", "viking://user/b.txt")
+    everything, directory = get(place), get(place, R + "/d")
+    for content, parent in ((everything, None), (directory, R)):
+        place.knarr("rm", "-r", R + "/d")
+        put(place, content, parent, on_conflict="overwrite").result()
+        same(on_primary(place), before)
+    put(place, get(place, R + "/d/what?"), R).result()
+    put(place, package(files={"C# notes": b"no time"}), R).result()
+    same((on_primary(place, "what?"), on_primary(place, "proj")), ({b"a": b"resources/d/what?/a"}, {b"C# notes": b"no time"}))
+    place.in_sync()
+    same(tree(place.path("b1/default/resources")), on_primary(place))
+    ask(place, "POST", "/api/v1/content/write", {"uri": R + "/new?", "content": ""}).error(400, "INVALID_URI")
+
+
+def modes(place):
+    serve(place)
+    manifest = manifest_of("proj", R + "/proj", {"d/f": b"f"})
+    for entry in manifest["entries"]:
+        entry["mode"] = 0o044
+    put(place, package(files={"d/f": b"f"}, manifest=manifest), R).result()
+    same([os.stat(place.path("data/viking/default/resources/proj", path)).st_mode & 0o777 for path in ("d", "d/f")], [0o744, 0o444])
+
+
+stories = [
+    ("a directory goes into a package and comes back", there_and_back),
+    ("a package of OpenViking's is taken", of_openviking),
+    ("what exists is kept, skipped or replaced", conflicts),
+    ("a backup has all, and a restore adds to what is there", whole_server),
+    ("a package goes only where it belongs", places),
+    ("a wrong package changes nothing", hostile),
+    ("a long manifest of a large package is accepted", many_entries),
+    ("any name comes back from a package, or the export is refused", unwritable_names),
+    ("an import leaves the server the right to read", modes),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,206 @@
+#!/usr/bin/python3
+"""The page for people, in a real browser.  Needs chromium, chromium-driver and python3-selenium."""
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+import sys
+
+try:
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+    from selenium.webdriver.common.by import By
+except ImportError:
+    webdriver = None
+
+import paths  # noqa: F401
+from buckets_story import with_s3
+from http_support import addresses, found_at, serve
+from monitoring_story import metrics
+from support import backup, content_of, flaky, has, main, same, tree, until
+
+EVIL = "<img src=x onerror=document.title='evil'>&amp; ä 5 %.txt"
+ROLES = ("button", "link", "textbox", "table", "image", "meter", "progressbar")
+
+
+@contextlib.contextmanager
+def browser(place, host="127.0.0.1"):
+    """A tab with the page.  In the end nothing came from elsewhere, and the browser complained of nothing."""
+    options = webdriver.ChromeOptions()
+    url = place.url.replace("127.0.0.1", host)
+    for word in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+                 "--host-resolver-rules=MAP elsewhere.example 127.0.0.1", "--user-data-dir=" + place.path("browser")):
+        options.add_argument(word)
+    options.add_experimental_option("prefs", {"download.default_directory": place.path("downloads")})
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    tab = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+    try:
+        tab.get(url)
+        yield tab
+        same([line["message"] for line in tab.get_log("browser") if not re.search(" 40[13] ", line["message"])], [])
+        loaded = tab.execute_script("return performance.getEntriesByType('resource').map(entry => entry.name)")
+        same([name for name in loaded if not name.startswith((url, "blob:" + url))], [])
+    finally:
+        tab.quit()
+
+
+def text(tab, css="body"):
+    """Empty if it is not shown; the page may replace it at any time."""
+    return tab.execute_script("const found = document.querySelector(arguments[0]); return found?.checkVisibility() ? found.innerText : ''", css)
+
+
+def shows(tab, css, *parts):
+    until(lambda: all(part in text(tab, css) for part in parts), "%s in %r" % (parts, text(tab, css)))
+
+
+def click(tab, css):
+    until(lambda: tab.execute_script(
+        "const found = document.querySelector(arguments[0]); found?.click(); return Boolean(found)", css), css)
+
+
+def names(tab):
+    """Whatever can be used or seen has a name for a screen reader."""
+    nodes = tab.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
+    found = [(node["role"]["value"], node.get("name", {}).get("value")) for node in nodes if not node["ignored"]]
+    same([row for row in found if row[0] in ROLES and not row[1]], [])
+    has([role for role, name in found], "main", "heading", "status")
+
+
+def down(place):
+    control = place.say("control", "")
+    serve(place, items=[backup("usb", place.path("usb")), flaky("nas", place.path("nas"), control)])
+    place.write("viking://resources/a.txt", "a")
+    place.in_sync()
+    with browser(place) as tab:
+        shows(tab, "h1", "Everything is everywhere")
+        place.say("control", "put fail refused invalid_path path=10:30")
+        place.write("viking://resources/report 10:30", "a")
+        shows(tab, "h1", "nas lacks 1 file")
+        shows(tab, "#hand", "viking://resources/report 10:30 is not on nas")
+        place.say("control", "")
+        click(tab, "#retry")
+        shows(tab, "h1", "Everything is everywhere")
+        place.say("control", "all down")
+        place.write("viking://resources/b.txt", "12345")
+        shows(tab, "h1", "nas is down")
+        shows(tab, "#hand", "nas is down", "Try again")
+        shows(tab, "#backup-rows tr:nth-child(2)", "nas", "Down", "5 bytes")
+        until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
+        has(text(tab, "#hour-begin"), "min ago")
+        shows(tab, "#backup-rows tr:nth-child(1)", "usb", "Up to date", "GB")
+        names(tab)
+        place.say("control", "")
+        click(tab, "#retry")
+        shows(tab, "h1", "Everything is everywhere")
+        same(text(tab, "#hand"), "")
+
+
+def files(place):
+    """Names are text, whatever they look like."""
+    os.makedirs(place.path("downloads"))
+    with open(place.path(EVIL), "wb") as file:
+        file.write(os.urandom(3000000))
+    serve(place)
+    with browser(place) as tab:
+        shows(tab, "#files-note", "This folder is empty")
+        tab.find_element(By.ID, "upload-files").send_keys(place.path(EVIL))
+        shows(tab, "#file-rows", EVIL, "3.0 MB")
+        same(place.on_primary(), [EVIL])
+        names(tab)
+        click(tab, "#file-rows a")
+        until(lambda: content_of(place.path(EVIL)) in tree(place.path("downloads")).values(), "the download")
+        click(tab, "#file-rows button")
+        shows(tab, "#delete", "Delete " + EVIL)
+        click(tab, "#delete [value=delete]")
+        shows(tab, "#files-note", "This folder is empty")
+        same(place.on_primary(), [])
+        until(lambda: tab.title == "Everything is everywhere · knarr", "the title has the next status")
+
+
+def buckets(place):
+    serve(place)
+    with_s3(place, public_url="https://s3.example.com", buckets={"docs": "viking://resources"})
+    same(place.stop(), 0)
+    told = len(addresses(place))
+    place.start()
+    until(lambda: len(addresses(place)) > told, "the gateway is ready")
+    found_at(place)
+    place.write("s3://pics/a.jpg", "a")
+    with browser(place) as tab:
+        shows(tab, "#buckets", "https://s3.example.com", "stands for viking://resources", "s3://pics")
+        click(tab, "#bucket-rows tr:nth-child(2) a")
+        shows(tab, "#files", "Buckets", "pics", "a.jpg")
+        names(tab)
+
+
+def key(place):
+    serve(place, server={"root_api_key": "a root key"})
+    mine = place.knarr("key", "ann", name="knarr-gateway").strip()
+    place.write("viking://resources/a.txt", "a")
+    with browser(place) as tab:
+        shows(tab, "h1", "This server needs a key")
+        same((text(tab, "#backups"), text(tab, "#files")), ("", ""))
+        for word, answer in (("wrong", "This key does not fit"), (mine, "Everything is everywhere")):
+            tab.find_element(By.ID, "key-text").send_keys(word + "\n")
+            shows(tab, "h1", answer)
+        shows(tab, "#file-rows", "a.txt")
+        same(tab.execute_script("return [localStorage.length, document.cookie]"), [0, ""])
+        click(tab, "#forget")
+        shows(tab, "h1", "This server needs a key")
+
+
+def refused(place):
+    """A key would not help, so the page says what does."""
+    serve(place)
+    with browser(place, host="elsewhere.example") as tab:
+        shows(tab, "h1", "This server is not open to you")
+        shows(tab, "#detail", "elsewhere.example")
+        same((text(tab, "#key"), text(tab, "#files")), ("", ""))
+
+
+def hangs(place):
+    serve(place)
+    with browser(place) as tab:
+        shows(tab, "h1", "Everything is everywhere")
+        place.servers[-1].send_signal(signal.SIGSTOP)
+        try:
+            shows(tab, "h1", "The server does not answer")
+            told = metrics(place)
+            same((told["openviking_service_readiness"], [name for name in told if name.startswith("knarr_backup")]), (0, []))
+        finally:
+            place.servers[-1].send_signal(signal.SIGCONT)
+        shows(tab, "h1", "Everything is everywhere")
+
+
+def replaces(place):
+    with open(place.path("a.txt"), "w") as file:
+        file.write("the new text")
+    serve(place)
+    place.write("viking://resources/a.txt", "old")
+    with browser(place) as tab:
+        shows(tab, "#file-rows", "a.txt")
+        for choice, word, content in (("keep", "a.txt is unchanged", "old"), ("replace", "a.txt is uploaded", "the new text")):
+            tab.find_element(By.ID, "upload-files").send_keys(place.path("a.txt"))
+            shows(tab, "#replace", "Replace a.txt?")
+            click(tab, "#replace [value=%s]" % choice)
+            until(lambda: not tab.find_elements(By.CSS_SELECTOR, "#transfers li"), word)
+            same(place.knarr("read", "viking://resources/a.txt"), content)
+
+
+stories = [
+    ("the page shows a backup that is down, and when it is back", down),
+    ("files are uploaded, downloaded and deleted", files),
+    ("the page shows the buckets and their files", buckets),
+    ("a key opens the page in one tab", key),
+    ("the page says why it is closed", refused),
+    ("page and metrics say that the server does not answer", hangs),
+    ("an upload asks before it replaces a file", replaces),
+]
+
+if __name__ == "__main__":
+    if not webdriver or not shutil.which("chromedriver"):
+        print("left out: python3-selenium and chromium-driver are not installed")
+        sys.exit(77)
+    main(stories)

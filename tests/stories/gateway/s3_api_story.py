@@ -1,0 +1,548 @@
+"""The S3 API, request by request.  s3_clients_story.py has real clients."""
+
+import base64
+import concurrent.futures
+import hashlib
+import hmac
+import os
+import random
+import signal
+import socket
+import subprocess
+import time
+import urllib.parse
+import zlib
+
+import paths  # noqa: F401
+from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
+from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
+
+MIB = 1 << 20
+ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
+
+
+def with_bucket(place, *arguments, **more):
+    s3 = serve(place, *arguments, **more)
+    s3.do("PUT", "/photos")
+    return s3
+
+
+def objects_are_plain_files(place):
+    place.nobody() if os.geteuid() == 0 else None
+    s3 = with_bucket(place)
+    headers = {"Content-Type": "image/x-mine", "Cache-Control": "no-cache", "x-amz-meta-mtime": "17.5", "x-amz-meta-none": ""}
+    large = os.urandom(3 * MIB + 1)
+    for key, content in (("2024/a b+c#.jpg", b"small"), ("large", large), ("empty", b"")):
+        same(s3.do("PUT", "/photos/" + key, content, headers).headers["ETag"], md5(content))
+        for method in ("GET", "HEAD"):
+            reply = s3.do(method, "/photos/" + key)
+            same({name: reply.headers[name] for name in headers}, headers)
+            same((reply.headers["ETag"], int(reply.headers["Content-Length"])), (md5(content), len(content)))
+        same(s3.do("GET", "/photos/" + key).body, content)
+    place.in_sync()
+    for copy in ("data/viking", "b1"):
+        same(tree(place.path(copy, "default/buckets/photos")),
+             {b"2024": None, b"2024/a b+c#.jpg": b"small", b"large": large, b"empty": b""})
+    place.write("s3://photos/notes.txt", "from the command line")
+    reply = s3.do("GET", "/photos/notes.txt")
+    same((reply.headers["Content-Type"], reply.headers["ETag"][-3:]), ("text/plain", '-0"'))
+    same(s3.do("GET", "/photos", query={"prefix": "n"}).text("Contents/ETag"), reply.headers["ETag"])
+    place.write("s3://photos/%=notes.txt", "hidden by the first name")
+    s3.ask("DELETE", "/photos").fails(409, "BucketNotEmpty")
+    body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%s</Key></Object>" % key for key in (
+        b"2024/a b+c#.jpg", b"large", b"empty", b"notes.txt", b"never"))
+    same(len(s3.do("POST", "/photos", body, md5_header(body), {"delete": ""}).texts("Deleted/Key")), 5)
+    same(tree(place.path("data/viking/default/buckets/photos")), {})
+    place.knarr("mkdir", "s3://photos/empty/directories")
+    same(s3.pages("photos", delimiter="/"), [])
+    s3.do("DELETE", "/photos")
+    s3.ask("PUT", "/photos/a", b"x").fails(404, "NoSuchBucket")
+    same(s3.do("GET", "/").texts("Buckets/Bucket/Name"), [])
+
+
+def reads_have_ranges_and_conditions(place):
+    """The second configuration has no plain files, so the content comes from the server."""
+    for top in ({}, ENCRYPTED):
+        s3 = with_bucket(place, None, top)
+        for content in (b"0123456789", os.urandom(3 * MIB)):
+            etag, size = s3.do("PUT", "/photos/a", content).headers["ETag"], len(content)
+            for wanted, first, last in (("2-4", 2, 4), ("7-", 7, size - 1), ("-3", size - 3, size - 1)):
+                reply = s3.do("GET", "/photos/a", headers={"Range": "bytes=" + wanted, "If-Match": etag})
+                same((reply.status, reply.headers["Content-Range"]), (206, "bytes %d-%d/%d" % (first, last, size)))
+                assert reply.body == content[first:last + 1]
+            s3.ask("GET", "/photos/a", headers={"Range": "bytes=%d-" % size}).fails(416, "InvalidRange")
+            s3.ask("GET", "/photos/a", headers={"If-Match": '"other"'}).fails(412, "PreconditionFailed")
+            for condition in ({"If-None-Match": etag}, {"If-Modified-Since": reply.headers["Last-Modified"]}):
+                unchanged = s3.ask("GET", "/photos/a", headers=condition)
+                same((unchanged.status, unchanged.headers["ETag"]), (304, etag))
+        same(s3.do("GET", "/photos/a", query={"response-content-type": "a/b"}).headers["Content-Type"], "a/b")
+        s3.ask("GET", "/photos/a/b").fails(404, "NoSuchKey")
+        s3.ask("GET", "/other/a").fails(404, "NoSuchBucket")
+        place.stop()
+        subprocess.run(["rm", "-r", place.path("data"), place.path("b1")], check=True)
+
+
+def cached_objects_follow_every_change(place):
+    s3 = with_bucket(place)
+    keys = ("same", "replaced", "described", "removed", "moved/a", "touched")
+
+    def read(key, headers=None):
+        """Often enough for both HTTP threads."""
+        replies = [s3.ask("GET", "/photos/" + key, headers=headers) for _ in range(8)]
+        return {(reply.status, reply.headers.get("Content-Type"), reply.body[:9]) for reply in replies}
+
+    for key in keys:
+        s3.do("PUT", "/photos/" + key, b"first", {"Content-Type": "a/a"})
+    time.sleep(3.1)  # a younger file is not cached
+    for key in keys:
+        same(read(key), {(200, "a/a", b"first")})
+    s3.do("PUT", "/photos/replaced", b"other", {"Content-Type": "a/a"})
+    s3.do("PUT", "/photos/described", headers={
+        "x-amz-copy-source": "photos/described", "x-amz-metadata-directive": "REPLACE", "Content-Type": "b/b"})
+    s3.do("DELETE", "/photos/removed")
+    place.knarr("mv", "s3://photos/moved", "s3://photos/elsewhere")
+    os.setxattr(place.path("data/viking/default/buckets/photos/touched"), "user.knarr", b"content-type: b/b\n")
+    same(read("same", {"Range": "bytes=1-3"}), {(206, "a/a", b"irs")})
+    same(read("replaced"), {(200, "a/a", b"other")})
+    for key in ("described", "touched"):
+        same(read(key), {(200, "b/b", b"first")})
+    for key in ("removed", "moved/a"):
+        same({status for status, *_ in read(key)}, {404})
+
+
+def expected_listing(keys, prefix, delimiter, start):
+    found = set()
+    for key in keys:
+        if key.startswith(prefix):
+            end = key.find(delimiter, len(prefix)) if delimiter else -1
+            found.add(key if end < 0 else key[:end + len(delimiter)])
+    return sorted((entry for entry in found if entry.encode() > start.encode()), key=str.encode)
+
+
+def a_bucket_is_a_dictionary(place):
+    parts = ["a", "a", "b", "a-b", "a.b", "a0", "", ".", "..", "%", "%=a", "%%25", "%23", "!", " ", ".path.ovlock",
+             ".KNARR", "é", "\\", "C:", "{calendar:ym}", "\x01"]
+    s3, chance, model = with_bucket(place, knarr={"durability": "process"}), random.Random(1), {}
+
+    def some_key():
+        return "/".join(chance.choice(parts) for _ in range(chance.randint(1, 3))) or "a"
+
+    for step in range(700):
+        key = chance.choice(sorted(model)) if model and chance.random() < 0.3 else some_key()
+        if chance.random() < 0.3:
+            s3.do("DELETE", "/photos/" + key)
+            model.pop(key, None)
+        else:
+            model[key] = b"%d" % step
+            s3.do("PUT", "/photos/" + key, model[key])
+        key = some_key()
+        reply = s3.ask("GET", "/photos/" + key)
+        same(reply.body if reply.status == 200 else reply.text("Code"), model.get(key, "NoSuchKey"), key)
+        if step % 5 == 0:
+            prefix, start = (some_key()[:chance.choice([0, 0, 1, 2, 3, 9])] for _ in range(2))
+            delimiter, version = chance.choice(["", "/", "/", "a", "/a"]), chance.choice([1, 2])
+            same(s3.pages("photos", version, prefix=prefix, delimiter=delimiter, max_keys=chance.choice([7, 40, 1000]),
+                          **{"marker" if version == 1 else "start_after": start}),
+                 expected_listing(model, prefix, delimiter, start), (prefix, delimiter, start))
+    same(s3.pages("photos", max_keys=1), sorted(model, key=str.encode))
+    place.in_sync()
+    same(tree(place.path("b1/default/buckets")), tree(place.path("data/viking/default/buckets")))
+    for key in model:
+        same(s3.do("GET", "/photos/" + key).body, model[key], key)
+        s3.do("DELETE", "/photos/" + key)
+    same(tree(place.path("data/viking/default/buckets/photos")), {})
+
+
+def backups_follow_through_faults(place):
+    """Few names, so that files and directories often take each other's place."""
+    control, chance, model = place.say("control", ""), random.Random(1), {}
+    s3 = with_bucket(place, items=[backup("b1", place.path("b1")), flaky("b2", place.path("b2"), control)])
+    for step in range(300):
+        luck = chance.random()
+        key = chance.choice(sorted(model)) if model and chance.random() < 0.6 else "/".join(chance.choices("abc", k=chance.randint(1, 3)))
+        if step % 100 == 60:
+            place.stop(signal.SIGKILL)
+            s3 = after(place, place.start)
+        elif luck < 0.04:
+            place.say("control", chance.choice(["", "put fail retry io"]))
+        elif luck < 0.5:
+            s3.do("DELETE", "/photos/" + key)
+            model.pop(key, None)
+        else:
+            model[key] = s3.do("PUT", "/photos/" + key, chance.randbytes(chance.choice([0, 10, 100000]))).headers["ETag"]
+    place.say("control", "")
+    place.knarr("sync", "retry")
+    place.in_sync()
+    same({key: md5(s3.do("GET", "/photos/" + key).body) for key in s3.pages("photos")}, model)
+    for name in ("b1", "b2"):
+        for path, content in tree(place.path("data/viking/default/buckets")).items():
+            copy = place.path(name, "default/buckets", os.fsdecode(path))
+            if content is not None:
+                same(content_of(copy) == content, True, copy)
+                has(os.getxattr(copy, "user.knarr").decode(), md5(content).strip('"'))
+
+
+def a_removed_key_stays_away(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos/a", b"stepped aside")
+    s3.do("PUT", "/photos/a/b")
+    s3.do("DELETE", "/photos/a/b")
+    place.write("s3://photos/a", "new")
+    same((s3.pages("photos"), s3.do("GET", "/photos/a").body), (["a"], b"new"))
+    s3.do("DELETE", "/photos/a")
+    s3.ask("GET", "/photos/a").fails(404, "NoSuchKey")
+
+
+def one_of_many_writers_wins(place):
+    """Two gateways, as during a reload: only the server can decide."""
+    s3 = with_bucket(place)
+    second = place.spawn("knarr-gateway", ["--s3"]).stdout.readline().split()[-1].decode()
+    clients = [Client(url) for url in (s3.url, second) * 4]
+
+    def create(client):
+        return client.ask("PUT", "/photos/lock", b"0", {"If-None-Match": "*"}).status
+
+    def count(client):
+        added = 0
+        for _ in range(20):
+            old = client.do("GET", "/photos/lock")
+            reply = client.ask("PUT", "/photos/lock", b"%d" % (int(old.body) + 1), {"If-Match": old.headers["ETag"]})
+            assert reply.status in (200, 412), reply.body
+            added += reply.status == 200
+        return added
+
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        same(sorted(pool.map(create, clients)), [200] + [412] * 7)
+        added = sum(pool.map(count, clients))
+    last = s3.do("GET", "/photos/lock")
+    same(int(last.body), added)
+    s3.ask("DELETE", "/photos/lock", headers={"If-Match": md5(b"other")}).fails(412, "PreconditionFailed")
+    s3.do("DELETE", "/photos/lock", headers={"If-Match": last.headers["ETag"]})
+    s3.ask("PUT", "/photos/lock", b"", {"If-Match": "*"}).fails(404, "NoSuchKey")
+
+
+def an_upload_survives_a_crash(place):
+    s3 = with_bucket(place, None, ENCRYPTED)
+    s3.do("PUT", "/photos/film", b"the old object")
+    upload = s3.begin_upload("/photos/film", {"x-amz-meta-title": "confidential title"})
+    contents = {1: b"confidential content " * (MIB // 4), 2: b"not listed", 7: b"the end"}
+    etags = {number: s3.do("PUT", "/photos/film", content, query={"uploadId": upload, "partNumber": number}).headers["ETag"]
+             for number, content in contents.items()}
+    place.in_sync()
+    same([name for name in files_in(place.path("b1")) if upload in name], [])
+    for here, _, names in os.walk(place.path("data")):
+        for path in filter(os.path.isfile, (os.path.join(here, name) for name in names)):
+            assert b"confidential" not in content_of(path), path
+    place.stop(signal.SIGKILL)
+    s3 = after(place, place.start)
+    same(s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/UploadId"), [upload])
+    same(s3.do("GET", "/photos/film", query={"uploadId": upload}).texts("Part/ETag"), list(etags.values()))
+    same((s3.pages("photos"), s3.do("GET", "/photos/film").body), (["film"], b"the old object"))
+    for parts, code in (([(7, etags[7]), (1, etags[1])], "InvalidPartOrder"), ([(1, etags[2])], "InvalidPart"),
+                        ([(2, etags[2]), (7, etags[7])], "EntityTooSmall"), ([], "MalformedXML")):
+        same(s3.complete("/photos/film", upload, parts).text("Code"), code)
+    for header in {"x-amz-checksum-crc32": "AAAAAA=="}, {"x-amz-mp-object-size": "8"}:
+        same(s3.complete("/photos/film", upload, [(7, etags[7])], header).text("Code"), "InvalidRequest")
+    same(s3.complete("/photos/other", upload, [(1, etags[1])]).text("Code"), "NoSuchUpload")
+    etag = md5(hashlib.md5(contents[1]).digest() + hashlib.md5(contents[7]).digest())[:-1] + '-2"'
+    for _ in range(2):
+        same(s3.complete("/photos/film", upload, [(1, etags[1]), (7, etags[7])]).text("ETag"), etag)
+    reply = s3.do("GET", "/photos/film")
+    same((reply.headers["ETag"], reply.headers["x-amz-meta-title"]), (etag, "confidential title"))
+    assert reply.body == contents[1] + contents[7]
+    same(s3.do("GET", "/photos/film", query={"partNumber": 2}).body, b"the end")
+    s3.ask("PUT", "/photos/film", b"late", query={"uploadId": upload, "partNumber": 1}).fails(404, "NoSuchUpload")
+    s3.begin_upload("/photos/forgotten")
+    s3.do("DELETE", "/photos/film")
+    s3.do("DELETE", "/photos")
+    same(files_in(place.path("data/viking/default/buckets")), [])
+
+
+def begin_request(s3, method, path, body, headers=None, query=None):
+    """Sends only the head, and returns the socket and the first line of the answer."""
+    target, headers = s3.prepare(method, path, body, {"Content-Length": len(body), **(headers or {})}, query)
+    address = urllib.parse.urlsplit(s3.url)
+    connection = socket.create_connection((address.hostname, address.port), PATIENCE_SECONDS).makefile("rwb")
+    connection.write(("%s %s HTTP/1.1\r\nExpect: 100-continue\r\n%s\r\n" % (
+        method, target, "".join("%s: %s\r\n" % pair for pair in headers.items()))).encode())
+    connection.flush()
+    return connection, connection.readline()
+
+
+def large_bodies_pass_through(place):
+    s3, content = with_bucket(place), os.urandom(4 * MIB)
+
+    def stages():
+        return [name for _, _, names in os.walk(place.path("data/viking/.knarr-stage")) for name in names]
+
+    def begin(path, headers=None):
+        known = set(stages())
+        connection, _ = begin_request(s3, "PUT", path, content, headers)
+        connection.write(content[:-1])
+        connection.flush()
+        return connection, until(lambda: set(stages()) - known, "the server has the start of the body")
+
+    def end(connection):
+        connection.write(content[-1:])
+        connection.flush()
+        return (connection.readline() + connection.readline()).decode()
+
+    s3.do("PUT", "/photos/a", b"in the way")
+    connection, _ = begin("/photos/a/b")
+    s3.ask("GET", "/photos/a/b").fails(404, "NoSuchKey")
+    has(end(connection), "200 OK")
+    same((s3.do("GET", "/photos/a/b").body == content, s3.do("GET", "/photos/a").body), (True, b"in the way"))
+    connection, _ = begin("/photos/c", {"If-None-Match": "*"})
+    s3.do("PUT", "/photos/c", b"faster")
+    has(end(connection), "412")
+    connection, _ = begin("/photos/d")
+    s3.do("PUT", "/photos/d/e", b"takes the name")
+    has(end(connection), "503")
+    connection, stage = begin("/photos/c")
+    connection.close()
+    until(lambda: not stage & set(stages()), "the server drops the upload of a client that has left")
+    same((s3.pages("photos"), s3.do("GET", "/photos/c").body), (["a", "a/b", "c", "d/e"], b"faster"))
+
+
+def old_parts_do_not_stay(place):
+    s3 = with_bucket(place)
+    upload = s3.begin_upload("/photos/a")
+    query = {"uploadId": upload, "partNumber": 1}
+    slow, line = begin_request(s3, "PUT", "/photos/a", b"first", query=query)
+    has(line.decode(), "100 Continue")
+    s3.do("PUT", "/photos/a", b"second", query=query)
+    slow.write(b"first")
+    slow.flush()
+    has((slow.readline() + slow.readline()).decode(), "200 OK")
+    same(s3.do("GET", "/photos/a", query={"uploadId": upload}).texts("Part/ETag"), [md5(b"second")])
+    place.write("s3://.uploads/photos_%032x/upload" % 1, "begun in 1970")
+    s3 = after(place, lambda: place.knarr("reload"))
+    until(lambda: s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/Key") == ["a"], "the old upload is removed")
+
+
+def a_link_for_a_part_writes_no_object(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos/a", b"old")
+    target = "/photos/a?partNumber=1&uploadId=" + s3.begin_upload("/photos/a")
+    signature = hmac.digest(ALL["secret_key"].encode(), b"PUT\n\n\n9999999999\n" + target.encode(), "sha1")
+    rest = "&AWSAccessKeyId=all&Expires=9999999999&Signature=" + urllib.parse.quote(base64.b64encode(signature))
+    same(s3.send("PUT", target + rest, b"part").status, 200)
+    s3.send("PUT", target.replace("&", "%26") + rest, b"forged").fails(400, "InvalidArgument")
+    same(s3.do("GET", "/photos/a").body, b"old")
+
+
+def copies_keep_or_replace_metadata(place):
+    s3 = with_bucket(place)
+    content = os.urandom(6 * MIB)
+    s3.do("PUT", "/photos/é+", content, {"x-amz-meta-a": "1"})
+    s3.do("PUT", "/other")
+    source = {"x-amz-copy-source": "/photos/%C3%A9+"}
+    same(s3.do("PUT", "/other/b", headers=source).text("ETag"), md5(content))
+    same(s3.do("HEAD", "/other/b").headers["x-amz-meta-a"], "1")
+    s3.ask("PUT", "/other/b", headers={**source, "x-amz-copy-source-if-match": '"x"'}).fails(412, "PreconditionFailed")
+    itself, path = {"x-amz-copy-source": "other/b"}, place.path("data/viking/default/buckets/other/b")
+    s3.ask("PUT", "/other/b", headers=itself).fails(400, "InvalidRequest")
+    place.stop()  # until a checkpoint, the journal has a hard link to the file
+    s3 = after(place, place.start)
+    inode = os.stat(path).st_ino
+    s3.do("PUT", "/other/b", headers={**itself, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-b": "2"})
+    headers = s3.do("HEAD", "/other/b").headers
+    same((headers["x-amz-meta-a"], headers["x-amz-meta-b"], headers["ETag"]), (None, "2", md5(content)))
+    same(os.stat(path).st_ino, inode, "the content was not written again")
+    upload = s3.begin_upload("/other/c")
+    etag = s3.do("PUT", "/other/c", headers={**source, "x-amz-copy-source-range": "bytes=5-104"},
+                 query={"uploadId": upload, "partNumber": 1}).text("ETag")
+    s3.complete("/other/c", upload, [(1, etag)])
+    same(s3.do("GET", "/other/c").body, content[5:105])
+
+
+def receipts_name_the_copies(place):
+    control = place.say("control", "")
+    s3 = with_bucket(place, items=[backup("b1", place.path("b1")), flaky("b2", place.path("b2"), control)])
+    reply = s3.do("PUT", "/photos/a", b"twice", {"x-knarr-acks": "2"})
+    same(reply.headers["x-knarr-copies"], "b1=acked, b2=acked")
+    for name in ("b1", "b2"):
+        same(content_of(place.path(name, "default/buckets/photos/a")), b"twice")
+    same(s3.do("GET", "/photos/a", headers={"x-knarr-min-seq": reply.headers["x-knarr-seq"]}).headers["x-knarr-source"], "primary")
+    place.knarr("sync", "pause", "b2")
+    has(s3.do("PUT", "/photos/b", b"", {"x-knarr-acks": "1"}).headers["x-knarr-copies"], "b1=acked, b2=p")
+    has(s3.do("DELETE", "/photos/b").headers["x-knarr-copies"], "b2=p")
+    late = s3.ask("PUT", "/photos/c", b"late", {"x-knarr-acks": "all", "x-knarr-timeout-ms": "50"})
+    has(late.fails(503, "ServiceUnavailable"), "b2")
+    assert int(late.headers["x-knarr-seq"]) > int(reply.headers["x-knarr-seq"])
+    same(s3.do("GET", "/photos/c").body, b"late")
+    s3.ask("PUT", "/photos/d", b"", {"x-knarr-acks": "3"}).fails(400, "InvalidArgument")
+    waiting = [begin_request(s3, "PUT", "/photos/e", b"x", {"x-knarr-acks": "1"}) for _ in range(257)]
+    same((b" 100 " in waiting[0][1], b" 503 " in waiting[-1][1]), (True, True), "the number of waits is limited")
+
+
+def a_batch_waits_once(place):
+    s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))], knarr={"durability": "process"})
+    keys = range(min(2 * PATIENCE_SECONDS, 1000))  # a wait for each key would take too long
+    for key in keys:
+        s3.do("PUT", "/photos/%d" % key)
+    place.in_sync()
+    place.say("control", "all down")
+    body = b"<Delete>%s</Delete>" % b"".join(b"<Object><Key>%d</Key></Object>" % key for key in keys)
+    began = time.monotonic()
+    reply = s3.ask("POST", "/photos", body, {"x-knarr-acks": "1", "x-knarr-timeout-ms": "500"}, {"delete": ""})
+    assert time.monotonic() - began < PATIENCE_SECONDS
+    same((reply.texts("Error/Code"), s3.pages("photos")), (["ServiceUnavailable"] * len(keys), []))
+
+
+def a_long_operation_is_not_silent(place):
+    s3 = with_bucket(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))])
+    s3.do("PUT", "/photos/a", b"content", {"x-knarr-acks": "1"})
+    place.say("control", "put down")
+    target, headers = s3.prepare("PUT", "/photos/b", headers={
+        "x-amz-copy-source": "photos/a", "x-knarr-acks": "1", "x-knarr-timeout-ms": PATIENCE_SECONDS * 1000})
+    s3.connection.request("PUT", target, b"", headers)
+    response = s3.connection.getresponse()
+    same((response.status, response.readline()[:5]), (200, b"<?xml"))
+    place.say("control", "")
+    has(response.read().decode(), "<CopyObjectResult", md5(b"content").strip('"'))
+
+
+def keys_have_their_rights(place):
+    with open(place.path("secret"), "w") as file:
+        file.write("from a file\n")
+    place.server_environment = {"THE_SECRET": "from the environment"}
+    keys = [ALL, {"access_key": "reader", "secret_key_file": place.path("secret"), "buckets": ["photos"], "read_only": True},
+            {"access_key": "one", "secret_key": "${THE_SECRET}", "buckets": ["mine"]},
+            {"access_key": "unset", "secret_key": "${NOT_SET}", "buckets": ["*"]},
+            {"access_key": "guest", "secret_key": "of the guest", "account": "guest", "buckets": ["*"]}]
+    s3 = with_bucket(place, {"keys": keys, "domains": ["s3.example.com"]})
+    reader, one, unset, guest, wrong = (Client(s3.url, {"access_key": name, "secret_key": secret}) for name, secret in (
+        ("reader", "from a file"), ("one", "from the environment"), ("unset", "${NOT_SET}"), ("guest", "of the guest"), ("all", "?")))
+    Client(s3.url, host="photos.s3.example.com:9000").do("PUT", "/a", b"private")
+    same(reader.do("GET", "/photos/a").body, b"private")
+    for method, path in (("PUT", "/photos/b"), ("DELETE", "/photos/a"), ("GET", "/mine")):
+        reader.ask(method, path).fails(403, "AccessDenied")
+    one.do("PUT", "/mine")
+    same(one.do("GET", "/").texts("Buckets/Bucket/Name"), ["mine"])
+    one.ask("GET", "/photos/a").fails(403, "AccessDenied")
+    one.ask("PUT", "/mine/a", headers={"x-amz-copy-source": "photos/a"}).fails(403, "AccessDenied")
+    one.ask("PUT", "/mine/a", headers={"x-amz-copy-source": "mine/../photos/a"}).fails(404, "NoSuchKey")
+    guest.ask("GET", "/photos/a").fails(404, "NoSuchBucket")
+    unset.ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    wrong.ask("GET", "/").fails(403, "SignatureDoesNotMatch")
+    s3.send("GET", "/photos/a").fails(403, "AccessDenied")
+    same(s3.send("GET", reader.link("GET", "/photos/a")).body, b"private")
+    link = s3.link("PUT", "/photos/b", **{"x-amz-meta-from": "the link", "x-amz-checksum-crc32": "AAAAAA=="})
+    s3.send("PUT", link, b"", {"x-amz-copy-source": "photos/a"}).fails(403, "AccessDenied")
+    s3.send("PUT", link.replace("/b?", "/c?"), b"").fails(403, "SignatureDoesNotMatch")
+    same(s3.send("PUT", link, b"text").status, 200)
+    same(s3.do("HEAD", "/photos/b").headers["x-amz-meta-from"], "the link")
+    configure(place, {"keys": keys[1:]})
+    after(place, lambda: place.knarr("reload")).ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    for secret in ("from a file", "from the environment", ALL["secret_key"]):
+        assert secret not in place.said()
+
+
+def a_reload_ends_old_connections(place):
+    """A request under way keeps the old gateway alive."""
+    s3 = with_bucket(place)
+    slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
+    configure(place, {"keys": [{**ALL, "secret_key": "another secret"}]})
+    after(place, lambda: place.knarr("reload"))
+    until(lambda: s3.ask("GET", "/photos").status == 403, "the old secret is refused")
+    slow.write(b"slow")
+    slow.flush()
+    has((slow.readline() + slow.readline()).decode(), "200 OK")
+
+
+def a_bucket_stands_for_a_directory(place):
+    s3 = serve(place, {"buckets": {"docs": "viking://resources"}})
+    same((s3.do("GET", "/").texts("Buckets/Bucket/Name"), s3.pages("docs")), (["docs"], []))
+    place.write("viking://resources/a/C%23.md", "from OpenViking")
+    s3.do("PUT", "/docs/a-b/100%20.txt", b"from S3")
+    s3.do("PUT", "/docs/empty/")
+    same(place.knarr("cat", "viking://resources/a-b/100%20.txt"), "from S3")
+    same(s3.do("GET", "/docs/a/C#.md").body, b"from OpenViking")
+    same(s3.pages("docs", max_keys=1), ["a-b/100%20.txt", "a/C#.md", "empty/"])
+    same([s3.ask("HEAD", "/docs/" + key).status for key in ("a/", "a", "a/C#.md/", ".sync_log.json")], [200, 404, 404, 404])
+    for key in ("../user/x", "a//b", ".path.ovlock"):
+        s3.ask("PUT", "/docs/" + key, b"x").fails(400, "InvalidArgument")
+    for key in ("a", "a/C#.md/b"):
+        s3.ask("PUT", "/docs/" + key, b"x").fails(409, "OperationAborted")
+    for key in ("a/", "a", "empty/"):
+        s3.do("DELETE", "/docs/" + key)
+    same(s3.pages("docs", delimiter="/"), ["a-b/", "a/"])
+    s3.ask("DELETE", "/docs").fails(403, "AccessDenied")
+
+
+def bad_requests_store_nothing(place):
+    s3 = with_bucket(place)
+    s3.do("PUT", "/photos/a", b"old")
+    content = os.urandom(2 * MIB)
+    crc = base64.b64encode(zlib.crc32(content).to_bytes(4, "big"))
+    chunks = b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n" % (len(content), content, crc)
+    exact = b"fffe8\r\n%s\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n" % content[:0xfffe8]  # the content ends in the first MiB
+    chunked = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": "x-amz-checksum-crc32",
+               "x-amz-decoded-content-length": len(content), "Content-Encoding": "gzip, aws-chunked"}
+    for body, headers, status, code in (
+            (content, {"x-amz-content-sha256": "0" * 64}, 400, "XAmzContentSHA256Mismatch"),
+            (content, md5_header(b"other"), 400, "BadDigest"),
+            (b"x", {"Content-MD5": "?"}, 400, "InvalidDigest"),
+            (b"x", {"x-amz-checksum-crc32": crc.decode()}, 400, "BadDigest"),
+            (chunks.replace(crc + b"\r\n\r\n", b"AAAAAA==\r\n\r\n"), chunked, 400, "BadDigest"),
+            (exact, {**chunked, "x-amz-decoded-content-length": 0xfffe8}, 400, "BadDigest"),
+            (chunks[:MIB], chunked, 400, "IncompleteBody"),
+            (b"fffffffffffffff\r\n" + content, chunked, 400, "IncompleteBody"),
+            (b"x", {"x-amz-meta-a": "x" * 1700}, 400, "MetadataTooLarge"),
+            (b"x", {"x-amz-acl": "public-read"}, 400, "AccessControlListNotSupported"),
+            (b"x", {"x-amz-server-side-encryption": "AES256"}, 501, "NotImplemented"),
+            (b"x", {"x-amz-tagging": "a=b"}, 501, "NotImplemented")):
+        s3.ask("PUT", "/photos/a", body, headers).fails(status, code)
+    for path, code in (("/photos/" + "x" * 256, "KeyTooLongError"), ("/photos/" + "x/" * 513, "KeyTooLongError"),
+                       ("/photos/\udcff", "InvalidArgument"), ("/.uploads/a", "InvalidBucketName"), ("/../a", "InvalidBucketName")):
+        s3.ask("PUT", path, b"x").fails(400, code)
+    s3.ask("PUT", "/photos/a", b"x", query={"tagging": ""}).fails(501, "NotImplemented")
+    s3.ask("POST", "/photos", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).fails(400, "MalformedXML")
+    for path, headers, status in (("/none/a", {}, "404"), ("/photos/a", {"If-None-Match": "*"}, "412")):
+        has(begin_request(s3, "PUT", path, content, headers)[1].decode(), status)
+    same(tree(place.path("data/viking/default/buckets")), {b"photos": None, b"photos/a": b"old"})
+
+    target, headers = s3.prepare("PUT", "/photos/a", headers=chunked)
+    same(s3.send("PUT", target, iter([chunks[:7], chunks[7:]]), headers).status, 200)  # without Content-Length
+    reply = s3.do("GET", "/photos/a", headers={"x-amz-checksum-mode": "ENABLED"})
+    same((reply.body == content, reply.headers["Content-Encoding"], reply.headers["x-amz-checksum-crc32"]), (True, "gzip", crc.decode()))
+    tiny = b"1;%s\r\nx\r\n" % (b"-" * 90) * 10830 + b"0\r\n\r\n"  # a small object, but more than a buffer
+    s3.do("PUT", "/photos/a", tiny, {"x-amz-content-sha256": chunked["x-amz-content-sha256"], "x-amz-decoded-content-length": 10830})
+    same(len(s3.do("GET", "/photos/a").body), 10830)
+    deep = "./" * 511 + "a"
+    s3.do("PUT", "/photos/" + deep, b"deep")
+    same(s3.pages("photos"), [deep, "a"])
+
+
+def the_api_has_tls(place):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+                    "/CN=localhost", "-keyout", place.path("tls.key"), "-out", place.path("tls.crt")], check=True, capture_output=True)
+    s3 = with_bucket(place, {"tls_certificate_file": "tls.crt", "tls_key_file": "tls.key"})
+    content = os.urandom(3 * MIB)
+    s3.do("PUT", "/photos/a", content)
+    same((s3.url[:6], s3.do("GET", "/photos/a").body == content), ("https:", True))
+
+
+main([
+    ("objects are plain files on the primary and on the backup", objects_are_plain_files),
+    ("reads have ranges and conditions", reads_have_ranges_and_conditions),
+    ("cached objects follow every change", cached_objects_follow_every_change),
+    ("a bucket is a dictionary, for any keys, and lists them in order", a_bucket_is_a_dictionary),
+    ("backups get every object and its ETag through kills and failures", backups_follow_through_faults),
+    ("a removal brings no older object back", a_removed_key_stays_away),
+    ("of many conditional writers, one wins", one_of_many_writers_wins),
+    ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
+    ("a large body passes through to the server, and counts only at its end", large_bodies_pass_through),
+    ("an overtaken part and a forgotten upload do not stay", old_parts_do_not_stay),
+    ("a link for a part cannot replace the object", a_link_for_a_part_writes_no_object),
+    ("copies keep or replace metadata", copies_keep_or_replace_metadata),
+    ("receipts name the copies", receipts_name_the_copies),
+    ("a batch of deletions waits only once for an absent backup", a_batch_waits_once),
+    ("a long operation is not silent", a_long_operation_is_not_silent),
+    ("keys have their accounts, buckets and rights", keys_have_their_rights),
+    ("a reload ends an old secret on open connections, too", a_reload_ends_old_connections),
+    ("a bucket stands for a directory of OpenViking", a_bucket_stands_for_a_directory),
+    ("bad requests get their errors and store nothing", bad_requests_store_nothing),
+    ("the API has TLS", the_api_has_tls),
+])

@@ -1,0 +1,252 @@
+#!/usr/bin/python3
+"""The S3 API with the programs that people use: rclone, s3cmd, aws, boto3, restic and s3fs.
+
+Clients repeat no request where they have such an option, because a second attempt would hide a fault.
+"""
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import urllib.request
+
+import paths  # noqa: F401
+import registries
+from s3_endpoint import Endpoint, files, same_files
+from support import PATIENCE_SECONDS, LeftOut, content_of, has, main, needs_root, same, until
+
+# "sub-a" and "sub0" sort around "sub/".
+NAMES = ("empty", "a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=?", ".hidden", "sub-a", "sub0", "sub/a",
+         "sub/sub sub/a")
+LARGE_BYTES = (11 << 20) + 1  # three parts of 5 MiB, or two of 8 MiB
+OLD = 1500000000
+
+
+def put(path, content):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "wb") as out:
+        out.write(content)
+
+
+def make_files(place):
+    for i, name in enumerate(NAMES):
+        put(place.path("files", name), os.urandom(i * 1000))
+    put(place.path("files/large"), os.urandom(LARGE_BYTES))
+    return place.path("files")
+
+
+def change_files(top):
+    os.remove(top + "/plus+plus")
+    put(top + "/sub/a", b"changed")
+    put(top + "/new", b"new")
+
+
+def environment(s3, **more):
+    """Debian's programs, and no settings of the user."""
+    return {"PATH": "/usr/bin:/bin", "HOME": s3.place.directory, "LANG": "C.UTF-8", "TZ": "UTC",
+            "AWS_ACCESS_KEY_ID": s3.key, "AWS_SECRET_ACCESS_KEY": s3.secret, "AWS_DEFAULT_REGION": "us-east-1",
+            "AWS_EC2_METADATA_DISABLED": "true", "AWS_MAX_ATTEMPTS": "1", "PYTHONDONTWRITEBYTECODE": "1", **more}
+
+
+def client(s3, *first, **variables):
+    """A function that runs the program with more words, and returns its output."""
+    def call(*words, code=0):
+        done = subprocess.run([*first, *words], cwd=s3.place.directory, env=environment(s3, **variables), text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE_SECONDS)
+        same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
+        return done.stdout + done.stderr
+    return call
+
+
+def fetch(link):
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link.strip(), timeout=PATIENCE_SECONDS) as answer:
+        return answer.read()
+
+
+def header(s3, path, name):
+    status, headers, _ = s3.ask("HEAD", path)
+    same(status, 200, path)
+    return {key.lower(): value for key, value in headers.items()}[name]
+
+
+def by_rclone(place):
+    s3, top = Endpoint(place), make_files(place)
+    rclone = client(s3, "rclone", "--config", "", "--s3-provider", "Other", "--s3-env-auth", "--s3-endpoint", s3.url,
+                    "--retries", "1", "--low-level-retries", "1", "--s3-upload-cutoff", "5M", "--s3-list-chunk", "4")
+    rclone("copy", top, ":s3:photos/a")
+    same_files(s3.stored("photos", "a"), files(top))
+    has(header(s3, "/photos/a/large", "etag"), '-3"')
+    said = rclone("check", top, ":s3:photos/a")
+    has(said, "%d matching files" % len(files(top)))
+    same("could not be checked" in said, False, said)
+    rclone("copy", ":s3:photos/a", "back", "--multi-thread-cutoff", "1M")
+    same_files(files(place.path("back")), files(top))
+
+    put(top + "/sub0", os.urandom(len(files(top)["sub0"])))
+    has(rclone("check", top, ":s3:photos/a", code=1), "sub0: md5 differ")
+    change_files(top)
+    os.utime(top + "/100%", (OLD, OLD))
+    said = rclone("-v", "sync", top, ":s3:photos/a")
+    same(sorted(re.findall("INFO  : (.*): Copied", said)), ["new", "sub/a", "sub0"], said)
+    rclone("touch", "--timestamp", "2017-07-14T02:40:00", ":s3:photos/a/large")
+    times = {one["Path"]: one["ModTime"][:19] for one in json.loads(rclone("-q", "lsjson", ":s3:photos/a"))}
+    same([times["100%"], times["large"]], ["2017-07-14T02:40:00"] * 2)
+
+    rclone("move", ":s3:photos/a", ":s3:moved/b")
+    same(s3.stored("photos"), {})
+    same_files(s3.stored("moved", "b"), files(top))
+    same(s3.ask("POST", "/moved/unfinished", "uploads=")[0], 200)
+    has(rclone("backend", "list-multipart-uploads", ":s3:moved"), "unfinished")
+    rclone("backend", "cleanup", ":s3:moved", "-o", "max-age=0s")
+    same(b"unfinished" in s3.ask("GET", "/moved", "uploads=")[2], False)
+    rclone("purge", ":s3:moved")
+    same((s3.stored("moved"), rclone("-q", "lsf", ":s3:")), ({}, "photos/\n"))
+
+
+def by_s3cmd(place):
+    s3, top = Endpoint(place), make_files(place)
+    host = "127.0.0.1:%d" % s3.port
+    put(place.path(".s3cfg"), ("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\n"
+                               "use_https = False\nmultipart_chunk_size_mb = 5\n" % (s3.key, s3.secret, host, host)).encode())
+
+    def s3cmd(*words):
+        said = client(s3, "s3cmd")(*words)
+        same(re.findall(".*(?:Retrying|MD5 Sums don't match|ERROR).*", said), [])
+        return said
+
+    s3cmd("mb", "s3://papers")
+    s3cmd("put", "--recursive", "files/", "s3://papers/a/")
+    same_files(s3.stored("papers", "a"), files(top))
+    change_files(top)
+    said = s3cmd("sync", "--delete-removed", "files/", "s3://papers/a/")
+    same(sorted(re.findall("upload: 'files/(.*?)'", said)), ["new", "sub/a"], said)
+    s3cmd("sync", "s3://papers/a/", "back/")
+    same_files(files(place.path("back")), files(top))
+    s3cmd("cp", "s3://papers/a/a b.txt", "s3://papers/copy.txt")
+    content = content_of(top + "/a b.txt")
+    has(s3cmd("info", "s3://papers/copy.txt"), hashlib.md5(content).hexdigest(), "File size: %d" % len(content))
+    same(fetch(s3cmd("signurl", "s3://papers/a/a b.txt", "+3600")), content)
+    s3cmd("del", "--recursive", "s3://papers/a/")
+    same_files(s3.stored("papers"), {"copy.txt": content})
+    s3cmd("del", "s3://papers/copy.txt")
+    s3cmd("rb", "s3://papers")
+    same(s3.ask("HEAD", "/papers")[0], 404)
+
+
+def by_aws(place):
+    s3, top = Endpoint(place), make_files(place)
+    aws = client(s3, "aws", "--endpoint-url", s3.url, "s3")
+    aws("mb", "s3://data")
+    aws("cp", "--recursive", "files", "s3://data/a", "--metadata", "colour=red")
+    same_files(s3.stored("data", "a"), files(top))
+    change_files(top)
+    said = aws("sync", "--delete", "--size-only", "--no-progress", "--page-size", "4", "files", "s3://data/a")
+    same(sorted(re.findall(r"(\w+): .*s3://data/a/(.*)", said)),
+         [("delete", "plus+plus"), ("upload", "new"), ("upload", "sub/a")], said)
+    aws("sync", "s3://data/a", "back")
+    same_files(files(place.path("back")), files(top))
+    aws("cp", "s3://data/a/large", "s3://data/copy")
+    has(header(s3, "/data/copy", "etag"), '-2"')
+    same(header(s3, "/data/copy", "x-amz-meta-colour"), "red")
+    same(fetch(aws("presign", "s3://data/a/wörld & <x>")), content_of(top + "/wörld & <x>"))
+    aws("rm", "--recursive", "s3://data/a")
+    same_files(s3.stored("data"), {"copy": content_of(top + "/large")})
+
+
+def with_boto3(s3, url, style, **variables):
+    """The forms of bodies, and the hosts."""
+    top = make_files(s3.place)
+    program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "s3_boto3.py")
+    said = client(s3, "python3", program, KNARR_STORY_PATIENCE=str(PATIENCE_SECONDS), **variables)(url, style)
+    same_files(s3.stored("boto"), files(top))
+    return said
+
+
+def by_boto3(place):
+    s3 = Endpoint(place)
+    has(with_boto3(s3, s3.url, "path"), "SHA-256")
+
+
+def by_newest_boto3(place):
+    newest = registries.boto3(place.directory)
+    if not newest:
+        raise LeftOut("needs PyPI")
+    certificate, key = place.path("cert.pem"), place.path("key.pem")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=s3.knarr.test",
+                    "-addext", "subjectAltName=DNS:s3.knarr.test,DNS:*.s3.knarr.test", "-keyout", key, "-out", certificate],
+                   check=True, capture_output=True)
+    s3 = Endpoint(place, domains=["s3.knarr.test"], tls_certificate_file=certificate, tls_key_file=key)
+    has(with_boto3(s3, "https://s3.knarr.test:%d" % s3.port, "virtual", PYTHONPATH=newest, SSL_CERT_FILE=certificate),
+        "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "boto.s3.knarr.test")
+
+
+def by_restic(place):
+    s3, top = Endpoint(place), make_files(place)
+
+    def restic(*words, repository="s3:%s/vault" % s3.url):
+        said = client(s3, "restic", "--no-cache", "--repo", repository, RESTIC_PASSWORD="password")(*words)
+        same("retrying" in said, False, said)
+        return said
+
+    restic("init")
+    restic("backup", "files")
+    change_files(top)
+    put(top + "/large", content_of(top + "/large")[:LARGE_BYTES // 2])
+    restic("backup", "files")
+    before = sum(map(len, s3.stored("vault").values()))
+    restic("forget", "--keep-last", "1", "--prune", "--max-unused", "0")
+    same(sum(map(len, s3.stored("vault").values())) < before - LARGE_BYTES // 4, True, "prune frees space")
+    has(restic("check", "--read-data"), "no errors were found")
+    restic("restore", "latest", "--target", "back")
+    same_files(files(place.path("back/files")), files(top))
+    same(place.stop(), 0)
+    restic("restore", "latest", "--no-lock", "--target", "rescued", repository=place.path("b1/default/buckets/vault"))
+    same_files(files(place.path("rescued/files")), files(top), "from the backup, without knarr")
+
+
+def by_s3fs(place):
+    needs_root()
+    if not os.path.exists("/dev/fuse"):
+        raise LeftOut("needs /dev/fuse")
+    s3, top, mount = Endpoint(place), make_files(place), place.path("mount")
+    same(s3.ask("PUT", "/disk")[0], 200)
+    os.mkdir(mount)
+    options = "url=%s,use_path_request_style,multipart_size=5,multipart_threshold=6,max_stat_cache_size=0" % s3.url
+    s3fs = subprocess.Popen(["s3fs", "disk", mount, "-f", "-o", options], env=environment(s3), stdin=subprocess.DEVNULL,
+                            stdout=place.log, stderr=place.log)
+    place.clients.append(s3fs)
+    try:
+        until(lambda: s3fs.poll() is not None or os.path.ismount(mount), "s3fs has mounted the bucket")
+        same(s3fs.poll(), None, "the status of s3fs")
+        shutil.copytree(top, mount + "/a")
+        for directory in top, mount + "/a":
+            change_files(directory)
+            os.rename(directory + "/sub", directory + "/renamed")
+            with open(directory + "/large", "r+b") as file:
+                file.seek(6 << 20)
+                file.write(b"in the middle")
+        os.chmod(mount + "/a/new", 0o640)
+        os.utime(mount + "/a/new", (OLD, OLD))
+        found = os.stat(mount + "/a/new")
+        same((found.st_mode & 0o777, found.st_mtime), (0o640, OLD))
+        same_files(files(mount + "/a"), files(top))
+    finally:
+        subprocess.run(["umount", "--lazy", mount], capture_output=True)
+    markers = dict.fromkeys(("%", "renamed/%", "renamed/sub sub/%"), b"")
+    same_files(s3.stored("disk", "a"), {**files(top), **markers})
+
+
+stories = [
+    ("rclone copies, checks hashes, syncs, sets times, moves and cleans up", by_rclone),
+    ("s3cmd puts, syncs, copies, signs a link and deletes", by_s3cmd),
+    ("aws copies and syncs, and copies a large object on the server", by_aws),
+    ("Debian's boto3 transfers in parts, with checksums and links", by_boto3),
+    ("the newest boto3 uses TLS, host names and trailing checksums", by_newest_boto3),
+    ("restic backs up, prunes, checks and restores, also from knarr's backup", by_restic),
+    ("s3fs mounts a bucket", by_s3fs),
+]
+
+if __name__ == "__main__":
+    main(stories)

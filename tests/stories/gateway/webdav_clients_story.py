@@ -1,0 +1,166 @@
+#!/usr/bin/python3
+"""WebDAV with the programs that people use: rclone, cadaver and davfs2; and litmus, which tests servers."""
+
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+
+import paths  # noqa: F401
+from http_support import dav, on_primary, serve
+from support import PATIENCE_SECONDS, content_of, main, same, tree
+
+NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
+
+
+def make_files(place, name):
+    """Bytes of any kind under names of any kind, and an empty directory."""
+    top = place.path(name)
+    os.makedirs(top + "/sub/sub sub")
+    os.makedirs(top + "/nothing")
+    for i, file in enumerate(NAMES):
+        for directory in (top, top + "/sub/sub sub"):
+            with open(os.path.join(directory, file), "wb") as out:
+                out.write(os.urandom(i * 1000) if file != "empty" else b"")
+    with open(top + "/digits", "w") as out:
+        out.write("0123456789")
+    with open(top + "/large", "wb") as out:
+        out.write(os.urandom(5000000))
+    return top
+
+
+def run(place, *words, stdin=None, code=0):
+    done = subprocess.run(words, cwd=place.directory, env={**os.environ, "HOME": place.directory}, input=stdin,
+                          capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    same(done.returncode, code, "%s\n%s%s" % (words, done.stdout, done.stderr))
+    return done.stdout + done.stderr
+
+
+def rclone(place, vendor):
+    def call(*words):
+        return run(place, "rclone", "--config", "", "--webdav-url", place.url + "/webdav", "--webdav-vendor", vendor,
+                   "--retries", "1", *words)
+    return call
+
+
+def by_rclone(place):
+    serve(place)
+    call = rclone(place, "other")
+    files = make_files(place, "files")
+    call("copy", files, ":webdav:resources/a", "--create-empty-src-dirs")
+    same(on_primary(place, "a"), tree(files))
+    call("check", files, ":webdav:resources/a", "--download")
+    call("copy", ":webdav:resources/a", place.path("back"), "--create-empty-src-dirs")
+    same(tree(place.path("back")), tree(files))
+    same(call("-q", "cat", "--offset", "4", "--count", "3", ":webdav:resources/a/digits"), "456")
+    call("moveto", ":webdav:resources/a", ":webdav:resources/b")
+    call("copyto", ":webdav:resources/b/large", ":webdav:resources/large")
+    same(on_primary(place, "large") == {} and on_primary(place)[b"large"], tree(files)[b"large"])
+    os.remove(files + "/large")
+    call("-v", "sync", files, ":webdav:resources/b")
+    same(on_primary(place, "b"), tree(files))
+    call("purge", ":webdav:resources/b")
+    same(list(on_primary(place)), [b"large"])
+
+
+def times_and_checksums(place):
+    """With the headers of ownCloud, files keep their times, so rclone sees a change of the same size."""
+    serve(place)
+    call = rclone(place, "owncloud")
+    files = make_files(place, "files")
+    os.utime(files + "/large", (1500000000, 1500000000))
+    call("-v", "sync", files, ":webdav:resources/a")
+    place.in_sync()
+    for where in ("data/viking/default/resources/a/large", "b1/default/resources/a/large"):
+        same(int(os.stat(place.path(where)).st_mtime), 1500000000, where)
+    call("moveto", ":webdav:resources/a", ":webdav:resources/b")
+    same("Copied" in call("-v", "sync", files, ":webdav:resources/b"), False)
+    with open(files + "/large", "r+b") as out:
+        out.write(b"other bytes")
+    same(re.findall("INFO  : (.*): Copied", call("-v", "sync", files, ":webdav:resources/b")), ["large"])
+    same(on_primary(place, "b")[b"large"], content_of(files + "/large"))
+    times = set()
+    for content in (b"1", b"2"):
+        same(dav(place, "PUT", "one", content, X_OC_Mtime="1500000000").headers["X-OC-MTime"], "accepted")
+        times.add(os.stat(place.path("data/viking/default/resources/one")).st_mtime_ns)
+    same(len(times), 2, "two versions have two times")
+    for right, status in ((hashlib.sha1(b"x").hexdigest(), 201), ("0" * 40, 400)):
+        same(dav(place, "PUT", "sum%d" % status, b"x", OC_Checksum="SHA1:" + right).status, status)
+    same(b"sum400" in on_primary(place), False)
+
+
+def by_cadaver(place):
+    serve(place)
+    files = make_files(place, "files")
+    commands = """
+        mkcol c
+        cd c
+        put files/large large
+        lock large
+        put files/empty large
+        unlock large
+        put files/large one
+        copy one two
+        move two three
+        mkcol sub
+        copy sub other
+        rmcol sub
+        get three back
+        delete one
+        ls
+        quit
+        """
+    said = run(place, "cadaver", place.url + "/webdav/resources/", stdin="\n".join(map(str.strip, commands.split("\n"))))
+    same("failed" in said, False, said)
+    large = content_of(files + "/large")
+    same(on_primary(place, "c"), {b"large": b"", b"three": large, b"other": None})
+    same(content_of(place.path("back")), large)
+
+
+def by_davfs2(place):
+    """It takes locks, and makes files by that. It runs as a user of its own, so it needs a key."""
+    if not os.path.exists("/dev/fuse") or os.getuid() != 0:
+        print("left out: davfs2 needs root and /dev/fuse")
+        return
+    serve(place, server={"root_api_key": "root"})
+    files, mount, conf, secrets = make_files(place, "files"), *map(place.path, ("mount", "davfs2.conf", "secrets"))
+    os.mkdir(mount)
+    with open(secrets, "w") as out:
+        out.write("%s/webdav ann %s\n" % (place.url, place.knarr("key", "ann", name="knarr-gateway").strip()))
+    os.chmod(secrets, 0o600)
+    with open(conf, "w") as out:  # Linux 6.16 asks for more than 16 KiB of a directory at once
+        out.write("secrets %s\nask_auth 0\nuse_locks 1\ndelay_upload 0\nbuf_size 256\n" % secrets)
+    run(place, "mount.davfs", "-o", "conf=" + conf, place.url + "/webdav", mount)
+    try:
+        shutil.copytree(files, mount + "/resources/d")
+        os.rename(mount + "/resources/d/large", mount + "/resources/d/moved")
+        os.remove(mount + "/resources/d/empty")
+        same(content_of(mount + "/resources/d/moved"), content_of(files + "/large"))
+    finally:
+        run(place, "umount", mount)
+    expected = tree(files)
+    expected[b"moved"] = expected.pop(b"large")
+    del expected[b"empty"]
+    found = on_primary(place, "d")
+    same((found == expected, sorted(found)), (True, sorted(expected)))
+
+
+def by_litmus(place):
+    """The standard, as the authors of neon test it. Its other parts are about locks that keep clients away, and
+    properties that clients set."""
+    serve(place)
+    said = run(place, "env", "TESTS=basic copymove http", "litmus", place.url + "/webdav/resources/")
+    same((said.count("100.0%"), "FAIL" in said or "WARNING" in said), (3, False), said)
+
+
+stories = [
+    ("rclone copies, checks, moves and syncs", by_rclone),
+    ("rclone compares times, and damage is found on the way", times_and_checksums),
+    ("cadaver does all that it can", by_cadaver),
+    ("davfs2 mounts it", by_davfs2),
+    ("litmus finds no mistake with files and copies", by_litmus),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,184 @@
+#!/usr/bin/python3
+"""WebDAV: what clients decide by, and copies that leave no half target."""
+
+import os
+import signal
+
+import paths  # noqa: F401
+from http_support import ask, connect, dav, destination, gateway_of, on_primary, serve
+from support import main, same, tree, until
+
+ROOT = "viking://resources/"
+NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
+
+
+def statuses(place, agfs=None):
+    """What clients decide by."""
+    serve(place, agfs=agfs)
+    same(dav(place, "OPTIONS", "").headers["DAV"], "1, 2")
+    for status, method, path, body, headers in (
+            (201, "PUT", "a", b"1", {}), (204, "PUT", "a", b"2", {}), (412, "PUT", "a", b"2", {"If-None-Match": "*"}),
+            (412, "PUT", "b", b"2", {"If-Match": "*"}), (409, "PUT", "no/a", b"1", {}),
+            (201, "MKCOL", "d", None, {}), (405, "MKCOL", "d", None, {}), (405, "MKCOL", "a", None, {}),
+            (409, "MKCOL", "no/d", None, {}), (415, "MKCOL", "e", b"x", {}), (405, "PUT", "d", b"1", {}),
+            (405, "GET", "d/", None, {}), (404, "GET", "no", None, {}), (404, "PROPFIND", "no", None, {}),
+            (201, "COPY", "a", None, destination(place, "d/a")), (204, "COPY", "a", None, destination(place, "d/a")),
+            (412, "COPY", "a", None, destination(place, "d/a", Overwrite="F")), (409, "COPY", "a", None, destination(place, "no/a")),
+            (400, "COPY", "d", None, destination(place, "d/e")), (400, "MOVE", "d", None, destination(place, "d")),
+            (400, "COPY", "a", None, {}), (400, "COPY", "a", None, {"Destination": "/elsewhere"}),
+            (400, "COPY", "a", None, {"Destination": "/webdav/resources/%2e%2e/user"}),
+            (404, "MOVE", "no", None, destination(place, "x")), (201, "MOVE", "a", None, destination(place, "x")),
+            (204, "MOVE", "d", None, destination(place, "x")), (200, "LOCK", "x", b"", {}), (201, "LOCK", "new", b"", {}),
+            (204, "UNLOCK", "new", None, {}), (207, "PROPPATCH", "x", b"", {}), (405, "DELETE", "", None, {}),
+            (400, "PROPFIND", "", b'<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', {}),
+            (204, "DELETE", "x", None, {}), (404, "DELETE", "x", None, {}),
+            (201, "PUT", "y", b"3", {"X-OC-Mtime": "1"}), (204, "PUT", "y", b"4", {"X-OC-Mtime": "2"}),
+            (204, "PUT", "y", b"5", {"If-Match": "*"}), (412, "PUT", "y", b"6", {"If-None-Match": "*"}),
+            (400, "PUT", "y", b"7", {"Content-Range": "bytes 1-1/2"})):
+        answer = ask(place, method, "/webdav/resources/" + path, body, headers=headers)
+        same(answer.status, status, "%s %s %s: %s" % (method, path, headers, answer.body))
+    same((dav(place, "GET", "y").body, dav(place, "GET", "new").body), (b"5", b""))
+    same(set(on_primary(place)), {b"new", b"y"})
+
+
+def unseen_statuses(place):
+    """With redirects the gateway cannot see what is there, and asks the server."""
+    statuses(place, {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b1"]}]})
+
+
+def escapes(place):
+    """In a path of WebDAV, the escapes of a viking:// URI are ordinary text."""
+    serve(place)
+    same(ask(place, "PUT", "/webdav/resources/C%2523", b"1").status, 201)
+    same(on_primary(place), {b"C%23": b"1"})
+    body = dav(place, "PROPFIND", "", Depth="1").body
+    same((b"/resources/C%2523<" in body, b">C%23<" in body), (True, True), body)
+
+
+def make_many(place, count, name):
+    """Files that are there before the server."""
+    top = place.path("data/viking/default/resources/many")
+    for i in range(count):
+        os.makedirs(os.path.join(top, str(i // 100)), exist_ok=True)
+        with open(os.path.join(top, str(i // 100), name % i), "w") as file:
+            file.write(str(i))
+
+
+def long_listing(place):
+    """Longer than what is kept in memory."""
+    make_many(place, 100, "%d " + "ü" * 100)
+    top = place.path("data/viking/default/resources/many")
+    for i in range(1200):
+        open(os.path.join(top, "%d " % i + "ü" * 110), "w").close()
+    serve(place)
+    body = dav(place, "PROPFIND", "many", Depth="1").body
+    same((len(body) > 1 << 20, body.count(b"<D:response>"), body.endswith(b"</D:multistatus>\n")), (True, 1202, True))
+
+
+# ---- copies --------------------------------------------------------------------------------
+
+
+def notes(place):
+    return [name for name in os.listdir(place.path("data/.knarr/gateway")) if name.startswith("staging-")]
+
+
+def partial(place):
+    return [name for name in os.listdir(place.path("data/viking/default/resources")) if b".partial" in os.fsencode(name)]
+
+
+def half_copy(place):
+    """The gateway is killed in the middle of a copy: nothing of the target is there, and the next one cleans up."""
+    def is_interrupted():
+        """A fast machine may finish the copy first.  Then the copy must be complete."""
+        connection = connect(place)
+        connection.request("COPY", "/webdav/resources/many", headers=destination(place, "copy"))
+        until(lambda: partial(place) or os.path.exists(copy), "a copy that grows")
+        os.kill(gateway_of(place), signal.SIGKILL)
+        connection.close()
+        until(lambda: not notes(place) and not partial(place), "the next gateway removes it")
+        if not os.path.exists(copy):
+            return True
+        same(on_primary(place, "copy"), on_primary(place, "many"))
+        place.knarr("rm", "-r", ROOT + "copy")
+        return False
+
+    make_many(place, 300, "%d")
+    copy = place.path("data/viking/default/resources/copy")
+    serve(place)
+    until(is_interrupted, "a kill in the middle of a copy")
+    same(dav(place, "COPY", "many", **destination(place, "copy")).status, 201)
+    same(on_primary(place, "copy"), on_primary(place, "many"))
+
+
+def recovery(place):
+    """What is left of a change that a killed gateway had begun: there is a row for each moment."""
+    rows = (  # source, replaced and target exist: what is at the target afterwards, and what else is there
+        ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
+        ("partial", "srt", "t", "r"), ("", "sr-", "r", "s"), ("", "-rt", "t", ""), ("", "s-t", "t", "s"))
+    serve(place)
+    os.kill(gateway_of(place), signal.SIGSTOP)  # this gateway must not find a half note
+    for i, (kind, there, expected, others) in enumerate(rows):
+        uris = {letter: "%s%d/%s" % (ROOT, i, letter) for letter in "srt"}
+        for letter in there.replace("-", ""):
+            place.write(uris[letter] + "/file", letter)
+        texts = ("default", "default", uris["t"], uris["s"], uris["r"], kind)
+        with open(place.path("data/.knarr/gateway/staging-%d" % i), "wb") as note:
+            note.write("".join(text + "\0" for text in texts).encode())
+    os.kill(gateway_of(place), signal.SIGKILL)
+    until(lambda: not notes(place), "all notes are gone")
+    for i, (kind, there, expected, others) in enumerate(rows):
+        found = on_primary(place, str(i))
+        same(found.get(b"t/file"), expected and expected.encode(), rows[i])
+        same([letter for letter in "sr" if letter.encode() in found], list(others), rows[i])
+
+
+def forbidden_targets(place):
+    """A file goes only where a client could write the file, and nothing replaces a scope."""
+    serve(place)
+    for uri in (ROOT + "a", ROOT + "d/a", "viking://user/bob/diary"):
+        place.write(uri, "stays")
+    before = tree(place.path("data/viking/default"))
+    for method in ("COPY", "MOVE"):
+        for source, target, status in (("a", "user/bob", 403), ("a", "user/b.txt", 403), ("a", "user", 405), ("d", "agent/", 405)):
+            same(dav(place, method, source, Destination="/webdav/" + target).status, status, (method, source, target))
+    for target in ("viking://user/b.txt", "viking://agent/skills"):
+        ask(place, "POST", "/api/v1/fs/mv", {"from_uri": ROOT + "a", "to_uri": target}).error(403, "PERMISSION_DENIED")
+    same((tree(place.path("data/viking/default")), notes(place)), (before, []))
+
+
+def conditions(place):
+    serve(place)
+    dav(place, "PUT", "a", b"1")
+    old = dav(place, "HEAD", "a").headers["ETag"]
+    same(dav(place, "PUT", "a", b"22", If_Match='"other", ' + old).status, 204)
+    now = dav(place, "HEAD", "a").headers
+    for method in ("PUT", "DELETE", "MOVE"):
+        for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}):
+            same(dav(place, method, "a", **destination(place, "b"), **condition).status, 412, (method, condition))
+    same(dav(place, "PUT", "b", b"", If_Match=old).status, 412)
+    same(on_primary(place), {b"a": b"22"})
+    same(dav(place, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status, 204)
+    same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
+
+
+def shallow_copy(place):
+    serve(place)
+    place.write(ROOT + "d/a", "a")
+    same(dav(place, "COPY", "d", **destination(place, "e", Depth="0")).status, 201)
+    same(on_primary(place), {b"d": None, b"d/a": b"a", b"e": None})
+
+
+stories = [
+    ("each answer has the status that clients expect", statuses),
+    ("the same where only the server sees the files", unseen_statuses),
+    ("a name with an escape stays as it is", escapes),
+    ("a long listing comes whole", long_listing),
+    ("a copy that is interrupted leaves no half target", half_copy),
+    ("the next gateway ends what a killed one has begun", recovery),
+    ("a copy or a move does not reach a forbidden place", forbidden_targets),
+    ("a change with a condition spares a newer file", conditions),
+    ("a copy of depth 0 has no members", shallow_copy),
+]
+
+if __name__ == "__main__":
+    main(stories)

@@ -1,0 +1,108 @@
+#!/usr/bin/python3
+"""What is very much for an object store: KNARR_STORY_OBJECTS files that pile up while it is away, come to it, are compared,
+and go; and one file of KNARR_STORY_GIB GiB."""
+
+import contextlib
+import hashlib
+import json
+import os
+import time
+
+import paths  # noqa: F401
+from content_story import peak_kb
+from s3_story import MIB, READS, store
+from services import Ceph
+from support import PATIENCE_SECONDS, main, same
+
+OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))
+# The backlog's 16 MiB of bodies and 65,536 marks, and as much again for all else.  What is kept in memory for each file
+# would be beyond it.  The 40 threads of the bucket's pool add about 10 MiB, for any number of files.
+MEMORY_KB = 74 << 10
+GIB = float(os.environ.get("KNARR_STORY_GIB", 0.5))
+LARGE_MEMORY_KB = 128 << 10  # whatever its size
+PREFIX = "openviking/default/resources/many/"
+URI = "viking://resources/many"
+
+
+def make_files(source):
+    """A fifth of them in one directory, the others in a hundred; {key: MD5 of what is in it}."""
+    expected = {"": hashlib.md5(b"").hexdigest()}
+    for i in range(OBJECTS):
+        directory = "all/" if i % 5 == 0 else "d%02d/" % (i // 5 % 100)
+        if directory not in expected:
+            os.makedirs(os.path.join(source, directory))
+            expected[directory] = expected[""]
+        name = "%sfile-%d" % (directory, i)
+        with open(os.path.join(source, name), "w") as file:
+            file.write("this is " + name)
+        expected[name] = hashlib.md5(b"this is " + name.encode()).hexdigest()
+    return expected
+
+
+@contextlib.contextmanager
+def step(what, server):
+    """What each takes is told, so that whoever finds this slow sees which."""
+    began = time.monotonic()
+    yield
+    print("    %s: %.0f s, at most %d MiB so far" % (what, time.monotonic() - began, peak_kb(server) >> 10), flush=True)
+
+
+def come_and_go(place):
+    with Ceph() as service:
+        expected = make_files(place.path("source"))
+        place.configure([store(service)])
+        server = place.start()
+        service.kill("client.rgw")  # so that all of them pile up
+        with step("written", server):
+            place.knarr("put", "-r", place.path("source"), URI)
+        service.start_gateway()
+        with step("in the store", server):
+            place.in_sync()
+        there = list(service.listed(PREFIX))
+        same({key: tag for key, _, tag, _ in there} == expected, True, "what is in the store")
+
+        with step("compared", server):
+            moved = json.loads(place.knarr("plan", "--apply", "--wait", "--json"))
+        same(moved, {"status": "done", "moved": 0})
+        same(list(service.listed(PREFIX)) == there, True, "nothing was put there again")
+
+        with step("removed", server):
+            place.knarr("rm", "-r", URI)
+        with step("gone from the store", server):
+            place.in_sync()
+        same(service.objects(PREFIX), {})
+        assert peak_kb(server) < MEMORY_KB, "%d KiB" % peak_kb(server)
+
+
+def one_large(place):
+    """Mostly a hole, and written at its begin, behind that, and at its end.  Then the store alone is asked for it."""
+    uri, size = "viking://resources/large", int(GIB * 1024) * MIB
+    places = {at: os.urandom(MIB) for at in (0, size // 8 // MIB * MIB, size - MIB)}
+    with Ceph(durable=True) as service:
+        place.configure([store(service, operations=READS)])
+        server = place.start()
+        place.in_sync()  # it is compared as a whole first
+        service.kill("client.rgw")  # so that it gets the whole file only
+        with step("written", server):
+            for at in sorted(places):
+                place.knarr("write", uri, "-", "--offset", str(at), stdin=places[at])
+        service.start_gateway()
+        with step("in the store", server):
+            place.in_sync()
+        same(service.objects("openviking/default/resources/"), {"": 0, "large": size})
+
+        with step("read from the store", server):
+            client = place.begin("get", uri, "-")
+            hole = bytes(MIB)
+            for at in range(0, size, MIB):
+                same(client.stdout.read(MIB) == places.get(at, hole), True, "what is there at %d" % at)
+            same((client.stdout.read(), client.wait(PATIENCE_SECONDS)), (b"", 0))
+        metrics = json.loads(place.knarr("sync", "status", "--json"))["read_route_metrics"]
+        same((metrics["backup_hits"] > 0, metrics["primary_hits"]), (True, 0), metrics)
+        assert peak_kb(server) < LARGE_MEMORY_KB, "%d KiB" % peak_kb(server)
+
+
+main([
+    ("an object store gets very many files, keeps them, and loses them", come_and_go),
+    ("it gets a file that is much larger than the server, and gives it back", one_large),
+])
