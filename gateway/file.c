@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "gateway/http/exchange.h"
 #include "gateway/http/range.h"
+#include "gateway/server/cache.h"
 #include "gateway/server/plain.h"
 #include "gateway/text.h"
 
@@ -21,7 +22,8 @@ struct file {
     const char *uri;
     uint64_t size, mtime_ns;
     uint64_t offset, length; /* the requested bytes */
-    int fd;                  /* -1: the server has the content */
+    const char *content;     /* from the cache, or NULL */
+    int fd;                  /* -1: the cache or the server has the content */
 };
 
 /* ---- content ----------------------------------------------------------------------------- */
@@ -183,13 +185,14 @@ static bool
 find(struct request *request, struct file *file)
 {
     struct knarr_result result;
-    struct stat stat;
+    struct opened_file opened;
 
-    file->fd = plain_open(request, file->uri, &stat);
-    if (file->fd >= 0) {
-        file->size = (uint64_t) stat.st_size;
-        file->mtime_ns =
-            (uint64_t) stat.st_mtim.tv_sec * 1000000000 + (uint64_t) stat.st_mtim.tv_nsec;
+    if (cache_open(request, file->uri, &opened)) {
+        file->fd = opened.fd;
+        file->content = opened.content;
+        file->size = (uint64_t) opened.stat.st_size;
+        file->mtime_ns = (uint64_t) opened.stat.st_mtim.tv_sec * 1000000000 +
+            (uint64_t) opened.stat.st_mtim.tv_nsec;
         return true;
     }
     if (!request->knarr)
@@ -211,25 +214,32 @@ find(struct request *request, struct file *file)
 void
 answer_file(struct request *request, const char *uri, const char *type)
 {
-    struct file file = { .uri = uri };
+    struct file file = { .uri = uri, .fd = -1 };
     int status;
 
     if (!find(request, &file))
         return;
     status = status_of(request, &file);
     add_dates(request, &file);
-    if (status != MHD_HTTP_NOT_MODIFIED && status != MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+    if (!type)
+        type = "application/octet-stream";
+    if (status == MHD_HTTP_NOT_MODIFIED || status == MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+        answer_empty(request, status);
+        if (file.fd >= 0)
+            disk->close(file.fd);
+    } else if (file.content) {
+        struct bytes bytes = { NULL, 0, 0 };
+
+        bytes_add(&bytes, (struct view){ file.content + file.offset, (size_t) file.length });
+        answer_bytes(request, status, type, &bytes);
+    } else {
         /* With redirects, only a read finds out that the primary's file has lost its end. */
         const uint64_t size = request->gateway->conf->redirects ? file.size : 0;
 
-        answer_content(request, status, type ? type : "application/octet-stream", file.fd,
+        answer_content(request, status, type, file.fd,
             &(struct reader){ .uri = uri,
                 .offset = file.offset,
                 .length = file.length,
                 .size = size });
-        return;
     }
-    answer_empty(request, status);
-    if (file.fd >= 0)
-        disk->close(file.fd);
 }

@@ -32,18 +32,14 @@ open_plain(struct call *call, struct object *self, const char **content)
     struct refusal impossible = { S3_NO_ERROR };
     char *uri = object_uri(&call->bucket, view_of(call->key), false, &impossible);
     const bool is_file = uri && uri[strlen(uri) - 1] != '/';
-    const struct cached_file *cached =
-        is_file && is_get(call) && !call->knarr ? cache_read(call->request, uri) : NULL;
-    struct stat stat;
+    struct opened_file file;
 
     *self = (struct object){ .exists = true, .uri = uri };
-    if (cached) {
-        stat = cached->stat;
-        *content = cached->content;
-        self->attributes = view_dup(view_of(cached->attributes));
-    } else if (is_file) {
-        call->reply.fd = plain_open(call->request, uri, &stat);
-        self->attributes = call->reply.fd >= 0 ? plain_attributes(call->reply.fd) : NULL;
+    if (is_file && cache_open(call->request, uri, &file)) {
+        call->reply.fd = file.fd;
+        *content = file.content;
+        self->attributes =
+            file.content ? view_dup(view_of(file.attributes)) : plain_attributes(file.fd);
     }
     if (!self->attributes) {
         if (call->reply.fd >= 0)
@@ -53,9 +49,9 @@ open_plain(struct call *call, struct object *self, const char **content)
         return false;
     }
     object_from_entry(self,
-        &(struct knarr_entry){ .size = (uint64_t) stat.st_size,
-            .mtime_ns =
-                (uint64_t) stat.st_mtim.tv_sec * 1000000000 + (uint64_t) stat.st_mtim.tv_nsec,
+        &(struct knarr_entry){ .size = (uint64_t) file.stat.st_size,
+            .mtime_ns = (uint64_t) file.stat.st_mtim.tv_sec * 1000000000 +
+                (uint64_t) file.stat.st_mtim.tv_nsec,
             .attributes = self->attributes });
     return true;
 }

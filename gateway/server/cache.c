@@ -15,55 +15,51 @@ enum {
 
 struct slot {
     uint64_t key; /* a hash of the URI; 0: the file must be read again */
-    struct cached_file file;
+    struct stat stat;
+    char *attributes, *content;
 };
 
 static _Thread_local struct slot *slots;
 
-/* `file` has the stat. */
 static bool
-load(struct request *request, int fd, struct cached_file *file)
-{
-    const off_t size = file->stat.st_size;
-
-    if (size > CONTENT_BYTES_MAX)
-        return false;
-    file->attributes = plain_attributes(fd);
-    file->content = memory_resize(NULL, (size_t) size + 1);
-    return file->attributes && plain_read(request, fd, file->content, (size_t) size, 0) == size;
-}
-
-static bool
-fill(struct slot *slot, uint64_t key, struct request *request, const char *uri)
+fill(struct slot *slot, uint64_t key, struct request *request, const struct opened_file *file)
 {
     const time_t now_s = (time_t) (clock_wall_ns() / 1000000000);
-    bool is_loaded;
-    int fd;
+    const off_t size = file->stat.st_size;
 
-    free(slot->file.attributes);
-    free(slot->file.content);
-    *slot = (struct slot){ .key = 0 };
-    fd = plain_open(request, uri, &slot->file.stat);
-    if (fd < 0)
+    free(slot->attributes);
+    free(slot->content);
+    *slot = (struct slot){ .stat = file->stat,
+        .attributes = plain_attributes(file->fd),
+        .content = memory_resize(NULL, (size_t) size + 1) };
+    if (!slot->attributes || plain_read(request, file->fd, slot->content, (size_t) size, 0) != size)
         return false;
-    is_loaded = load(request, fd, &slot->file);
-    disk->close(fd);
-    if (is_loaded && slot->file.stat.st_ctime < now_s - TICK_SECONDS_MAX)
+    if (slot->stat.st_ctime < now_s - TICK_SECONDS_MAX)
         slot->key = key;
-    return is_loaded;
+    return true;
 }
 
 /* Two accounts have different files for one URI, and the inode tells the files apart. */
-const struct cached_file *
-cache_read(struct request *request, const char *uri)
+bool
+cache_open(struct request *request, const char *uri, struct opened_file *file)
 {
     const uint64_t hash = XXH3_64bits(uri, strlen(uri)), key = hash | 1;
-    struct slot *slot;
+    struct slot *slot = NULL;
 
-    if (!slots)
-        slots = memory_new(SLOTS * sizeof *slots);
-    slot = &slots[hash % SLOTS];
-    if (slot->key == key && plain_is_unchanged(request, uri, &slot->file.stat))
-        return &slot->file;
-    return fill(slot, key, request, uri) ? &slot->file : NULL;
+    if (!request->knarr && strcmp(request->method, "GET") == 0) {
+        if (!slots)
+            slots = memory_new(SLOTS * sizeof *slots);
+        slot = &slots[hash % SLOTS];
+    }
+    if (!slot || slot->key != key || !plain_is_unchanged(request, uri, &slot->stat)) {
+        *file = (struct opened_file){ .content = NULL };
+        file->fd = plain_open(request, uri, &file->stat);
+        if (file->fd < 0)
+            return false;
+        if (!slot || file->stat.st_size > CONTENT_BYTES_MAX || !fill(slot, key, request, file))
+            return true;
+        disk->close(file->fd);
+    }
+    *file = (struct opened_file){ slot->stat, -1, slot->attributes, slot->content };
+    return true;
 }

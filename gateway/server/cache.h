@@ -13,16 +13,13 @@
 
 #include <sys/stat.h>
 
-struct cached_file {
+struct opened_file {
     struct stat stat;
-    char *attributes;
-    char *content;
+    int fd;                           /* of plain_open(); -1 if the file is in the cache */
+    const char *attributes, *content; /* from the cache, valid until the next call; or NULL */
 };
 
-/*
- * Only for a request without a session.  The file is valid until the next call.  NULL: use
- * plain_open().
- */
-const struct cached_file *cache_read(struct request *, const char *uri);
+/* Like plain_open(). Only a GET without a session uses the cache. False: ask the server. */
+bool cache_open(struct request *, const char *uri, struct opened_file *);
 
 #endif

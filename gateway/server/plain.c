@@ -47,14 +47,21 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
         uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) == DONE;
 }
 
+static bool
+is_same(const struct stat *then, const struct stat *now)
+{
+    return then->st_dev == now->st_dev && then->st_ino == now->st_ino &&
+        then->st_size == now->st_size &&
+        memcmp(&then->st_mtim, &now->st_mtim, sizeof now->st_mtim) == 0;
+}
+
 /* During an append, the size may include a part of the new bytes. Only the server knows. */
 static bool
 is_settled(int fd, const struct stat *stat)
 {
     struct stat again;
 
-    return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && again.st_size == stat->st_size &&
-        memcmp(&again.st_mtim, &stat->st_mtim, sizeof again.st_mtim) == 0;
+    return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && is_same(stat, &again);
 }
 
 int
@@ -99,9 +106,7 @@ plain_is_unchanged(const struct request *request, const char *uri, const struct 
     struct stat now;
 
     return find_path(request, uri, path) &&
-        disk->statat(request->gateway->root, path + 1, &now) == 0 && then->st_dev == now.st_dev &&
-        then->st_ino == now.st_ino && then->st_size == now.st_size &&
-        memcmp(&then->st_mtim, &now.st_mtim, sizeof now.st_mtim) == 0 &&
+        disk->statat(request->gateway->root, path + 1, &now) == 0 && is_same(then, &now) &&
         memcmp(&then->st_ctim, &now.st_ctim, sizeof now.st_ctim) == 0;
 }
 

@@ -14,6 +14,7 @@ import urllib.parse
 import zlib
 
 import paths  # noqa: F401
+from http_support import download, found_at
 from s3_api_support import ALL, Client, after, configure, md5, md5_header, serve
 from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, same, tree, until
 
@@ -83,7 +84,8 @@ def reads_have_ranges_and_conditions(place):
 
 
 def cached_objects_follow_every_change(place):
-    s3 = with_bucket(place)
+    s3 = with_bucket(place, top={"server": {"port": 0}}, knarr={"http": True})
+    found_at(place)
     keys = ("same", "replaced", "described", "removed", "moved/a", "touched")
 
     def read(key, headers=None):
@@ -91,11 +93,16 @@ def cached_objects_follow_every_change(place):
         replies = [s3.ask("GET", "/photos/" + key, headers=headers) for _ in range(8)]
         return {(reply.status, reply.headers.get("Content-Type"), reply.body[:9]) for reply in replies}
 
+    def get(key, **headers):
+        """The HTTP API has the same cache."""
+        replies = [download(place, "s3://photos/" + key, **headers) for _ in range(8)]
+        return {reply.body if reply.status < 300 else reply.status for reply in replies}
+
     for key in keys:
         s3.do("PUT", "/photos/" + key, b"first", {"Content-Type": "a/a"})
     time.sleep(3.1)  # a younger file is not cached
     for key in keys:
-        same(read(key), {(200, "a/a", b"first")})
+        same((read(key), get(key)), ({(200, "a/a", b"first")}, {b"first"}))
     s3.do("PUT", "/photos/replaced", b"other", {"Content-Type": "a/a"})
     s3.do("PUT", "/photos/described", headers={
         "x-amz-copy-source": "photos/described", "x-amz-metadata-directive": "REPLACE", "Content-Type": "b/b"})
@@ -108,6 +115,7 @@ def cached_objects_follow_every_change(place):
         same(read(key), {(200, "b/b", b"first")})
     for key in ("removed", "moved/a"):
         same({status for status, *_ in read(key)}, {404})
+    same([get("same", Range="bytes=1-3"), get("replaced"), get("removed"), get("moved/a")], [{b"irs"}, {b"other"}, {404}, {404}])
 
 
 def expected_listing(keys, prefix, delimiter, start):
