@@ -20,9 +20,7 @@ say(const char *format, va_list args)
 
     vsnprintf(sentence, sizeof sentence, format, args);
     fflush(stdout);
-    fputs("knarr: ", stderr);
-    text_print(stderr, sentence);
-    fputc('\n', stderr);
+    text_line(stderr, "knarr: %s", sentence);
 }
 
 enum exit_code
@@ -54,28 +52,62 @@ call_refused(const struct knarr_result *result)
 {
     call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given", result->code);
     for (size_t i = 0; i < result->copy_count; i++) {
-        fputs("  ", stderr);
-        text_print(stderr, result->copies[i].backup);
-        fprintf(stderr, ": ");
-        text_print(stderr, result->copies[i].state);
-        if (*result->copies[i].reason) {
-            fputs(", ", stderr);
-            text_print(stderr, result->copies[i].reason);
-        }
-        fputc('\n', stderr);
+        const struct knarr_copy *copy = &result->copies[i];
+
+        text_line(stderr, "  %s: %s%s%s", copy->backup, copy->state, *copy->reason ? ", " : "",
+            copy->reason);
     }
     return EXIT_FAILED;
 }
 
-void
-call_print_problems(const struct conf_problems *problems)
+enum exit_code
+call_end(struct knarr_result *result)
 {
-    for (size_t i = 0; i < problems->count; i++) {
-        char *line = conf_problem_line(&problems->at[i], problems->file);
+    const enum exit_code code = result->outcome == KNARR_DONE ? EXIT_DONE : call_refused(result);
+
+    knarr_result_clear(result);
+    return code;
+}
+
+bool
+call_keep_entry(void *kept, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) kept = *entry;
+    return true;
+}
+
+bool
+call_keep_named(void *kept, const struct knarr_entry *entry)
+{
+    struct knarr_entry *copy = kept;
+
+    *copy = *entry;
+    copy->uri = memory_print("%s", entry->uri);
+    return false;
+}
+
+enum outcome
+call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *report)
+{
+    return uri_to_path(view_of(uri), view_of(options.account ? options.account : "default"),
+        view_of(options.user ? options.user : "default"), path, report);
+}
+
+struct conf *
+call_conf(bool is_loud)
+{
+    struct conf_problems problems = { 0 };
+    struct conf *conf = NULL;
+
+    conf_load(&conf, options.config, &problems);
+    for (size_t i = 0; i < problems.count && is_loud && !conf; i++) {
+        char *line = conf_problem_line(&problems.at[i], problems.file);
 
         call_failed("%s", line);
         free(line);
     }
+    conf_problems_free(&problems);
+    return conf;
 }
 
 /* Without key options: the server's own key pair, for users who can read the files. */
@@ -95,21 +127,17 @@ keys_from(const struct conf *conf)
 static char *
 configured_endpoint(void)
 {
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
-    char *endpoint = NULL;
+    struct conf *conf = call_conf(true);
+    char *endpoint;
 
-    if (conf_load(&conf, options.config, &problems) == DONE) {
-        endpoint = strdup(conf->endpoint);
-        keys_from(conf);
-        if (!options.account)
-            options.account = strdup(conf->default_account);
-        if (!options.user)
-            options.user = strdup(conf->default_user);
-    } else {
-        call_print_problems(&problems);
-    }
-    conf_problems_free(&problems);
+    if (!conf)
+        return NULL;
+    endpoint = strdup(conf->endpoint);
+    keys_from(conf);
+    if (!options.account)
+        options.account = strdup(conf->default_account);
+    if (!options.user)
+        options.user = strdup(conf->default_user);
     conf_free(&conf);
     return endpoint;
 }
@@ -143,13 +171,9 @@ is_locked(const char *workspace)
 bool
 call_is_served(void)
 {
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
-    bool is_served = options.endpoint != NULL;
+    struct conf *conf = options.endpoint ? NULL : call_conf(false);
+    const bool is_served = options.endpoint || (conf && is_locked(conf->workspace));
 
-    if (!is_served && conf_load(&conf, options.config, &problems) == DONE)
-        is_served = is_locked(conf->workspace);
-    conf_problems_free(&problems);
     conf_free(&conf);
     return is_served;
 }

@@ -23,7 +23,7 @@ enum exit_code { EXIT_DONE, EXIT_FAILED, EXIT_USAGE };
 enum { MANY = INT_MAX }; /* `most` of a row with "URI..." */
 
 struct call;
-struct conf_problems;
+struct conf;
 
 struct command {
     const char *name;      /* "sync status" */
@@ -75,6 +75,17 @@ enum exit_code call_failed(const char *format, ...) __attribute__((format(printf
 /* Prints the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 
-void call_print_problems(const struct conf_problems *);
+/* The last step of most commands: prints a failure, and clears the result. */
+enum exit_code call_end(struct knarr_result *);
+
+/* The server's configuration; conf_free() it. NULL: there are problems, printed if `is_loud`. */
+struct conf *call_conf(bool is_loud);
+
+/* The path of a URI in the places, for the account and the user of the options. */
+enum outcome call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *);
+
+/* Callbacks of type knarr_found that copy the entry to `kept`, a struct knarr_entry. */
+bool call_keep_entry(void *kept, const struct knarr_entry *); /* without the texts */
+bool call_keep_named(void *kept, const struct knarr_entry *); /* with `uri`, on the heap */
 
 #endif

@@ -68,3 +68,11 @@ local_is_near(uint64_t stored_ns, uint64_t mtime_ns)
         i++;
     return (stored_ns > mtime_ns ? stored_ns - mtime_ns : mtime_ns - stored_ns) < steps_ns[i];
 }
+
+bool
+local_is_directory(const char *path)
+{
+    struct stat about;
+
+    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+}

@@ -28,4 +28,6 @@ const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 /* Sets the permission bits, and keeps the other bits, such as set-group-id.  False: see errno. */
 bool local_set_mode(const char *path, uint32_t mode);
 
+bool local_is_directory(const char *path); /* follows links */
+
 #endif

@@ -189,20 +189,16 @@ share(struct call *call, const struct conf *conf, uint64_t seconds)
 static enum exit_code
 run_share(struct call *call)
 {
-    struct conf_problems problems = { 0 };
-    enum exit_code code = EXIT_USAGE;
-    struct conf *conf = NULL;
+    enum exit_code code;
+    struct conf *conf;
     uint64_t ms;
 
     if (!option_seconds(call, "--for", duration ? duration : "1d", &ms))
         return EXIT_USAGE;
     if (ms > UINT64_C(1000) * SIGV4_LINK_SECONDS_MAX)
         return call_usage(call, "--for: '%s' is too long; S3 allows at most 7d", duration);
-    if (conf_load(&conf, options.config, &problems) == DONE)
-        code = share(call, conf, (ms + 999) / 1000);
-    else
-        call_print_problems(&problems);
-    conf_problems_free(&problems);
+    conf = call_conf(true);
+    code = conf ? share(call, conf, (ms + 999) / 1000) : EXIT_USAGE;
     conf_free(&conf);
     return code;
 }

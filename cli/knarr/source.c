@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/repair/checked.h"
 
@@ -102,19 +103,12 @@ starts_with(struct source *self, uint64_t size, const uint8_t *hash)
     return content_hash_is(self->hash, hash);
 }
 
-static bool
-keep_entry(void *context, const struct knarr_entry *entry)
-{
-    *(struct knarr_entry *) context = *entry;
-    return true;
-}
-
 /* The version comes first: a change between the two requests makes the server refuse the tail. */
 static bool
 find_head(struct knarr *knarr, const char *uri, struct knarr_entry *head, uint8_t *hash)
 {
     struct knarr_result result;
-    const bool is_there = knarr_describe(knarr, uri, keep_entry, head, &result) == KNARR_DONE;
+    const bool is_there = knarr_describe(knarr, uri, call_keep_entry, head, &result) == KNARR_DONE;
     uint64_t size;
 
     knarr_result_clear(&result);

@@ -58,15 +58,13 @@ print_branch(const struct branch *branch)
     for (const char *at = branch->below; *at; at++)
         if (*at == '/')
             fputs("    ", stdout);
-    text_print(stdout, local_name(branch->below));
-    puts(branch->entry.is_directory ? "/" : "");
+    text_line(stdout, "%s%s", local_name(branch->below), branch->entry.is_directory ? "/" : "");
 }
 
 static void
 print_plain(const struct branches *self)
 {
-    text_print(stdout, self->base);
-    putchar('\n');
+    text_line(stdout, "%s", self->base);
     for (size_t i = 0; i < self->count; i++)
         print_branch(&self->at[i]);
 }

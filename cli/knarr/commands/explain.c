@@ -24,16 +24,13 @@ print_explained(void *context, const struct knarr_explained *explained)
     else
         printf("  %s of %s\n", explained->exists ? "a file" : "a file, not there yet,",
             text_size(explained->size, size));
-    printf("read      ");
-    text_print(stdout, explained->read);
-    if (*explained->redirect) {
-        printf("\nkept      not on the primary, by ");
-        text_print(stdout, explained->redirect);
-    }
+    text_line(stdout, "read      %s", explained->read);
+    if (*explained->redirect)
+        text_line(stdout, "kept      not on the primary, by %s", explained->redirect);
     if (explained->required == 0)
-        printf("\nwrite     waits for no backup\n");
+        printf("write     waits for no backup\n");
     else
-        printf("\nwrite     waits for %" PRIu64 "\n", explained->required);
+        printf("write     waits for %" PRIu64 "\n", explained->required);
     return true;
 }
 
@@ -41,11 +38,11 @@ static bool
 print_fate(void *context, const struct knarr_fate *fate)
 {
     (void) context;
-    printf("backup    ");
-    text_print(stdout, fate->backup);
-    printf("  %s", fate->gets ? "gets it" : *fate->rule ? "excluded by " : "receives no writes");
-    text_print(stdout, fate->rule);
-    putchar('\n');
+    text_line(stdout, "backup    %s  %s%s", fate->backup,
+        fate->gets        ? "gets it"
+            : *fate->rule ? "excluded by "
+                          : "receives no writes",
+        fate->rule);
     return true;
 }
 
@@ -89,7 +86,6 @@ static enum exit_code
 run_explain(struct call *call)
 {
     struct json json = { stdout, false };
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
     uint64_t size;
 
@@ -100,15 +96,12 @@ run_explain(struct call *call)
     knarr_explain(call->knarr, call->arguments[0], size,
         options.json ? print_explained_json : print_explained,
         options.json ? print_fate_json : print_fate, &json, &result);
-    if (result.outcome != KNARR_DONE) {
-        code = call_refused(&result);
-    } else if (options.json) {
+    if (result.outcome == KNARR_DONE && options.json) {
         json_close(&json, ']');
         json_close(&json, '}');
         json_end(&json);
     }
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 static const struct poptOption explain_options[] = {

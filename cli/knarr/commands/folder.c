@@ -401,8 +401,7 @@ print_item(struct folder *self, struct item *item, const char *path, const char 
         return;
     self->copied++;
     if (!options.json) {
-        text_print(stdout, item->path);
-        putchar('\n');
+        text_line(stdout, "%s", item->path);
         return;
     }
     json_open(&json, NULL, '{');

@@ -46,11 +46,8 @@ keep_uri(void *context, const struct knarr_entry *entry)
 static enum exit_code
 end_listing(const struct listing *listing, struct knarr_result *result)
 {
-    enum exit_code code = result->outcome == KNARR_DONE ? EXIT_DONE : call_refused(result);
-
     free(listing->base);
-    knarr_result_clear(result);
-    return code;
+    return call_end(result);
 }
 
 static void
@@ -71,10 +68,8 @@ run_ls(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    if (options.has_several && !options.json && several_is_directory(call, uri)) {
-        text_print(stdout, uri);
-        puts(":");
-    }
+    if (options.has_several && !options.json && several_is_directory(call, uri))
+        text_line(stdout, "%s:", uri);
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
         knarr_stat(call->knarr, uri, keep_uri, &listing.base, &result) != KNARR_DONE)
@@ -107,13 +102,12 @@ print_stat(void *context, const struct knarr_entry *entry)
 static enum exit_code
 run_stat(struct call *call)
 {
-    struct listing none = { .base = NULL };
     struct knarr_result result;
 
     if (!call_connect(call))
         return call->status;
     knarr_describe(call->knarr, call->arguments[0], print_stat, NULL, &result);
-    return end_listing(&none, &result);
+    return call_end(&result);
 }
 
 static enum exit_code
@@ -163,10 +157,8 @@ print_sum(const struct sum *sum, const char *uri)
         return;
     }
     snprintf(size, sizeof size, "%" PRIu64, sum->bytes);
-    printf("%12s %9s %-5s  ", options.is_human ? text_size(sum->bytes, size) : size,
-        text_count(sum->files, count), sum->files == 1 ? "file" : "files");
-    text_print(stdout, uri);
-    putchar('\n');
+    text_line(stdout, "%12s %9s %-5s  %s", options.is_human ? text_size(sum->bytes, size) : size,
+        text_count(sum->files, count), sum->files == 1 ? "file" : "files", uri);
 }
 
 static bool add_entry(void *sum, const struct knarr_entry *);

@@ -16,16 +16,14 @@ tell_down(void *context, const struct knarr_lag *lag)
 
     if (strcmp(lag->backup, call->arguments[0]) != 0 || strcmp(lag->state, "down") != 0)
         return true;
-    printf("'%s' is down, so its present files are unknown: ", call->arguments[0]);
-    text_print(stdout, lag->reason);
-    putchar('\n');
+    text_line(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
+        lag->reason);
     return true;
 }
 
 static enum exit_code
 list_extras(struct call *call, const char *name)
 {
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
     struct extras list;
 
@@ -36,24 +34,17 @@ list_extras(struct call *call, const char *name)
     extras_begin(&list, name, options.json);
     knarr_extras(call->knarr, name, extras_print, &list, &result);
     extras_end(&list, result.outcome == KNARR_DONE);
-    if (result.outcome != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 static enum exit_code
 remove_extras(struct call *call, const char *name)
 {
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
 
     if (knarr_prune(call->knarr, name, &result) == KNARR_DONE)
         extras_print_removed(name, result.acked);
-    else
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 /* Builds the arguments for the server's program again, because popt has removed the options. */

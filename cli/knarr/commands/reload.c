@@ -27,31 +27,15 @@ count(struct told *told, const char *what)
     told->problems += strcmp(what, "problem") == 0;
 }
 
-static void
-print_value(const char *value)
-{
-    if (*value)
-        text_print(stdout, value);
-    else
-        putchar('-');
-}
-
 static bool
 print_finding(void *context, const struct knarr_finding *finding)
 {
     count(context, finding->what);
-    if (*finding->text) {
-        text_print(stdout, finding->text);
-        putchar('\n');
-        return true;
-    }
-    printf("%-8s  ", finding->what);
-    text_print(stdout, finding->path);
-    printf(": ");
-    print_value(finding->from);
-    printf(" -> ");
-    print_value(finding->to);
-    putchar('\n');
+    if (*finding->text)
+        text_line(stdout, "%s", finding->text);
+    else
+        text_line(stdout, "%-8s  %s: %s -> %s", finding->what, finding->path,
+            *finding->from ? finding->from : "-", *finding->to ? finding->to : "-");
     return true;
 }
 

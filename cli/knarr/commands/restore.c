@@ -16,6 +16,9 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/call.h"
+#include "cli/knarr/commands/server.h"
+#include "cli/knarr/copy/relay.h"
 #include "cli/knarr/described.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
@@ -25,55 +28,76 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A path, because the meaning of a client's URI depends on the account. */
-struct file {
-    char *path;
-    uint64_t size;
-    enum knarr_how how;
-};
+/* ---- for every kind of restore --------------------------------------------------------------- */
 
-/* Reading and writing overlap, so each has a connection. */
-struct restoring {
-    struct call *writer, *reader;
-    const char *backup;
-    char below[PATH_BYTES_MAX + 1];
-    struct file *files;
-    uint64_t count, bytes, restored, failed;
-    char **noticed; /* sorted paths that the server lists as missing */
-    size_t noticed_count;
-    uint64_t left_out; /* --missing: files that are held, or have a pending change */
-    bool takes_newer;
-    bool is_quiet; /* only counts, and prints nothing */
-    bool is_over;  /* the backup does not answer any more */
-    struct progress progress;
-};
-
-struct piece {
-    struct restoring *all;
-    const struct file *file;
-    uint64_t offset;
-    char *into;
-    size_t got;
-    struct knarr_result result; /* of the last read */
-};
-
-static void
-add_file(struct restoring *all, const char *path, uint64_t size, enum knarr_how how)
+enum exit_code
+restoring_begin(struct restoring *all)
 {
-    all->files = memory_resize(all->files, (all->count + 1) * sizeof *all->files);
-    all->files[all->count++] = (struct file){ memory_copy(path, strlen(path)), size, how };
-    all->bytes += size;
+    struct report report;
+
+    if (!call_connect(all->reader))
+        return all->reader->status;
+    strcpy(all->below, "/");
+    if (all->uri && call_path(all->uri, all->below, &report) != DONE)
+        return call_failed("%s", report.text);
+    return EXIT_DONE;
 }
 
-static void
-tell_failed(struct restoring *all, const struct knarr_result *result)
+void
+restoring_fini(struct restoring *all)
 {
-    all->failed++;
-    all->is_over |= strcmp(result->cause, "timeout") == 0;
-    if (all->is_quiet)
-        return;
-    progress_end(&all->progress);
-    call_refused(result);
+    for (uint64_t i = 0; i < all->count; i++)
+        free(all->files[i].path);
+    free(all->files);
+    for (size_t i = 0; i < all->noticed_count; i++)
+        free(all->noticed[i]);
+    free(all->noticed);
+    for (char **name = all->backups; name && *name; name++)
+        free(*name);
+    free(all->backups);
+}
+
+void
+restoring_add(struct restoring *all, const struct knarr_entry *entry, enum knarr_how how)
+{
+    all->files = memory_resize(all->files, (all->count + 1) * sizeof *all->files);
+    all->files[all->count++] =
+        (struct restored_file){ memory_print("%s", entry->uri), *entry, how };
+    all->bytes += entry->size;
+}
+
+bool
+restoring_is_done(struct restoring *all, struct knarr_result *result)
+{
+    const bool is_done = result->outcome == KNARR_DONE;
+
+    all->failed += !is_done;
+    all->is_over |= !is_done && strcmp(result->cause, "timeout") == 0;
+    if (!is_done && !all->is_quiet) {
+        progress_end(&all->progress);
+        call_refused(result);
+    }
+    knarr_result_clear(result);
+    return is_done;
+}
+
+static bool
+note_account(void *context, const struct knarr_entry *entry)
+{
+    bool *is_account = context;
+
+    *is_account |= name_shows_account(path_name(view_of(entry->uri)), entry->is_directory);
+    return !*is_account;
+}
+
+bool
+restoring_finds_account(const struct restoring *all, const char *path, struct knarr_result *result)
+{
+    bool is_account = false;
+
+    knarr_list_copy(all->reader->knarr, all->backup, path, false, note_account, &is_account,
+        result);
+    return is_account;
 }
 
 /* ---- the server's records of a file that the primary lacks ----------------------------------- */
@@ -132,45 +156,11 @@ may_come_back(struct restoring *all, const char *path, const char *uri)
 
 /* ---- one file ------------------------------------------------------------------------------ */
 
-static bool
-take(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    struct piece *piece = context;
-
-    (void) size;
-    memcpy(piece->into + piece->got, bytes, length);
-    piece->got += length;
-    return true;
-}
-
-static ssize_t
-read_more(void *context, void *into, size_t room)
-{
-    struct piece *piece = context;
-    const struct knarr_need need = { .backup = piece->all->backup };
-
-    piece->into = into;
-    piece->got = 0;
-    knarr_result_clear(&piece->result);
-    if (knarr_get(piece->all->reader->knarr, piece->file->path, piece->offset, room, take, piece,
-            &need, &piece->result) != KNARR_DONE)
-        return -1;
-    piece->offset += piece->got;
-    progress_add(&piece->all->progress, piece->got);
-    return (ssize_t) piece->got;
-}
-
-static bool
-take_entry(void *context, const struct knarr_entry *entry)
-{
-    *(struct knarr_entry *) context = *entry;
-    return true;
-}
-
 static void
-put_back(struct restoring *all, const struct file *file, struct knarr_result *result)
+put_back(struct restoring *all, const struct restored_file *file, struct knarr_result *result)
 {
-    struct piece piece = { .all = all, .file = file };
+    struct relay relay = { all->reader->knarr, file->path, { .backup = all->backup },
+        .progress = &all->progress };
     struct described found = { .attributes = "" };
     struct knarr_wish wish = { .how = file->how,
         .acks = KNARR_ACKS_CONFIGURED,
@@ -183,37 +173,29 @@ put_back(struct restoring *all, const struct file *file, struct knarr_result *re
         return;
     wish.mode = found.entry.mode;
     wish.mtime_ns = found.entry.mtime_ns;
+    relay.size = found.entry.size;
     knarr_result_clear(result);
-    knarr_put(all->writer->knarr, uri, found.entry.size, read_more, &piece, &wish, result);
-    if (piece.result.outcome != KNARR_DONE) { /* the failed read is the cause of the failed write */
-        knarr_result_clear(result);
-        *result = piece.result;
-    } else {
-        knarr_result_clear(&piece.result);
-    }
+    relay_put(&relay, all->writer->knarr, uri, &wish, result);
 }
 
 static void
-restore_one(struct restoring *all, const struct file *file)
+restore_one(struct restoring *all, const struct restored_file *file)
 {
     struct knarr_result result;
     char uri[URI_BYTES_MAX + 1];
 
     if (!all->takes_newer && call_connect_for(all->writer, file->path, uri) &&
         !may_come_back(all, file->path, uri)) {
-        all->left_out++; /* a client changed the path after the comparison */
+        all->left++; /* a client changed the path after the comparison */
         progress_add_file(&all->progress);
         return;
     }
     put_back(all, file, &result);
-    if (result.outcome != KNARR_DONE)
-        tell_failed(all, &result);
-    else if (all->writer->knarr)
-        all->restored++;
-    else
+    if (result.outcome == KNARR_DONE && !all->writer->knarr)
         all->failed++;
+    else if (restoring_is_done(all, &result))
+        all->restored++;
     progress_add_file(&all->progress);
-    knarr_result_clear(&result);
 }
 
 static enum exit_code
@@ -228,47 +210,29 @@ restore_all(struct restoring *all)
     printf("restored %s file%s, %s, from '%s' in %s\n", text_count(all->restored, files),
         all->restored == 1 ? "" : "s", text_size(all->progress.done, size), all->backup,
         text_duration(clock_ms() - all->progress.began_ms, time));
-    if (all->left_out > 0)
+    if (all->left > 0)
         printf("%s left out: held, or with a pending change. To copy held files, too: knarr "
                "restore %s --newer\n",
-            text_count(all->left_out, files), all->backup);
+            text_count(all->left, files), all->backup);
     return all->failed > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
 /* ---- the comparison ------------------------------------------------------------------------- */
-
-static bool
-note_account(void *context, const struct knarr_entry *entry)
-{
-    bool *is_account = context;
-
-    *is_account |= name_shows_account(path_name(view_of(entry->uri)), entry->is_directory);
-    return !*is_account;
-}
 
 /* True for an entry at the top that is no account, as in cli/knarrd/restore/foreign.h. */
 static bool
 is_foreign(const struct restoring *all, const struct knarr_entry *there)
 {
     struct knarr_result result;
-    bool is_account = false;
+    bool is_account;
 
     if (strchr(there->uri + 1, '/'))
         return false;
     if (!there->is_directory)
         return true;
-    if (knarr_list_copy(all->reader->knarr, all->backup, there->uri, false, note_account,
-            &is_account, &result) != KNARR_DONE)
-        is_account = true;
+    is_account = restoring_finds_account(all, there->uri, &result) || result.outcome != KNARR_DONE;
     knarr_result_clear(&result);
     return !is_account;
-}
-
-static void
-tell_foreign(const char *path)
-{
-    text_print(stdout, path);
-    puts(" is no account, and is left out");
 }
 
 static bool compare(void *context, const struct knarr_entry *there);
@@ -278,10 +242,8 @@ compare_all_in(struct restoring *all, const char *path)
 {
     struct knarr_result result;
 
-    if (knarr_list_copy(all->reader->knarr, all->backup, path, false, compare, all, &result) !=
-        KNARR_DONE)
-        tell_failed(all, &result);
-    knarr_result_clear(&result);
+    knarr_list_copy(all->reader->knarr, all->backup, path, false, compare, all, &result);
+    restoring_is_done(all, &result);
 }
 
 /* --missing judges each file of a directory; --newer must skip a directory that is being removed. */
@@ -292,11 +254,11 @@ compare_missing(struct restoring *all, const struct knarr_entry *there, const ch
         (there->is_directory && !all->takes_newer) || may_come_back(all, there->uri, uri);
 
     if (!is_wanted)
-        all->left_out += !all->takes_newer;
+        all->left += !all->takes_newer;
     else if (there->is_directory)
         compare_all_in(all, there->uri);
     else
-        add_file(all, there->uri, there->size, KNARR_CREATE);
+        restoring_add(all, there, KNARR_CREATE);
 }
 
 /* Lists the next directory from inside the callback: between two pages, the connection is free. */
@@ -315,21 +277,21 @@ compare(void *context, const struct knarr_entry *there)
     }
     if (is_foreign(all, there)) {
         if (!all->is_quiet)
-            tell_foreign(there->uri);
+            text_line(stdout, "%s is no account, and is left out", there->uri);
         return true;
     }
     if (!call_connect_for(all->writer, there->uri, uri))
         return all->writer->knarr;
-    knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
+    knarr_stat(all->writer->knarr, uri, call_keep_entry, &here, &result);
     is_missing = result.outcome != KNARR_DONE && strcmp(result.cause, "not_found") == 0;
     if (result.outcome != KNARR_DONE && !is_missing)
-        tell_failed(all, &result);
+        restoring_is_done(all, &result);
     else if (is_missing)
         compare_missing(all, there, uri);
     else if (there->is_directory && here.is_directory)
         compare_all_in(all, there->uri);
     else if (all->takes_newer && !here.is_directory && there->mtime_ns > here.mtime_ns)
-        add_file(all, there->uri, there->size, KNARR_REPLACE);
+        restoring_add(all, there, KNARR_REPLACE);
     knarr_result_clear(&result);
     return !all->is_over;
 }
@@ -340,7 +302,6 @@ find_files(struct restoring *all)
 {
     struct knarr *reader = all->reader->knarr;
     struct knarr_result result;
-    bool is_done;
 
     if (knarr_extras(reader, all->backup, note_missing, all, &result) == KNARR_DONE) {
         if (all->noticed)
@@ -348,22 +309,7 @@ find_files(struct restoring *all)
         knarr_result_clear(&result);
         knarr_list_copy(reader, all->backup, all->below, true, compare, all, &result);
     }
-    is_done = result.outcome == KNARR_DONE;
-    if (!is_done)
-        tell_failed(all, &result);
-    knarr_result_clear(&result);
-    return is_done;
-}
-
-static void
-forget_files(struct restoring *all)
-{
-    for (uint64_t i = 0; i < all->count; i++)
-        free(all->files[i].path);
-    free(all->files);
-    for (size_t i = 0; i < all->noticed_count; i++)
-        free(all->noticed[i]);
-    free(all->noticed);
+    return restoring_is_done(all, &result);
 }
 
 struct state {
@@ -388,7 +334,6 @@ static enum exit_code
 use_again(struct restoring *all)
 {
     struct state state = { all->backup, false };
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
 
     knarr_status(all->reader->knarr, NULL, NULL, note_state, NULL, &state, &result);
@@ -396,47 +341,61 @@ use_again(struct restoring *all)
         knarr_result_clear(&result);
         knarr_accept(all->reader->knarr, all->backup, false, &result);
     }
-    if (result.outcome != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 /* ---- the command ------------------------------------------------------------------------- */
 
-/* `uri` may be NULL: all accounts. */
-static bool
-find_start(struct restoring *all, const char *uri)
-{
-    const struct view account = view_of(options.account ? options.account : "default");
-    const struct view user = view_of(options.user ? options.user : "default");
-    struct report report;
-
-    strcpy(all->below, "/");
-    if (!uri || uri_to_path(view_of(uri), account, user, all->below, &report) == DONE)
-        return true;
-    call_failed("%s", report.text);
-    return false;
-}
-
-enum exit_code
+static enum exit_code
 restore_served(struct call *call, const char *backup, const char *uri, bool takes_newer)
 {
     struct call reader = { .command = call->command };
-    struct restoring all = { .writer = call,
-        .reader = &reader,
-        .backup = backup,
-        .takes_newer = takes_newer };
-    enum exit_code code;
+    struct restoring all = { call, &reader, backup, uri, .takes_newer = takes_newer };
+    enum exit_code code = restoring_begin(&all);
 
-    if (!call_connect(&reader))
-        return reader.status;
-    code = find_start(&all, uri) && find_files(&all) ? restore_all(&all) : EXIT_FAILED;
+    if (code == EXIT_DONE)
+        code = find_files(&all) ? restore_all(&all) : EXIT_FAILED;
     if (code == EXIT_DONE && takes_newer && !uri)
         code = use_again(&all);
-    forget_files(&all);
+    restoring_fini(&all);
     knarr_close(&reader.knarr);
     return code;
+}
+
+static bool
+has_time(const struct call *call)
+{
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--at") == 0 || strncmp(call->arguments[i], "--at=", 5) == 0)
+            return true;
+    return false;
+}
+
+/*
+ * With a running server, a client restores missing or newer files.  The server's program does the
+ * rest.
+ */
+enum exit_code
+run_restore(struct call *call)
+{
+    const char *words[2] = { NULL, NULL };
+    bool is_missing = false, is_newer = false;
+    int count = 0;
+
+    if (has_time(call))
+        return restore_at(call);
+    for (int i = 0; i < call->count; i++)
+        if (strcmp(call->arguments[i], "--missing") == 0)
+            is_missing = true;
+        else if (strcmp(call->arguments[i], "--newer") == 0)
+            is_newer = true;
+        else if (strcmp(call->arguments[i], "--force") == 0)
+            return become_server(call); /* no client can write outside an account */
+        else if (count++ < 2)
+            words[count - 1] = call->arguments[i];
+    if (is_missing != is_newer && (count == 1 || count == 2) && call_is_served())
+        return restore_served(call, words[0], words[1], is_newer);
+    return become_server(call);
 }
 
 /* ---- a report without a restore -------------------------------------------------------------- */
@@ -458,7 +417,7 @@ tell_missing_of(void *context, const struct knarr_lag *lag)
         printf("%" PRIu64 " %s missing on the primary and %s on '%s': knarr restore %s --missing\n",
             all.count, all.count == 1 ? "file is" : "files are", all.count == 1 ? "is" : "are",
             backup, backup);
-    forget_files(&all);
+    restoring_fini(&all);
     knarr_close(&writer.knarr);
     free(backup);
     return true;

@@ -13,12 +13,13 @@
  * No file is removed. A restored file keeps its time, so an interrupted restore can start again.
  */
 
-#include "cli/knarr/commands/restore_at.h"
-
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
+#include "cli/knarr/call.h"
+#include "cli/knarr/commands/restore.h"
+#include "cli/knarr/copy/relay.h"
 #include "cli/knarr/described.h"
 #include "cli/knarr/moment.h"
 #include "cli/knarr/options.h"
@@ -30,45 +31,10 @@
 
 enum { COARSE_NS = 10000000 }; /* the finest step of exFAT */
 
-struct file {
-    char *path;              /* of the past */
-    struct knarr_entry then; /* without `uri` */
-    enum knarr_how how;
-};
-
-/* Reading and writing overlap, so each has a connection. */
-struct restoring {
-    struct call *writer, reader;
-    const char *backup, *uri, *time;
-    char **backups; /* the names of all backups */
-    uint64_t at_ns;
-    bool overwrites, is_dry;
-    struct file *files;
-    uint64_t count, bytes, restored, unchanged, left, failed;
-    bool is_over; /* the server or the backup does not answer any more */
-    struct progress progress;
-};
-
 static const char *
 plain(const char *path)
 {
     return past_plain(view_of(path)).at;
-}
-
-/* Clears the result. */
-static bool
-is_done(struct restoring *all, struct knarr_result *result)
-{
-    const bool is_so = result->outcome == KNARR_DONE;
-
-    if (!is_so) {
-        all->failed++;
-        all->is_over |= strcmp(result->cause, "timeout") == 0;
-        progress_end(&all->progress);
-        call_refused(result);
-    }
-    knarr_result_clear(result);
-    return is_so;
 }
 
 static bool
@@ -86,21 +52,6 @@ find_uri(struct restoring *all, const char *path, char uri[URI_BYTES_MAX + 1])
     all->failed += all->writer->status != EXIT_DONE;
     all->is_over |= all->writer->status != EXIT_DONE;
     return false;
-}
-
-static bool
-take_entry(void *context, const struct knarr_entry *entry)
-{
-    *(struct knarr_entry *) context = *entry;
-    return true;
-}
-
-static void
-tell(const char *before, const char *uri, const char *after)
-{
-    fputs(before, stdout);
-    text_print(stdout, uri);
-    puts(after);
 }
 
 /* ---- the comparison -------------------------------------------------------------------------- */
@@ -134,7 +85,7 @@ has_same_content(struct restoring *all, const char *path, const char *uri)
     const struct knarr_need fresh = { .consistency = KNARR_FRESH };
     XXH128_hash_t one, other;
 
-    return hash_file(all->reader.knarr, path, &backup, &one) &&
+    return hash_file(all->reader->knarr, path, &backup, &one) &&
         hash_file(all->writer->knarr, uri, &fresh, &other) && XXH128_isEqual(one, other);
 }
 
@@ -150,14 +101,6 @@ is_same(struct restoring *all, const struct knarr_entry *then, const char *uri,
 }
 
 static void
-add_file(struct restoring *all, const struct knarr_entry *then, enum knarr_how how)
-{
-    all->files = memory_resize(all->files, (all->count + 1) * sizeof *all->files);
-    all->files[all->count++] = (struct file){ view_dup(view_of(then->uri)), *then, how };
-    all->bytes += then->size;
-}
-
-static void
 compare_file(struct restoring *all, const struct knarr_entry *then)
 {
     struct knarr_entry here = { .size = 0 };
@@ -166,32 +109,23 @@ compare_file(struct restoring *all, const struct knarr_entry *then)
 
     if (!find_uri(all, plain(then->uri), uri))
         return;
-    knarr_stat(all->writer->knarr, uri, take_entry, &here, &result);
+    knarr_stat(all->writer->knarr, uri, call_keep_entry, &here, &result);
     if (is_missing(&result)) {
         knarr_result_clear(&result);
-        add_file(all, then, KNARR_CREATE);
+        restoring_add(all, then, KNARR_CREATE);
         return;
     }
-    if (!is_done(all, &result))
+    if (!restoring_is_done(all, &result))
         return;
     if (!here.is_directory && is_same(all, then, uri, &here)) {
         all->unchanged++;
     } else if (!here.is_directory && all->overwrites) {
-        add_file(all, then, KNARR_REPLACE);
+        restoring_add(all, then, KNARR_REPLACE);
     } else {
         all->left++;
-        tell("", uri,
+        text_line(stdout, "%s%s", uri,
             here.is_directory ? " is a directory now, and stays" : " has changed, and stays");
     }
-}
-
-static bool
-note_account(void *context, const struct knarr_entry *entry)
-{
-    bool *is_account = context;
-
-    *is_account |= name_shows_account(path_name(view_of(entry->uri)), entry->is_directory);
-    return !*is_account;
 }
 
 /* Lists the next directory from inside the callback: between two pages, the connection is free. */
@@ -208,13 +142,12 @@ compare(void *context, const struct knarr_entry *then)
         return !all->is_over;
     }
     if (!is_wanted) { /* other people's directories may be beside the accounts */
-        knarr_list_copy(all->reader.knarr, all->backup, then->uri, false, note_account, &is_wanted,
-            &result);
-        is_done(all, &result);
+        is_wanted = restoring_finds_account(all, then->uri, &result);
+        restoring_is_done(all, &result);
     }
     if (is_wanted) {
-        knarr_list_copy(all->reader.knarr, all->backup, then->uri, false, compare, all, &result);
-        is_done(all, &result);
+        knarr_list_copy(all->reader->knarr, all->backup, then->uri, false, compare, all, &result);
+        restoring_is_done(all, &result);
     }
     return !all->is_over;
 }
@@ -227,54 +160,15 @@ find_files(struct restoring *all, const char *path)
     struct knarr_entry then = { .is_directory = true };
     struct knarr_result result;
 
-    knarr_list_copy(all->reader.knarr, all->backup, start, true, take_entry, &then, &result);
+    knarr_list_copy(all->reader->knarr, all->backup, start, true, call_keep_entry, &then, &result);
     then.uri = start;
-    if (is_missing(&result) || is_done(all, &result))
+    if (is_missing(&result) || restoring_is_done(all, &result))
         compare(all, &then);
     knarr_result_clear(&result);
     free(start);
 }
 
 /* ---- one file -------------------------------------------------------------------------------- */
-
-struct piece {
-    struct restoring *all;
-    const struct file *file;
-    uint64_t offset, version;
-    XXH3_state_t *hash;
-    char *into;
-    size_t got;
-    struct knarr_result result; /* of the last read */
-};
-
-static bool
-take(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    struct piece *piece = context;
-
-    memcpy(piece->into + piece->got, bytes, length);
-    XXH3_128bits_update(piece->hash, bytes, length);
-    piece->got += length;
-    return size == piece->file->then.size;
-}
-
-static ssize_t
-read_more(void *context, void *into, size_t room)
-{
-    struct piece *piece = context;
-    const struct knarr_need need = { .backup = piece->all->backup, .version = piece->version };
-
-    piece->into = into;
-    piece->got = 0;
-    knarr_result_clear(&piece->result);
-    if (knarr_get(piece->all->reader.knarr, piece->file->path, piece->offset, room, take, piece,
-            &need, &piece->result) != KNARR_DONE)
-        return -1;
-    piece->version = piece->result.version;
-    piece->offset += piece->got;
-    progress_add(&piece->all->progress, piece->got);
-    return (ssize_t) piece->got;
-}
 
 /* If the backup has the primary's version, the backup will keep that version. */
 static bool
@@ -284,35 +178,36 @@ may_replace(struct restoring *all, const char *path, const char *uri)
         return true;
     all->left++;
     progress_end(&all->progress);
-    tell("", uri, " stays: the backup does not have the present version, which would be lost");
+    text_line(stdout, "%s stays: the backup does not have the present version, which would be lost",
+        uri);
     return false;
 }
 
 /* True if the backup has this version with other bytes. */
 static bool
-disagrees(struct restoring *all, const struct file *file, char *backup, XXH128_hash_t hash)
+disagrees(struct restoring *all, const struct restored_file *file, char *backup, XXH128_hash_t hash)
 {
     struct knarr_entry there = { .is_directory = true };
     struct knarr_result result;
     XXH128_hash_t other;
 
-    knarr_list_copy(all->reader.knarr, backup, file->path, true, take_entry, &there, &result);
+    knarr_list_copy(all->reader->knarr, backup, file->path, true, call_keep_entry, &there, &result);
     if (strcmp(result.cause, "timeout") == 0)
         *backup = '\0'; /* do not wait again for every file */
     knarr_result_clear(&result);
-    return !there.is_directory && there.mtime_ns == file->then.mtime_ns &&
-        hash_file(all->reader.knarr, file->path, &(struct knarr_need){ .backup = backup },
+    return !there.is_directory && there.mtime_ns == file->entry.mtime_ns &&
+        hash_file(all->reader->knarr, file->path, &(struct knarr_need){ .backup = backup },
             &other) &&
         !XXH128_isEqual(hash, other);
 }
 
 /* The right copy is unknown, so the restored file stays. */
 static void
-compare_backups(struct restoring *all, const struct piece *piece, const char *uri)
+compare_backups(struct restoring *all, const struct restored_file *file, XXH128_hash_t hash,
+    const char *uri)
 {
     for (char **name = all->backups; *name; name++) {
-        if (**name == '\0' || strcmp(*name, all->backup) == 0 ||
-            !disagrees(all, piece->file, *name, XXH3_128bits_digest(piece->hash)))
+        if (**name == '\0' || strcmp(*name, all->backup) == 0 || !disagrees(all, file, *name, hash))
             continue;
         all->failed++;
         progress_end(&all->progress);
@@ -322,15 +217,16 @@ compare_backups(struct restoring *all, const struct piece *piece, const char *ur
 }
 
 static void
-restore_one(struct restoring *all, const struct file *file)
+restore_one(struct restoring *all, const struct restored_file *file)
 {
     struct described then = { .attributes = "" };
     const struct knarr_wish wish = { .how = file->how,
         .attributes = then.attributes,
-        .mode = file->then.mode,
+        .mode = file->entry.mode,
         .acks = KNARR_ACKS_CONFIGURED,
-        .mtime_ns = file->then.mtime_ns > 0 ? file->then.mtime_ns : 1 };
-    struct piece piece = { .all = all, .file = file };
+        .mtime_ns = file->entry.mtime_ns > 0 ? file->entry.mtime_ns : 1 };
+    struct relay relay = { all->reader->knarr, file->path, { .backup = all->backup },
+        file->entry.size, .progress = &all->progress };
     struct knarr_result result;
     char uri[URI_BYTES_MAX + 1];
 
@@ -338,22 +234,19 @@ restore_one(struct restoring *all, const struct file *file)
         (file->how == KNARR_REPLACE && !may_replace(all, plain(file->path), uri)))
         return;
     if (all->is_dry) {
-        tell(file->how == KNARR_REPLACE ? "would replace " : "would restore ", uri, "");
+        text_line(stdout, "would %s %s", file->how == KNARR_REPLACE ? "replace" : "restore", uri);
         all->restored++;
         return;
     }
-    knarr_describe_copy(all->reader.knarr, all->backup, file->path, described_take, &then, &result);
-    if (!is_done(all, &result))
+    knarr_describe_copy(all->reader->knarr, all->backup, file->path, described_take, &then,
+        &result);
+    if (!restoring_is_done(all, &result))
         return;
-    piece.hash = content_hash_new();
-    knarr_put(all->writer->knarr, uri, file->then.size, read_more, &piece, &wish, &result);
-    /* A failed read is the cause of the failed write. */
-    if (is_done(all, &piece.result) && is_done(all, &result)) {
-        all->restored++;
-        compare_backups(all, &piece, uri);
-    }
-    XXH3_freeState(piece.hash);
-    knarr_result_clear(&result);
+    relay_put(&relay, all->writer->knarr, uri, &wish, &result);
+    if (!restoring_is_done(all, &result))
+        return;
+    all->restored++;
+    compare_backups(all, file, relay.hash, uri);
 }
 
 static enum exit_code
@@ -384,15 +277,6 @@ restore_all(struct restoring *all)
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
-
-bool
-restore_has_time(const struct call *call)
-{
-    for (int i = 0; i < call->count; i++)
-        if (strcmp(call->arguments[i], "--at") == 0 || strncmp(call->arguments[i], "--at=", 5) == 0)
-            return true;
-    return false;
-}
 
 static enum exit_code
 read_arguments(struct restoring *all, const struct call *call)
@@ -426,30 +310,18 @@ read_arguments(struct restoring *all, const struct call *call)
 enum exit_code
 restore_at(struct call *call)
 {
-    struct restoring all = { .writer = call, .reader = { .command = call->command } };
+    struct call reader = { .command = call->command };
+    struct restoring all = { .writer = call, .reader = &reader };
     enum exit_code code = read_arguments(&all, call);
-    char path[PATH_BYTES_MAX + 1] = "/";
-    struct report report;
 
-    if (code != EXIT_DONE)
-        return code;
-    if (!call_connect(&all.reader))
-        return all.reader.status;
-    if (all.uri &&
-        uri_to_path(view_of(all.uri), view_of(options.account ? options.account : "default"),
-            view_of(options.user ? options.user : "default"), path, &report) != DONE) {
-        code = call_failed("%s", report.text);
-    } else {
-        find_files(&all, path);
-        all.backups = checked_backups(all.reader.knarr);
+    if (code == EXIT_DONE)
+        code = restoring_begin(&all);
+    if (code == EXIT_DONE) {
+        find_files(&all, all.below);
+        all.backups = checked_backups(reader.knarr);
         code = restore_all(&all);
     }
-    for (uint64_t i = 0; i < all.count; i++)
-        free(all.files[i].path);
-    free(all.files);
-    for (char **name = all.backups; name && *name; name++)
-        free(*name);
-    free(all.backups);
-    knarr_close(&all.reader.knarr);
+    restoring_fini(&all);
+    knarr_close(&reader.knarr);
     return code;
 }

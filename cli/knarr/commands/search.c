@@ -31,18 +31,13 @@ search_begin(uint64_t limit, const char *key)
 static enum exit_code
 search_end(struct search *search, struct knarr_result *result)
 {
-    enum exit_code code = EXIT_DONE;
-
     if (options.json) {
         json_close(&search->json, ']');
         json_number(&search->json, "count", search->count);
         json_close(&search->json, '}');
         json_end(&search->json);
     }
-    if (result->outcome != KNARR_DONE)
-        code = call_refused(result);
-    knarr_result_clear(result);
-    return code;
+    return call_end(result);
 }
 
 static bool
@@ -53,8 +48,7 @@ print_path(void *context, const struct knarr_entry *entry)
     if (options.json) {
         json_text(&search->json, NULL, entry->uri);
     } else {
-        text_print(stdout, entry->uri);
-        putchar('\n');
+        text_line(stdout, "%s", entry->uri);
     }
     search->count++;
     return search->count < search->limit;
@@ -74,10 +68,7 @@ print_match(void *context, const char *uri, uint64_t line, const char *text)
         json_close(&search->json, '}');
         return true;
     }
-    text_print(stdout, uri);
-    printf(":%" PRIu64 ":", line);
-    text_print(stdout, text);
-    putchar('\n');
+    text_line(stdout, "%s:%" PRIu64 ":%s", uri, line, text);
     return true;
 }
 

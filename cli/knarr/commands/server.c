@@ -11,7 +11,6 @@
 #include "cli/knarr/commands/keys.h"
 #include "cli/knarr/commands/reload.h"
 #include "cli/knarr/commands/restore.h"
-#include "cli/knarr/commands/restore_at.h"
 #include "cli/knarr/commands/workers.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"
@@ -45,16 +44,13 @@ print_health(const struct knarr *knarr, uint64_t spent_ns)
         json_end(&json);
         return;
     }
-    text_print(stdout, knarr_server(knarr));
-    printf(" at ");
-    text_print(stdout, options.endpoint);
-    printf(" answers in %.3f ms\n", (double) spent_ns / 1e6);
+    text_line(stdout, "%s at %s answers in %.3f ms", knarr_server(knarr), options.endpoint,
+        (double) spent_ns / 1e6);
 }
 
 static enum exit_code
 run_health(struct call *call)
 {
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
     uint64_t began_ns;
 
@@ -63,10 +59,7 @@ run_health(struct call *call)
     began_ns = clock_ns();
     if (knarr_ping(call->knarr, &result) == KNARR_DONE)
         print_health(call->knarr, clock_ns() - began_ns);
-    else
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 /* Looks beside the client's program first, then in the search path. */
@@ -115,7 +108,6 @@ become_server(struct call *call)
 static enum exit_code
 run_accept(struct call *call)
 {
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
     const char *name = NULL;
     bool is_forced = false;
@@ -131,37 +123,8 @@ run_accept(struct call *call)
         return become_server(call);
     if (!call_connect(call))
         return call->status;
-    if (knarr_accept(call->knarr, name, is_forced, &result) != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
-}
-
-/*
- * With a running server, a client restores missing or newer files.  The server's program does the
- * rest.
- */
-static enum exit_code
-run_restore(struct call *call)
-{
-    const char *words[2] = { NULL, NULL };
-    bool is_missing = false, is_newer = false;
-    int count = 0;
-
-    if (restore_has_time(call))
-        return restore_at(call);
-    for (int i = 0; i < call->count; i++)
-        if (strcmp(call->arguments[i], "--missing") == 0)
-            is_missing = true;
-        else if (strcmp(call->arguments[i], "--newer") == 0)
-            is_newer = true;
-        else if (strcmp(call->arguments[i], "--force") == 0)
-            return become_server(call); /* no client can write outside an account */
-        else if (count++ < 2)
-            words[count - 1] = call->arguments[i];
-    if (is_missing != is_newer && (count == 1 || count == 2) && call_is_served())
-        return restore_served(call, words[0], words[1], is_newer);
-    return become_server(call);
+    knarr_accept(call->knarr, name, is_forced, &result);
+    return call_end(&result);
 }
 
 static void
@@ -185,7 +148,6 @@ static enum exit_code
 run_arrange(struct call *call)
 {
     const struct timespec pause = { .tv_nsec = LOOK_MS * 1000000 };
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
 
     if (!call_connect(call))
@@ -198,12 +160,9 @@ run_arrange(struct call *call)
     }
     if (result.outcome == KNARR_DONE)
         print_arranged(&result);
-    else
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    if (code == EXIT_DONE && options.wait && !options.json)
+    if (result.outcome == KNARR_DONE && options.wait && !options.json)
         restore_tell_missing(call);
-    return code;
+    return call_end(&result);
 }
 
 static const struct poptOption arrange_options[] = {

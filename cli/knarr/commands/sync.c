@@ -29,9 +29,7 @@ find_path(const char *uri, char path[PATH_BYTES_MAX + 1])
     struct report nobody_asks;
 
     path[0] = '\0';
-    if (uri &&
-        uri_to_path(view_of(uri), view_of(options.account ? options.account : "default"),
-            view_of(options.user ? options.user : "default"), path, &nobody_asks) != DONE)
+    if (uri && call_path(uri, path, &nobody_asks) != DONE)
         path[0] = '\0';
 }
 
@@ -39,7 +37,6 @@ static enum exit_code
 print_status(struct call *call)
 {
     const char *uri = first_argument(call);
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
     char path[PATH_BYTES_MAX + 1];
     struct status status = { .uri = uri, .path = path, .json = { stdout, false } };
@@ -54,10 +51,7 @@ print_status(struct call *call)
         status_end_json(&status, result.outcome == KNARR_DONE);
     else
         status_end(&status, result.outcome == KNARR_DONE);
-    if (result.outcome != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 static enum exit_code
@@ -115,7 +109,6 @@ print_retried(const struct call *call, uint64_t count)
 static enum exit_code
 run_retry(struct call *call)
 {
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
 
     if (!call_connect(call))
@@ -128,10 +121,7 @@ run_retry(struct call *call)
             wait_and_show(call->knarr, first_argument(call), &result);
         }
     }
-    if (result.outcome != KNARR_DONE)
-        code = call_refused(&result);
-    knarr_result_clear(&result);
-    return code;
+    return call_end(&result);
 }
 
 static enum exit_code

@@ -17,14 +17,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static bool
-is_directory(const char *path)
-{
-    struct stat about;
-
-    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
-}
-
 /* Adds the file's name to a URI that ends with a slash: "viking://dir/file". */
 static char *
 uri_for(const char *uri, const char *file)
@@ -79,7 +71,7 @@ run_put(struct call *call)
     if (!option_wish(call, &wish))
         return EXIT_USAGE;
     uri = uri_for(call->arguments[1], file);
-    if (!options.recursive || !is_directory(file))
+    if (!options.recursive || !local_is_directory(file))
         code = put_file(call, file, uri, &wish);
     else
         code = call_connect(call) ? folder_put(call->knarr, file, uri, &wish) : call->status;
@@ -101,29 +93,13 @@ run_import(struct call *call)
     return run_put(call);
 }
 
-struct found {
-    struct knarr_entry entry;
-    char *uri;
-};
-
-static bool
-keep_entry(void *context, const struct knarr_entry *entry)
-{
-    struct found *found = context;
-
-    found->uri = memory_copy(entry->uri, strlen(entry->uri));
-    found->entry = *entry;
-    found->entry.uri = found->uri;
-    return false;
-}
-
 static enum exit_code
 get_file(struct call *call, const struct knarr_entry *entry, const char *file,
     const struct knarr_need *need)
 {
     char *name = uri_unescape(view_of(local_name(entry->uri)));
-    char *target =
-        is_directory(file) ? memory_print("%s/%s", file, name) : memory_copy(file, strlen(file));
+    char *target = local_is_directory(file) ? memory_print("%s/%s", file, name)
+                                            : memory_copy(file, strlen(file));
     struct knarr_result result;
 
     target_get(call->knarr, entry, target, need, &result);
@@ -133,16 +109,16 @@ get_file(struct call *call, const struct knarr_entry *entry, const char *file,
 }
 
 static enum exit_code
-get_found(struct call *call, const struct found *found, const struct knarr_need *need)
+get_found(struct call *call, const struct knarr_entry *found, const struct knarr_need *need)
 {
     const char *file = call->arguments[1];
 
     if (!found->uri)
         return call_failed("%s: the server told nothing of it", call->arguments[0]);
-    if (!found->entry.is_directory && folder_has_options())
+    if (!found->is_directory && folder_has_options())
         return call_usage(call, "--exclude and --dry-run need a directory");
-    if (!found->entry.is_directory)
-        return get_file(call, &found->entry, file, need);
+    if (!found->is_directory)
+        return get_file(call, found, file, need);
     if (!options.recursive)
         return call_failed("%s is a directory; get it with -r", found->uri);
     return folder_get(call->knarr, found->uri, file, need);
@@ -151,7 +127,7 @@ get_found(struct call *call, const struct found *found, const struct knarr_need 
 static enum exit_code
 run_get(struct call *call)
 {
-    struct found found = { .uri = NULL };
+    struct knarr_entry found = { .uri = NULL };
     struct knarr_result result;
     struct knarr_need need;
     enum exit_code code;
@@ -160,12 +136,12 @@ run_get(struct call *call)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    if (knarr_stat(call->knarr, call->arguments[0], keep_entry, &found, &result) == KNARR_DONE)
+    if (knarr_stat(call->knarr, call->arguments[0], call_keep_named, &found, &result) == KNARR_DONE)
         code = get_found(call, &found, &need);
     else
         code = call_refused(&result);
     knarr_result_clear(&result);
-    free(found.uri);
+    free((void *) (uintptr_t) found.uri);
     return code;
 }
 

@@ -15,23 +15,6 @@ struct desk {
     struct roster roster;
 };
 
-struct conf *
-workers_conf(void)
-{
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
-
-    if (conf_load(&conf, options.config, &problems) != DONE)
-        for (size_t i = 0; i < problems.count; i++) {
-            char *line = conf_problem_line(&problems.at[i], problems.file);
-
-            call_failed("%s", line);
-            free(line);
-        }
-    conf_problems_free(&problems);
-    return conf;
-}
-
 /*
  * The directory with the workers' keys; NULL if the configuration has none, and the reason is
  * printed.
@@ -39,7 +22,7 @@ workers_conf(void)
 static char *
 worker_directory(void)
 {
-    struct conf *conf = workers_conf();
+    struct conf *conf = call_conf(true);
     char *directory = NULL;
 
     if (conf && !conf->worker_curve_dir)

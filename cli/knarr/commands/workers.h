@@ -9,9 +9,6 @@
 #include "cli/knarr/call.h"
 #include "conf/conf.h"
 
-/* The server's configuration; NULL: the problems are printed. */
-struct conf *workers_conf(void);
-
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 

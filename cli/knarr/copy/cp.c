@@ -1,13 +1,10 @@
 /*
  * cp: copies files and directories on the server.
- *
- * The protocol has no request for a copy, so the content passes through the client.  A connection
- * carries a single transfer, so a second connection reads.  All reads of a file ask for the same
- * version.  If a client replaces the source, the copy fails and the target stays unchanged.
  */
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/copy/relay.h"
 #include "cli/knarr/described.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/several.h"
@@ -16,7 +13,6 @@
 #include "cli/knarr/output/entry.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/receipt.h"
-#include "cli/knarr/repair/checked.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -29,58 +25,14 @@ struct copying {
     enum exit_code code;
 };
 
-/* The transfer of a file. */
-struct stream {
-    struct knarr *reader;
-    const char *uri;
-    struct knarr_need need;
-    struct knarr_result result; /* of the last read */
-    struct progress progress;
-    XXH3_state_t *hash;
-    uint64_t offset;
-    char *into;
-};
-
-static bool
-take(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    struct stream *self = context;
-
-    (void) size;
-    XXH3_128bits_update(self->hash, bytes, length);
-    memcpy(self->into, bytes, length);
-    self->into += length;
-    return true;
-}
-
-static ssize_t
-read_more(void *context, void *into, size_t room)
-{
-    struct stream *self = context;
-    uint64_t got;
-
-    self->into = into;
-    if (self->result.version != 0 && self->offset == self->result.size)
-        return checked_is_damaged(self->reader, self->uri, self->hash, &self->result) ? -1 : 0;
-    if (knarr_get(self->reader, self->uri, self->offset, room, take, self, &self->need,
-            &self->result) != KNARR_DONE)
-        return -1;
-    got = (uint64_t) (self->into - (char *) into);
-    self->need.version = self->result.version;
-    self->offset += got;
-    progress_add(&self->progress, got);
-    return (ssize_t) got;
-}
-
 /* The size of the entry may be out of date, so the upload announces no size. */
 static void
 copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct knarr_result *result)
 {
-    struct stream stream = { .reader = self->reader,
-        .uri = entry->uri,
-        .hash = content_hash_new(),
-        .need = { .consistency = KNARR_FRESH } };
+    struct progress progress;
+    struct relay relay = { self->reader, entry->uri, { .consistency = KNARR_FRESH },
+        KNARR_SIZE_UNKNOWN, .progress = &progress };
     struct described source = { .attributes = "" };
     struct knarr_wish wish = self->wish;
 
@@ -88,15 +40,10 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     knarr_result_clear(result);
     wish.attributes = source.attributes;
     if (*source.attributes) /* they must belong to the content */
-        stream.need.version = source.entry.version;
-    progress_begin(&stream.progress, local_name(entry->uri), entry->size);
-    knarr_put(self->writer, to, KNARR_SIZE_UNKNOWN, read_more, &stream, &wish, result);
-    progress_end(&stream.progress);
-    XXH3_freeState(stream.hash);
-    if (stream.result.outcome != KNARR_DONE) {
-        knarr_result_clear(result);
-        *result = stream.result;
-    }
+        relay.need.version = source.entry.version;
+    progress_begin(&progress, local_name(entry->uri), entry->size);
+    relay_put(&relay, self->writer, to, &wish, result);
+    progress_end(&progress);
     receipt_print(to, result, self->source.is_directory);
 }
 
@@ -104,13 +51,10 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
 static bool
 is_within(const char *uri, const char *outer_uri)
 {
-    const struct view account = view_of("a"),
-                      user = view_of(options.user ? options.user : "default");
     char path[PATH_BYTES_MAX + 1], outer[PATH_BYTES_MAX + 1];
     struct report report;
 
-    return uri_to_path(view_of(uri), account, user, path, &report) == DONE &&
-        uri_to_path(view_of(outer_uri), account, user, outer, &report) == DONE &&
+    return call_path(uri, path, &report) == DONE && call_path(outer_uri, outer, &report) == DONE &&
         (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
 }
 
@@ -172,16 +116,6 @@ copy_source(struct copying *self, struct call *call)
     return self->code;
 }
 
-static bool
-keep_entry(void *kept, const struct knarr_entry *entry)
-{
-    struct knarr_entry *source = kept;
-
-    *source = *entry;
-    source->uri = memory_print("%s", entry->uri);
-    return false;
-}
-
 static enum exit_code
 run_cp(struct call *call)
 {
@@ -198,7 +132,7 @@ run_cp(struct call *call)
         return second.status;
     self.writer = call->knarr;
     self.reader = second.knarr;
-    knarr_stat(self.reader, call->arguments[0], keep_entry, &self.source, &result);
+    knarr_stat(self.reader, call->arguments[0], call_keep_named, &self.source, &result);
     code = self.source.uri ? copy_source(&self, call) : call_refused(&result);
     knarr_result_clear(&result);
     knarr_close(&second.knarr);

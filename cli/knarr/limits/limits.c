@@ -33,21 +33,15 @@ send_limit(struct call *call, struct message_limit limit)
     struct pages pages = { .request = { .tag = LIMIT, .limit = limit },
         .id = &pages.request.limit.id,
         .each = refuse_page };
-    enum exit_code code = EXIT_DONE;
     struct knarr_result result;
 
     if (!call_connect(call))
         return call->status;
     pages.session = call->knarr;
     pages.request.limit.backup = view_of(call->arguments[0]);
-    if (pages_read(&pages, &result) == KNARR_DONE) {
-        text_print(stdout, result.reason);
-        putchar('\n');
-    } else {
-        code = call_refused(&result);
-    }
-    knarr_result_clear(&result);
-    return code;
+    if (pages_read(&pages, &result) == KNARR_DONE)
+        text_line(stdout, "%s", result.reason);
+    return call_end(&result);
 }
 
 enum exit_code

@@ -56,13 +56,11 @@ resolve_bucket(const char *uri)
 {
     const char *name = uri + strlen(URI_S3), *rest = name + strcspn(name, "/"), *mapping = NULL;
     char *bucket = memory_copy(name, (size_t) (rest - name)), *resolved;
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
+    struct conf *conf = call_conf(false);
 
-    if (conf_load(&conf, options.config, &problems) == DONE)
+    if (conf)
         mapping = conf_s3_mapping(&conf->s3, bucket);
     resolved = mapping ? memory_print("%s%s", mapping, rest) : memory_print("%s", uri);
-    conf_problems_free(&problems);
     conf_free(&conf);
     free(bucket);
     return resolved;
@@ -132,13 +130,10 @@ free_words(char **words)
 void
 arguments_backups(void (*found)(void *context, const char *name), void *context)
 {
-    struct conf_problems problems = { 0 };
-    struct conf *conf = NULL;
+    struct conf *conf = call_conf(false);
 
-    if (conf_load(&conf, options.config, &problems) == DONE)
-        for (size_t i = 0; i < conf->backup_count; i++)
-            found(context, conf->backups[i].name);
-    conf_problems_free(&problems);
+    for (size_t i = 0; conf && i < conf->backup_count; i++)
+        found(context, conf->backups[i].name);
     conf_free(&conf);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 
 #include <errno.h>
@@ -73,10 +74,9 @@ go_up(char *uri)
 static bool
 is_forbidden(const char *uri, struct report *report)
 {
-    const struct view user = view_of(options.user ? options.user : "default");
     char path[PATH_BYTES_MAX + 1];
 
-    return uri_to_path(view_of(uri), view_of("default"), user, path, report) == DONE &&
+    return call_path(uri, path, report) == DONE &&
         uri_permits(URI_DIRECTORY, view_of(uri), view_of(path), report) != DONE;
 }
 
@@ -113,14 +113,6 @@ check_remote_target(struct call *call, const char *target, bool may_be_new)
     return code;
 }
 
-static bool
-is_local_directory(const char *path)
-{
-    struct stat about;
-
-    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
-}
-
 /* The owner of a directory can change the mode, so a read-only directory is no mistake yet. */
 static enum exit_code
 check_writable(const char *directory)
@@ -141,9 +133,9 @@ check_folder_target(struct call *call, const struct usage *usage)
 
     if (call->count != 2 || (!options.recursive && strcmp(usage->slots[0], "DIR") != 0))
         return EXIT_DONE;
-    if (from == ROLE_LOCAL && to == ROLE_URI && is_local_directory(call->arguments[0]))
+    if (from == ROLE_LOCAL && to == ROLE_URI && local_is_directory(call->arguments[0]))
         return check_remote_target(call, call->arguments[1], true);
-    if (from == ROLE_URI && to == ROLE_LOCAL && is_local_directory(call->arguments[1]))
+    if (from == ROLE_URI && to == ROLE_LOCAL && local_is_directory(call->arguments[1]))
         return check_writable(call->arguments[1]);
     return EXIT_DONE;
 }
@@ -187,7 +179,7 @@ check_target(struct call *call, const struct usage *usage)
         return code;
     if (usage_role(usage->slots[usage->slot_count - 1]) == ROLE_URI)
         return check_remote_target(call, target, ends_with_slash(target));
-    if (!is_local_directory(target))
+    if (!local_is_directory(target))
         return call_failed("%s is no directory, but there are several sources", target);
     return call_connect(call) ? check_writable(target) : call->status;
 }

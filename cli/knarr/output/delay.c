@@ -77,15 +77,12 @@ static void
 say(const struct knarr_copy *copy)
 {
     const size_t length = strlen(copy->backup);
+    const bool has_name =
+        strncmp(copy->reason, copy->backup, length) == 0 && copy->reason[length] == ':';
 
     clear_line();
-    fputs("knarr: still waiting for ", stderr);
-    if (strncmp(copy->reason, copy->backup, length) != 0 || copy->reason[length] != ':') {
-        text_print(stderr, copy->backup);
-        fputs(": ", stderr);
-    }
-    text_print(stderr, copy->reason);
-    fputc('\n', stderr);
+    text_line(stderr, "knarr: still waiting for %s%s%s", has_name ? "" : copy->backup,
+        has_name ? "" : ": ", copy->reason);
 }
 
 static void

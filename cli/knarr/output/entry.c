@@ -20,19 +20,12 @@ entry_below(const char *uri, const char *base)
     return uri[length] == '\0' || base[length - 1] == '/' ? uri + length : uri;
 }
 
-static void
-print_name(const struct knarr_entry *entry, const char *base)
-{
-    const char *name = base ? entry_below(entry->uri, base) : local_name(entry->uri);
-
-    text_print(stdout, *name ? name : entry->uri);
-    puts(entry->is_directory ? "/" : "");
-}
-
 void
 entry_name(const struct knarr_entry *entry, const char *base)
 {
-    print_name(entry, base);
+    const char *name = base ? entry_below(entry->uri, base) : local_name(entry->uri);
+
+    text_line(stdout, "%s%s", *name ? name : entry->uri, entry->is_directory ? "/" : "");
 }
 
 /* "drwxr-xr-x" */
@@ -56,7 +49,7 @@ entry_line(const struct knarr_entry *entry, const char *base, bool has_units)
     snprintf(size, sizeof size, "%" PRIu64, entry->size);
     printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? text_size(entry->size, size) : size,
         text_time(entry->mtime_ns, when));
-    print_name(entry, base);
+    entry_name(entry, base);
 }
 
 /* Prints to `json`, or with NULL as lines of a sheet. */
@@ -71,9 +64,7 @@ print_attributes(struct json *json, const char *attributes)
         if (json) {
             json_text(json, name, text);
         } else {
-            printf("attribute %s: ", name);
-            text_print(stdout, text);
-            putchar('\n');
+            text_line(stdout, "attribute %s: %s", name, text);
         }
         free(name);
         free(text);
@@ -85,9 +76,8 @@ entry_sheet(const struct knarr_entry *entry)
 {
     char mode[11], when[TEXT_SIZE_BYTES];
 
-    printf("uri       ");
-    text_print(stdout, entry->uri);
-    printf("\ntype      %s\n", entry->is_directory ? "directory" : "file");
+    text_line(stdout, "uri       %s", entry->uri);
+    printf("type      %s\n", entry->is_directory ? "directory" : "file");
     printf("mode      %04o %s\n", entry->mode, mode_text(entry, mode));
     printf("size      %" PRIu64 "\n", entry->size);
     printf("modified  %s\n", text_time(entry->mtime_ns, when));

@@ -31,9 +31,7 @@ extras_print(void *extras, const struct knarr_target *target)
         json_close(&self->json, '}');
         return true;
     }
-    printf("%-7s %12s  ", target->op, text_size(target->size, bytes));
-    text_print(stdout, target->uri);
-    putchar('\n');
+    text_line(stdout, "%-7s %12s  %s", target->op, text_size(target->size, bytes), target->uri);
     return true;
 }
 

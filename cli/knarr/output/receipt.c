@@ -79,11 +79,7 @@ print_plain(const struct knarr_result *result)
         text_print(stdout, result->copies[i].backup);
         printf("  ");
         colour_print(stdout, result->copies[i].state, 0);
-        if (*result->copies[i].reason) {
-            printf(", ");
-            text_print(stdout, result->copies[i].reason);
-        }
-        printf("\n");
+        text_line(stdout, "%s%s", *result->copies[i].reason ? ", " : "", result->copies[i].reason);
     }
 }
 
@@ -100,11 +96,8 @@ receipt_print(const char *uri, const struct knarr_result *result, bool is_one_of
     if (options.json) {
         print_json(uri, result);
     } else if (options.receipt && has_receipt(result)) {
-        if (is_one_of_many || options.has_several) {
-            printf("uri       ");
-            text_print(stdout, uri);
-            putchar('\n');
-        }
+        if (is_one_of_many || options.has_several)
+            text_line(stdout, "uri       %s", uri);
         print_plain(result);
     }
 }
@@ -112,13 +105,8 @@ receipt_print(const char *uri, const struct knarr_result *result, bool is_one_of
 enum exit_code
 receipt_end(const char *uri, struct knarr_result *result)
 {
-    enum exit_code code = EXIT_DONE;
-
     receipt_print(uri, result, false);
-    if (result->outcome != KNARR_DONE)
-        code = call_refused(result);
-    knarr_result_clear(result);
-    return code;
+    return call_end(result);
 }
 
 /* ---- reads ------------------------------------------------------------------------ */
@@ -160,15 +148,11 @@ enum exit_code
 receipt_end_read(const char *uri, bool is_printed, struct knarr_result *result)
 {
     FILE *file = is_printed ? stderr : stdout;
-    enum exit_code code = EXIT_DONE;
 
     fflush(stdout);
     if (options.json)
         print_read_json(file, uri, result);
     else if (options.receipt && result->outcome == KNARR_DONE)
         print_read(file, result);
-    if (result->outcome != KNARR_DONE)
-        code = call_refused(result);
-    knarr_result_clear(result);
-    return code;
+    return call_end(result);
 }

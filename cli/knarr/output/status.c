@@ -15,16 +15,10 @@
 static void
 print_oldest(const struct knarr_lag *lag)
 {
-    if (*lag->oldest_uri) {
-        printf("    oldest: ");
-        text_print(stdout, lag->oldest_uri);
-        putchar('\n');
-    }
-    if (*lag->reason) {
-        printf("    reason: ");
-        text_print(stdout, lag->reason);
-        putchar('\n');
-    }
+    if (*lag->oldest_uri)
+        text_line(stdout, "    oldest: %s", lag->oldest_uri);
+    if (*lag->reason)
+        text_line(stdout, "    reason: %s", lag->reason);
     if (lag->probe_ms > 0)
         printf("    next probe in %.1f s\n", (double) lag->probe_ms / 1000);
 }
@@ -64,11 +58,9 @@ status_lag(void *context, const struct knarr_lag *lag)
         puts("STATE       PENDING        BYTES        LAG  QUARANTINED     DEAD  BACKUP");
     self->has_begun = true;
     colour_print(stdout, lag->state, 8);
-    printf(" %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 "  ", lag->pending,
-        text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000, lag->quarantined,
-        lag->dead);
-    text_print(stdout, lag->backup);
-    printf(" (%s)\n", lag->kind);
+    text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 "  %s (%s)",
+        lag->pending, text_size(lag->pending_bytes, bytes), (double) lag->lag_ms / 1000,
+        lag->quarantined, lag->dead, lag->backup, lag->kind);
     print_oldest(lag);
     print_others(lag);
     return true;
@@ -84,8 +76,7 @@ begin_path(struct status *self, const struct knarr_target *target)
     self->has_targets = true;
     free(self->current);
     self->current = memory_copy(target->uri, strlen(target->uri));
-    text_print(stdout, target->uri);
-    printf("  %s, seq %" PRIu64 "\n", target->op, target->latest_seq);
+    text_line(stdout, "%s  %s, seq %" PRIu64, target->uri, target->op, target->latest_seq);
 }
 
 static const char *
@@ -110,11 +101,7 @@ status_target(void *context, const struct knarr_target *target)
     }
     if (!target->in_sync && target->failures > 0)
         printf(", failed rounds: %" PRIu64, target->failures);
-    if (*target->reason) {
-        printf(": ");
-        text_print(stdout, target->reason);
-    }
-    putchar('\n');
+    text_line(stdout, "%s%s", *target->reason ? ": " : "", target->reason);
     return true;
 }
 

@@ -1,6 +1,11 @@
 #include "cli/knarr/output/text.h"
 
+#include "base/memory.h"
+#include "base/names/utf8.h"
+
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,41 +22,13 @@ text_is_terminal(FILE *out)
     return known[fd];
 }
 
-/*
- * Valid UTF-8, by first byte: the number of further bytes, and the range of the second byte
- * (Unicode, table 3-7).
- */
-static const struct {
-    unsigned char from, to, more, least, most;
-} forms[] = {
-    { 0x20, 0x7e, 0, 0, 0 },
-    { 0xc2, 0xc2, 1, 0xa0, 0xbf }, /* below 0xa0 are the C1 control characters */
-    { 0xc3, 0xdf, 1, 0x80, 0xbf },
-    { 0xe0, 0xe0, 2, 0xa0, 0xbf },
-    { 0xe1, 0xec, 2, 0x80, 0xbf },
-    { 0xed, 0xed, 2, 0x80, 0x9f },
-    { 0xee, 0xef, 2, 0x80, 0xbf },
-    { 0xf0, 0xf0, 3, 0x90, 0xbf },
-    { 0xf1, 0xf3, 3, 0x80, 0xbf },
-    { 0xf4, 0xf4, 3, 0x80, 0x8f },
-};
-
 size_t
 text_character(const char *text)
 {
     const unsigned char *at = (const unsigned char *) text;
+    const bool is_control = at[0] < ' ' || at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0);
 
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        if (at[0] < forms[i].from || at[0] > forms[i].to)
-            continue;
-        if (forms[i].more > 0 && (at[1] < forms[i].least || at[1] > forms[i].most))
-            return 0;
-        for (size_t j = 2; j <= forms[i].more; j++)
-            if (at[j] < 0x80 || at[j] > 0xbf)
-                return 0;
-        return 1 + (size_t) forms[i].more;
-    }
-    return 0;
+    return is_control ? 0 : utf8_length(text);
 }
 
 void
@@ -75,6 +52,21 @@ text_print(FILE *out, const char *text)
         text_print_cut(out, text, SIZE_MAX);
     else
         fputs(text, out);
+}
+
+void
+text_line(FILE *out, const char *format, ...)
+{
+    va_list args;
+    char *line;
+
+    va_start(args, format);
+    if (vasprintf(&line, format, args) < 0)
+        memory_exhausted();
+    va_end(args);
+    text_print(out, line);
+    fputc('\n', out);
+    free(line);
 }
 
 const char *

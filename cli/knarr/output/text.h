@@ -16,6 +16,8 @@
 bool text_is_terminal(FILE *);
 
 void text_print(FILE *, const char *);
+/* Formats a line, prints the line like text_print(), and adds a newline. */
+void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Prints at most `characters` characters, always escaped; for a line that is redrawn. */
 void text_print_cut(FILE *, const char *, size_t characters);
 

@@ -39,24 +39,15 @@ checked_backups(struct knarr *knarr)
 }
 
 static bool
-keep_record(void *context, const char *path, const struct record *record)
-{
-    (void) path;
-    *(struct record *) context = *record;
-    return true;
-}
-
-static bool
 find_record(struct knarr *knarr, const char *uri, char *path, struct record *record)
 {
     struct knarr_result result;
     struct report report;
 
     *record = (struct record){ .seq = 0 };
-    if (uri_to_path(view_of(uri), view_of(options.account ? options.account : "default"),
-            view_of(options.user ? options.user : "default"), path, &report) != DONE)
+    if (call_path(uri, path, &report) != DONE)
         return false;
-    inspect_records(knarr, path, 0, false, keep_record, record, &result);
+    inspect_records(knarr, path, 0, false, inspect_keep_record, record, &result);
     knarr_result_clear(&result);
     return record->has_hash && !record->is_changing;
 }
@@ -93,20 +84,13 @@ struct suspect {
     bool is_refused; /* the server has found damage, and no right copy */
 };
 
-static bool
-keep_entry(void *context, const struct knarr_entry *entry)
-{
-    *(struct knarr_entry *) context = *entry;
-    return true;
-}
-
 /* The record belongs to the bytes only if the file still has the version that was read. */
 static bool
 is_current(struct knarr *knarr, const char *uri, uint64_t version, struct knarr_entry *entry)
 {
     const struct knarr_need need = { .consistency = KNARR_FRESH, .version = version };
     struct knarr_result result;
-    bool is_so = knarr_stat(knarr, uri, keep_entry, entry, &result) == KNARR_DONE;
+    bool is_so = knarr_stat(knarr, uri, call_keep_entry, entry, &result) == KNARR_DONE;
 
     knarr_result_clear(&result);
     is_so = is_so && knarr_get(knarr, uri, 0, 0, NULL, NULL, &need, &result) == KNARR_DONE;

@@ -67,6 +67,14 @@ inspect_records(struct knarr *knarr, const char *path, uint64_t size, bool redir
     return pages_read(&pages, result);
 }
 
+bool
+inspect_keep_record(void *kept, const char *path, const struct record *record)
+{
+    (void) path;
+    *(struct record *) kept = *record;
+    return true;
+}
+
 /* ---- content ----------------------------------------------------------------------------- */
 
 /* Reads one copy, piece by piece. */

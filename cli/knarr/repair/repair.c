@@ -91,12 +91,9 @@ tell(struct repair *self, const struct order *order, uint64_t *count, const char
         return;
     }
     progress_end(&self->progress);
-    printf("%-9s  %s  ", order->problem, name_of(self, order->backup));
-    text_print(stdout, order->path);
-    printf("  %s%s%s%s%s", order->right ? "right: " : "", order->right ? order->right : "",
-        order->right ? "; " : "", result, detail ? ": " : "");
-    text_print(stdout, detail ? detail : "");
-    putchar('\n');
+    text_line(stdout, "%-9s  %s  %s  %s%s%s%s%s%s", order->problem, name_of(self, order->backup),
+        order->path, order->right ? "right: " : "", order->right ? order->right : "",
+        order->right ? "; " : "", result, detail ? ": " : "", detail ? detail : "");
 }
 
 static void
@@ -118,9 +115,7 @@ tell_summary(const struct repair *self, json_t *unchecked)
     }
     json_object_foreach(unchecked, name, value)
     {
-        printf("%s: not compared: ", name);
-        text_print(stdout, json_string_value(value));
-        putchar('\n');
+        text_line(stdout, "%s: not compared: %s", name, json_string_value(value));
     }
     printf("%s mended, %s held, %s not mended", text_count(self->mended, mended),
         text_count(self->held, held), text_count(self->left, left));
@@ -132,20 +127,12 @@ tell_summary(const struct repair *self, json_t *unchecked)
 /* ---- one path ---------------------------------------------------------------------------- */
 
 static bool
-take_record(void *context, const char *path, const struct record *record)
-{
-    (void) path;
-    *(struct record *) context = *record;
-    return true;
-}
-
-static bool
 ask_record(struct repair *self, const char *path, uint64_t size, struct record *record)
 {
     struct knarr_result result;
 
     *record = (struct record){ .is_changing = true };
-    inspect_records(self->call->knarr, path, size, false, take_record, record, &result);
+    inspect_records(self->call->knarr, path, size, false, inspect_keep_record, record, &result);
     return is_answered(self, &result);
 }
 
@@ -604,18 +591,11 @@ run_repair(struct call *call)
     enum exit_code code;
     json_t *comparisons;
 
-    for (int i = 0; i < call->count; i++) {
-        const char *word = call->arguments[i];
-
-        if (strcmp(word, "--json") == 0) {
+    for (const char **word = call->arguments; word < call->arguments + call->count; word++)
+        if (strcmp(*word, "--json") == 0)
             options.json = 1;
-        } else if (strcmp(word, "--config") == 0 && i + 1 < call->count && !options.config) {
-            i++;
-            options.config = memory_copy(call->arguments[i], strlen(call->arguments[i]));
-        } else if (strcmp(word, "--repair") != 0 && strcmp(word, "--content") != 0) {
-            return call_usage(call, "unexpected argument '%s'", word);
-        }
-    }
+        else if (strcmp(*word, "--repair") != 0 && strcmp(*word, "--content") != 0)
+            return call_usage(call, "unexpected argument '%s'", *word);
     if (!call_is_served())
         return call_failed("--repair needs the running server; start knarrd first");
     comparisons = compare_backups(call);

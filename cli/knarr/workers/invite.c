@@ -207,7 +207,7 @@ run_worker_invite(struct call *call)
         return EXIT_USAGE;
     if (valid_ms > VALID_MAX_MS)
         return call_usage(call, "--valid: at most 24h");
-    conf = workers_conf();
+    conf = call_conf(true);
     if (conf && is_prepared(conf, call->arguments[0]))
         code = invite(call, conf, valid_ms ? valid_ms : VALID_MS);
     conf_free(&conf);

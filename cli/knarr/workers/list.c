@@ -102,8 +102,7 @@ print_text(const struct row *row)
         snprintf(when, sizeof when, "(%s left)", text_duration(expires_ms - now_ms, time));
     printf(COLUMNS, row->state, when, *row->address ? row->address : "-",
         *row->version ? row->version : "-", *row->key ? row->key : "-");
-    text_print(stdout, row->backup);
-    printf("\n");
+    text_line(stdout, "%s", row->backup);
 }
 
 static void
@@ -164,7 +163,7 @@ enum exit_code
 run_worker_list(struct call *call)
 {
     struct listing self = { .json = { stdout, false } };
-    struct conf *conf = workers_conf();
+    struct conf *conf = call_conf(true);
     enum exit_code code = EXIT_DONE;
 
     if (!conf)

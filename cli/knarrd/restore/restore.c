@@ -78,9 +78,9 @@ has_skipped(void *context, const char *path)
 {
     const struct restore *self = context;
 
-    text_print(stdout, path);
-    printf(" is no account, and is left out. To copy it, too: knarr restore %s --missing --force\n",
-        self->backup->name);
+    text_line(stdout,
+        "%s is no account, and is left out. To copy it, too: knarr restore %s --missing --force",
+        path, self->backup->name);
 }
 
 static enum outcome

@@ -1,0 +1,30 @@
+#ifndef CLI_KNARR_COPY_RELAY_H
+#define CLI_KNARR_COPY_RELAY_H
+
+/*
+ * relay - writes a file with the content of another file on the server, for cp and restore.
+ *
+ * The protocol has no request for a copy, so the content passes through the client. A connection
+ * carries a single transfer, so a second connection reads. All reads ask for the same version. If
+ * the source is replaced, the copy fails and the target stays unchanged.
+ */
+
+#include "base/content_hash.h"
+#include "cli/knarr/output/progress.h"
+#include "client/knarr.h"
+
+struct relay {
+    struct knarr *reader;
+    const char *source; /* as in knarr_get */
+    struct knarr_need need;
+    /* KNARR_SIZE_UNKNOWN: read to the end, and compare the content with its record (checked.h) */
+    uint64_t size;
+    struct progress *progress;
+    XXH128_hash_t hash; /* a result: of the content */
+};
+
+/* After a failed read, the result has the reason of the read. */
+enum knarr_outcome relay_put(struct relay *, struct knarr *writer, const char *uri,
+    const struct knarr_wish *, struct knarr_result *);
+
+#endif
