@@ -14,7 +14,7 @@ endfunction()
 
 program(knarrd openviking-server knarr_actors PkgConfig::POPT)
 program(knarr-worker "" knarr_actors PkgConfig::POPT)
-set(printing cli/knarr/output/colour.c cli/knarr/output/extras.c cli/knarr/output/json.c
+set(printing cli/knarr/output/extras.c cli/knarr/output/json.c
     cli/knarr/output/progress.c cli/knarr/output/text.c) # of `doctor`, `restore` and `prune`
 target_sources(knarrd PRIVATE ${printing})
 program(knarr openviking knarr_client knarr_conf PkgConfig::POPT)

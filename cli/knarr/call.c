@@ -86,6 +86,16 @@ call_keep_named(void *kept, const struct knarr_entry *entry)
     return false;
 }
 
+bool
+described_take(void *context, const struct knarr_entry *entry)
+{
+    struct described *self = context;
+
+    self->entry = *entry;
+    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
+    return true;
+}
+
 enum outcome
 call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *report)
 {

@@ -88,4 +88,17 @@ enum outcome call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct re
 bool call_keep_entry(void *kept, const struct knarr_entry *); /* without the texts */
 bool call_keep_named(void *kept, const struct knarr_entry *); /* with `uri`, on the heap */
 
+/*
+ * Executes the server's program with the command's name and arguments; returns only after an error.
+ */
+enum exit_code become_server(struct call *);
+
+/* The answer of knarr_describe or knarr_describe_copy, kept after the callback. */
+struct described {
+    struct knarr_entry entry; /* without the texts */
+    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
+};
+
+bool described_take(void *described, const struct knarr_entry *);
+
 #endif

@@ -2,12 +2,14 @@
 #define CLI_KNARR_OPTIONS_H
 
 /*
- * options - the variables that popt fills, for all options of all commands.
+ * options - the variables that popt fills, for all options of all commands, and their parsers.
  *
  * Numbers stay text until a command parses them with a function below.
  */
 
 #include "cli/knarr/call.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 struct options {
     char *endpoint, *config, *account, *user;
@@ -40,5 +42,17 @@ bool option_mode(const struct call *, const char *text, uint32_t *mode);
 /* The common options of changes, and of reads. */
 bool option_wish(const struct call *, struct knarr_wish *);
 bool option_need(const struct call *, struct knarr_need *);
+
+/*
+ * moment - reads a point in time from the command line.
+ *
+ *     2026-05-12                       the start of the day, in local time
+ *     2026-05-12 10:02[:03[.25]]       local time; 'T' may replace the space
+ *     2026-05-12T10:02:03Z             UTC, or with an offset such as +02:00 (RFC 3339)
+ *     45s  90m  2h  3d                 so long before `now_ns`
+ */
+
+/* Times are ns since 1970. False for any other text, and outside the years 1970 to 2200. */
+bool moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns);
 
 #endif

@@ -2,7 +2,6 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
-#include "cli/knarr/interrupt.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/repair/checked.h"
 

@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "cli/knarr/copy/plan.h"
-#include "cli/knarr/interrupt.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/json.h"

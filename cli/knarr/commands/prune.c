@@ -2,7 +2,7 @@
  * prune: lists and removes files that a backup has and the primary never had.
  */
 
-#include "cli/knarr/commands/server.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/extras.h"
 #include "cli/knarr/output/text.h"

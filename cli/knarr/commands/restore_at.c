@@ -20,8 +20,6 @@
 #include "cli/knarr/call.h"
 #include "cli/knarr/commands/restore.h"
 #include "cli/knarr/copy/relay.h"
-#include "cli/knarr/described.h"
-#include "cli/knarr/moment.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"

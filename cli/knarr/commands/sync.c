@@ -1,20 +1,224 @@
 /*
- * sync status, sync retry, sync wait: the state of the backups, and waiting for them.
+ * sync: the state of the backups, their limits, and waiting for them.
  */
 
 #include "base/names/uri.h"
 #include "base/outcome.h"
-#include "cli/knarr/commands/check.h"
-#include "cli/knarr/limits/limits.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/status.h"
+#include "cli/knarr/output/text.h"
+#include "client/lag.h"
+#include "client/pages.h"
+#include "transport/limit.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { LOOK_AGAIN_MS = 500 };
+
+/* ---- sync status --check --------------------------------------------------------------------- */
+
+/*
+ * `sync status --check` for monitors: one line on stdout, and an exit status.
+ *
+ *     0   every backup is well
+ *     1   a backup is down or stalled, or lacks a change that is older than --max-lag
+ *     2   the server does not answer
+ */
+
+enum { PATIENCE_MS = 5000 }; /* monitors give up a check after 10 s */
+
+struct check {
+    uint64_t max_lag_ms; /* 0: no limit */
+    uint64_t backups, bad, pending;
+};
+
+static bool
+check_backup(void *context, const struct knarr_lag *lag)
+{
+    struct check *self = context;
+
+    self->backups++;
+    self->pending += lag->pending;
+    if (lag_is_well(lag, self->max_lag_ms))
+        return true;
+    if (self->bad == 0)
+        colour_print(stdout, "NOT WELL", 0);
+    fputs(self->bad++ == 0 ? ": " : "; ", stdout);
+    text_print(stdout, lag->backup);
+    printf(" is %s, %" PRIu64 " pending for %" PRIu64 " s", lag->state, lag->pending,
+        lag->lag_ms / 1000);
+    if (*lag->reason) {
+        fputs(" (", stdout);
+        text_print(stdout, lag->reason);
+        putchar(')');
+    }
+    return true;
+}
+
+static enum exit_code
+no_answer(void)
+{
+    puts("NO ANSWER: the server does not say how the backups are");
+    return EXIT_USAGE;
+}
+
+static enum exit_code
+check_backups(struct call *call)
+{
+    struct check check = { 0 };
+    struct knarr_result result;
+    enum knarr_outcome outcome;
+
+    if (!option_seconds(call, "--max-lag", options.max_lag, &check.max_lag_ms))
+        return EXIT_USAGE;
+    call->patience_ms = PATIENCE_MS;
+    if (!call_connect(call))
+        return no_answer();
+    outcome = knarr_status(call->knarr, NULL, NULL, check_backup, NULL, &check, &result);
+    if (outcome != KNARR_DONE)
+        call_refused(&result);
+    knarr_result_clear(&result);
+    if (outcome != KNARR_DONE)
+        return no_answer();
+    if (check.bad == 0) {
+        colour_print(stdout, "OK", 0);
+        printf(": %" PRIu64 " %s, %" PRIu64 " pending", check.backups,
+            check.backups == 1 ? "backup" : "backups", check.pending);
+    }
+    putchar('\n');
+    return check.bad == 0 ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* ---- pause, resume, limit -------------------------------------------------------------------- */
+
+/* Each command prints the limits of the backup. */
+
+static char *between;
+
+static const struct poptOption pause_options[] = { POPT_TABLEEND };
+
+static const struct poptOption limit_options[] = {
+    { "between", 0, POPT_ARG_STRING, &between, 0,
+        "use this rate only in these hours of the server's day; 'never' removes the hours",
+        "HH:MM-HH:MM" },
+    POPT_TABLEEND,
+};
+
+static enum reading
+refuse_page(void *context, const struct message *message)
+{
+    (void) context;
+    (void) message;
+    return READ_GARBLED;
+}
+
+static enum exit_code
+send_limit(struct call *call, struct message_limit limit)
+{
+    struct pages pages = { .request = { .tag = LIMIT, .limit = limit },
+        .id = &pages.request.limit.id,
+        .each = refuse_page };
+    struct knarr_result result;
+
+    if (!call_connect(call))
+        return call->status;
+    pages.session = call->knarr;
+    pages.request.limit.backup = view_of(call->arguments[0]);
+    if (pages_read(&pages, &result) == KNARR_DONE)
+        text_line(stdout, "%s", result.reason);
+    return call_end(&result);
+}
+
+static enum exit_code
+run_pause(struct call *call)
+{
+    return send_limit(call, (struct message_limit){ .action = LIMIT_PAUSE });
+}
+
+static enum exit_code
+run_resume(struct call *call)
+{
+    return send_limit(call, (struct message_limit){ .action = LIMIT_RESUME });
+}
+
+/* "off", or a number with K, M or G: 500K, 1.5M, 10MiB/s. */
+static bool
+parse_rate(const char *text, uint64_t *rate)
+{
+    static const char units[] = "KMG";
+    char *end;
+    double amount = strtod(text, &end);
+    const char *unit = *end ? strchr(units, toupper((unsigned char) *end)) : NULL;
+
+    *rate = 0;
+    if (strcmp(text, "off") == 0)
+        return true;
+    if (unit) {
+        amount *= (double) (UINT64_C(1) << (10 * (unit - units + 1)));
+        end += strncmp(end + 1, "iB", 2) == 0 ? 3 : 1;
+    }
+    if ((*end && strcmp(end, "/s") != 0) ||
+        !(amount >= (double) LIMIT_RATE_MIN && amount <= (double) LIMIT_RATE_MAX))
+        return false;
+    *rate = (uint64_t) amount;
+    return true;
+}
+
+/* "8:00" or "08:00", followed by `last`.  Returns the text after `last`, or NULL. */
+static const char *
+parse_minute(const char *text, char last, uint64_t *minute)
+{
+    char *end;
+    const unsigned long hours = strtoul(text, &end, 10);
+
+    if (!isdigit((unsigned char) *text) || hours > 24 || end[0] != ':' || end[1] < '0' ||
+        end[1] > '5' || !isdigit((unsigned char) end[2]) || end[3] != last)
+        return NULL;
+    *minute = 60 * hours + strtoul(end + 1, NULL, 10);
+    if (*minute > DAY_MINUTES)
+        return NULL;
+    *minute %= DAY_MINUTES;
+    return end + 4;
+}
+
+static bool
+parse_hours(const char *text, struct message_limit *limit)
+{
+    const char *rest = parse_minute(text, '-', &limit->from_minute);
+
+    return rest && parse_minute(rest, '\0', &limit->to_minute) &&
+        limit->from_minute != limit->to_minute;
+}
+
+static enum exit_code
+run_limit(struct call *call)
+{
+    const char *rate = call->count > 1 ? call->arguments[1] : NULL;
+    const bool is_never = between && strcmp(between, "never") == 0;
+    struct message_limit limit = { .action = rate ? LIMIT_RATE : LIMIT_DESCRIBE };
+
+    if (rate && !parse_rate(rate, &limit.rate))
+        return call_usage(call, "'%s' is no rate: use 1K or more, such as 500K or 10M, or off",
+            rate);
+    if (is_never && rate)
+        return call_usage(call, "--between never takes no rate");
+    if (between && !is_never && !parse_hours(between, &limit))
+        return call_usage(call, "--between: '%s' is no part of a day, such as 08:00-18:00",
+            between);
+    if (between && !is_never && !rate)
+        return call_usage(call, "--between needs a rate, or off");
+    if (between)
+        limit.action = LIMIT_TIMED_RATE;
+    return send_limit(call, limit);
+}
+
+/* ---- status, retry, wait --------------------------------------------------------------------- */
 
 static const char *
 first_argument(const struct call *call)

@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/copy/relay.h"
-#include "cli/knarr/described.h"
 #include "cli/knarr/line/arguments.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/local.h"

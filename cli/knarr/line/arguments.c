@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
-#include "cli/knarr/commands/server.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/line/several.h"
 #include "cli/knarr/line/usage.h"
 #include "cli/knarr/options.h"

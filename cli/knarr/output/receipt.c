@@ -1,7 +1,6 @@
 #include "cli/knarr/output/receipt.h"
 
 #include "cli/knarr/options.h"
-#include "cli/knarr/output/colour.h"
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/text.h"
 

@@ -5,7 +5,6 @@
 #include "cli/knarr/output/status.h"
 
 #include "base/memory.h"
-#include "cli/knarr/output/colour.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>

@@ -40,4 +40,13 @@ const char *text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES]);
 /* "2026-11-22 19:30:01", local time */
 const char *text_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES]);
 
+/*
+ * colour - prints a state in green (good), yellow (in progress) or red (needs a person).
+ *
+ * Only a terminal gets colours.  $NO_COLOR (no-color.org) and TERM=dumb switch the colours off.
+ */
+
+/* Blanks fill the state up to `width`.  An unknown state has no colour. */
+void colour_print(FILE *, const char *state, int width);
+
 #endif

@@ -4,7 +4,7 @@
 
 #include "cli/knarr/repair/file.h"
 
-#include "cli/knarr/described.h"
+#include "cli/knarr/call.h"
 #include "client/change.h"
 #include "client/pages.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/names/uri.h"
-#include "cli/knarr/commands/server.h"
+#include "cli/knarr/call.h"
 #include "cli/knarr/options.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarr/output/text.h"

@@ -2,7 +2,7 @@
  * knarr worker invite: creates an invitation (conf/invitation.h).  Standard output has only the
  * line, for scripts.  The explanation goes to standard error.
  */
-#include "cli/knarr/commands/workers.h"
+#include "cli/knarr/workers/workers.h"
 
 #include "base/clock.h"
 #include "base/memory.h"

@@ -2,7 +2,7 @@
  * knarr worker list: a row for each key and each invitation.  Without keys, a row for each remote
  * backup.  The hub of the running server knows the last visit of each worker.
  */
-#include "cli/knarr/commands/workers.h"
+#include "cli/knarr/workers/workers.h"
 
 #include "base/clock.h"
 #include "base/memory.h"

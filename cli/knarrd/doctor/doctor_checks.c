@@ -5,7 +5,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "base/memory.h"
-#include "cli/knarr/output/colour.h"
+#include "cli/knarr/output/text.h"
 #include "conf/text/plain_json.h"
 
 #include <jansson.h>

@@ -1,4 +1,4 @@
-#include "cli/knarr/commands/workers.h"
+#include "cli/knarr/workers/workers.h"
 
 #include "base/memory.h"
 #include "cli/knarr/commands/keys.h"

@@ -1,5 +1,5 @@
-#ifndef CLI_KNARR_COMMANDS_WORKERS_H
-#define CLI_KNARR_COMMANDS_WORKERS_H
+#ifndef CLI_KNARR_WORKERS_WORKERS_H
+#define CLI_KNARR_WORKERS_WORKERS_H
 
 /*
  * workers - decides which worker may have which backup.  The commands change files of conf/roster.h
@@ -12,7 +12,6 @@
 enum exit_code run_worker_allow(struct call *);
 enum exit_code run_worker_revoke(struct call *);
 
-/* In cli/knarr/workers/. */
 extern const struct poptOption invite_options[];
 enum exit_code run_worker_invite(struct call *);
 enum exit_code run_worker_list(struct call *);
