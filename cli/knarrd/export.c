@@ -191,7 +191,7 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
     uint64_t pending = 0, bytes, held = 0, missing = 0;
     struct catalog_backup row;
 
-    if (!(place_kind(backup->kind)->traits & KEEPS_OVER_RESTART))
+    if (!place_is_kept(backup))
         return;
     if (catalog_backup_find(catalog, backup->name, &row)) {
         catalog_lag_sum(catalog, row.id, &pending, &bytes);
@@ -269,7 +269,7 @@ export_workspace(const struct conf *conf, struct report *report)
     };
     enum outcome outcome;
 
-    if (!(place_kind(conf->primary.kind)->traits & KEEPS_OVER_RESTART))
+    if (!place_is_kept(&conf->primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in the memory of the server, so there are no files to export");
     outcome = run(&self, report);

@@ -112,7 +112,6 @@ forecast_make(struct forecast *self, const struct conf *was, const struct conf *
     struct report *report)
 {
     const struct backend_kind *kind = backend_kind_of(was, &was->primary);
-    struct backend_args args;
     struct backend *primary;
     enum outcome outcome;
 
@@ -124,9 +123,7 @@ forecast_make(struct forecast *self, const struct conf *was, const struct conf *
             "only its server knows what a primary in memory has");
     if (strcmp(was->primary.kind, "local") == 0 && access(was->primary.place, F_OK) != 0)
         return DONE; /* the primary has no files yet, and open() would create the directory */
-    backend_args_of(was, &was->primary, &args);
-    args.is_reader = true;
-    outcome = kind->open(&primary, &args, report);
+    outcome = place_open_reader(was, &was->primary, kind, &primary, report);
     if (outcome != DONE)
         return outcome;
     outcome = walk_all(self, kind, primary, was, is, report);

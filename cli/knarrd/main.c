@@ -36,12 +36,14 @@
 #include "cli/knarrd/verify.h"
 #include "conf/text/guess.h"
 
+#include <limits.h>
 #include <popt.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+enum { SHOW_USAGE = -1 }; /* of a command: print the usage, and end with EXIT_USAGE */
 
 struct options {
     char *config;
@@ -49,6 +51,14 @@ struct options {
     int wants_version, wants_json, is_forced, reads_content;
     int is_missing, is_newer, is_in_place; /* of `restore` */
     int removes;                           /* of `prune` */
+};
+
+/* One run of a command. */
+struct run {
+    const struct options *options;
+    struct conf *conf;
+    const char **arguments; /* after the name of the command; ends with NULL */
+    struct report report;
 };
 
 static int
@@ -79,253 +89,217 @@ load(const char *named, struct conf **conf)
 }
 
 static int
-do_serve(struct conf **conf, const struct options *options, poptContext words)
+do_serve(struct run *run)
 {
-    struct report report = { CAUSE_NONE, "" };
-
-    (void) words;
-    return finish(serve(conf, options->config, &report), &report);
-}
-
-static enum outcome
-accept_place(const struct conf *conf, struct workspace *workspace, const char *name, bool is_forced,
-    struct report *report)
-{
-    if (strcmp(name, "primary") == 0)
-        return primary_accept(conf, workspace, report);
-    return identity_accept(conf, workspace->directory, name, is_forced, report);
+    return finish(serve(&run->conf, run->options->config, &run->report), &run->report);
 }
 
 /* Works only without a server; `knarr accept` asks a running server. */
 static int
-do_accept(struct conf **read, const struct options *options, poptContext words)
+do_accept(struct run *run)
 {
-    const char *name = poptGetArg(words);
-    struct report report = { CAUSE_NONE, "" };
+    const char *name = run->arguments[0];
+    const bool is_primary = strcmp(name, "primary") == 0;
     struct workspace workspace = { .lock = -1, .primary = -1 };
     struct workers workers = { NULL, NULL };
-    enum outcome outcome;
+    enum outcome outcome = workspace_open(&workspace, run->conf, &run->report);
 
-    if (!name || poptPeekArg(words)) {
-        fprintf(stderr, "usage: knarrd accept NAME|primary [--force]\n");
-        return EXIT_USAGE;
-    }
-    outcome = workspace_open(&workspace, *read, &report);
-    if (outcome == DONE && strcmp(name, "primary") != 0)
-        outcome = workers_visit(&workers, *read, false, &report);
-    if (outcome == DONE)
-        outcome = accept_place(*read, &workspace, name, options->is_forced, &report);
+    if (outcome == DONE && is_primary)
+        outcome = primary_accept(run->conf, &workspace, &run->report);
+    if (outcome == DONE && !is_primary)
+        outcome = workers_visit(&workers, run->conf, false, &run->report);
+    if (outcome == DONE && !is_primary)
+        outcome = identity_accept(run->conf, workspace.directory, name, run->options->is_forced,
+            &run->report);
     workers_leave(&workers);
     workspace_close(&workspace);
-    return finish(outcome, &report);
+    return finish(outcome, &run->report);
 }
 
 static int
-do_rename(const struct conf *conf, const char *from, const char *to)
+do_rename(struct run *run)
 {
-    struct report report = { CAUSE_NONE, "" };
     struct workspace workspace = { .lock = -1, .primary = -1 };
-    enum outcome outcome = workspace_open(&workspace, conf, &report);
+    enum outcome outcome = workspace_open(&workspace, run->conf, &run->report);
 
     if (outcome == DONE)
-        outcome = identity_rename(conf, workspace.directory, from, to, &report);
+        outcome = identity_rename(run->conf, workspace.directory, run->arguments[0],
+            run->arguments[1], &run->report);
     workspace_close(&workspace);
-    return finish(outcome, &report);
+    return finish(outcome, &run->report);
 }
 
 static int
-do_backup(struct conf **conf, const struct options *options, poptContext words)
+do_key_init(struct run *run)
 {
-    const char *verb = poptGetArg(words), *from, *to;
-
-    if (verb && strcmp(verb, "accept") == 0 && poptPeekArg(words))
-        return do_accept(conf, options, words);
-    from = poptGetArg(words);
-    to = poptGetArg(words);
-    if (verb && strcmp(verb, "rename") == 0 && to && !poptPeekArg(words))
-        return do_rename(*conf, from, to);
-    fprintf(stderr, "usage: knarrd backup rename OLD NEW | backup accept NAME [--force]\n");
-    return EXIT_USAGE;
+    return finish(keyring_init(run->conf, &run->report), &run->report);
 }
 
 static int
-do_key(struct conf **conf, const struct options *options, poptContext words)
+do_key_rotate(struct run *run)
 {
-    const char *verb = poptGetArg(words);
-    struct report report = { CAUSE_NONE, "" };
-    enum outcome outcome;
-
-    if (verb && strcmp(verb, "init") == 0 && !poptPeekArg(words)) {
-        outcome = keyring_init(*conf, &report);
-    } else if (verb && strcmp(verb, "rotate") == 0 && !poptPeekArg(words)) {
-        outcome = keyring_rotate(*conf, &report);
-    } else if (verb && strcmp(verb, "audit") == 0 && !poptPeekArg(words)) {
-        outcome = keyring_audit(*conf, options->wants_json, &report);
-    } else {
-        fprintf(stderr, "usage: knarrd key init | rotate | audit [--json]\n");
-        return EXIT_USAGE;
-    }
-    return finish(outcome, &report);
+    return finish(keyring_rotate(run->conf, &run->report), &run->report);
 }
 
 static int
-do_plan(struct conf **conf, const struct options *options, poptContext words)
+do_key_audit(struct run *run)
 {
-    const char *named = poptGetArg(words);
-    struct report report = { CAUSE_NONE, "" };
+    return finish(keyring_audit(run->conf, run->options->wants_json, &run->report), &run->report);
+}
+
+static int
+do_plan(struct run *run)
+{
     struct conf *next = NULL;
     struct forecast forecast;
-    enum outcome outcome;
-    int status;
+    int status = load(run->arguments[0], &next);
 
-    if (!named || poptPeekArg(words)) {
-        fprintf(stderr, "usage: knarrd plan NEW.conf [--json]\n");
-        return EXIT_USAGE;
+    if (status == EXIT_DONE) {
+        status = finish(forecast_make(&forecast, run->conf, next, &run->report), &run->report);
+        if (status == EXIT_DONE)
+            (run->options->wants_json ? forecast_print_json : forecast_print)(&forecast);
+        forecast_fini(&forecast);
     }
-    status = load(named, &next);
-    if (status != EXIT_DONE) {
-        conf_free(&next);
-        return status;
-    }
-    outcome = forecast_make(&forecast, *conf, next, &report);
-    if (outcome == DONE && options->wants_json)
-        forecast_print_json(&forecast);
-    else if (outcome == DONE)
-        forecast_print(&forecast);
-    forecast_fini(&forecast);
     conf_free(&next);
-    return finish(outcome, &report);
+    return status;
 }
 
 /* With an empty report, the differences are already printed. */
 static int
-do_verify(struct conf **conf, const struct options *options, poptContext words)
+do_verify(struct run *run)
 {
-    const struct verify_options how = { .reads_content = options->reads_content,
-        .wants_json = options->wants_json };
-    struct report report = { CAUSE_NONE, "" };
+    const struct verify_options how = { .reads_content = run->options->reads_content,
+        .wants_json = run->options->wants_json };
     enum outcome outcome;
 
-    if (poptPeekArg(words)) {
-        fprintf(stderr,
-            "unexpected argument '%s': verify compares all files of all backups\n"
-            "usage: knarrd verify [--content] [--json]\n",
-            poptPeekArg(words));
-        return EXIT_USAGE;
+    if (run->arguments[0]) {
+        fprintf(stderr, "unexpected argument '%s': verify compares all files of all backups\n",
+            run->arguments[0]);
+        return SHOW_USAGE;
     }
-    outcome = verify(*conf, &how, &report);
-    return outcome != DONE && !*report.text ? EXIT_FAILED : finish(outcome, &report);
+    outcome = verify(run->conf, &how, &run->report);
+    return outcome != DONE && !*run->report.text ? EXIT_FAILED : finish(outcome, &run->report);
 }
 
 static int
-do_restore(struct conf **conf, const struct options *options, poptContext words)
+do_restore(struct run *run)
 {
-    const char *name = poptGetArg(words), *uri = poptGetArg(words);
-    const struct restore_options how = { .name = name,
-        .uri = uri,
-        .is_missing = options->is_missing,
-        .is_newer = options->is_newer,
-        .is_in_place = options->is_in_place,
-        .is_forced = options->is_forced };
-    struct report report = { CAUSE_NONE, "" };
+    const struct restore_options how = { .name = run->arguments[0],
+        .uri = run->arguments[1],
+        .is_missing = run->options->is_missing,
+        .is_newer = run->options->is_newer,
+        .is_in_place = run->options->is_in_place,
+        .is_forced = run->options->is_forced };
 
     if (how.uri && !how.is_missing && !how.is_newer) {
         fprintf(stderr, "knarrd: a URI needs --missing or --newer: knarr restore %s --missing %s\n",
-            name, uri);
+            how.name, how.uri);
         return EXIT_USAGE;
     }
-    if (!how.name || poptPeekArg(words) || how.is_missing + how.is_newer + how.is_in_place > 1) {
-        fprintf(stderr,
-            "usage: knarrd restore NAME [--in-place | --missing [URI] | --newer [URI]] "
-            "[--force]\n");
-        return EXIT_USAGE;
-    }
-    return finish(restore(*conf, &how, &report), &report);
+    if (how.is_missing + how.is_newer + how.is_in_place > 1)
+        return SHOW_USAGE;
+    return finish(restore(run->conf, &how, &run->report), &run->report);
 }
 
 static int
-do_prune(struct conf **conf, const struct options *options, poptContext words)
+do_prune(struct run *run)
 {
-    const struct prune_options how = { .name = poptGetArg(words),
-        .removes = options->removes,
-        .wants_json = options->wants_json };
-    struct report report = { CAUSE_NONE, "" };
+    const struct prune_options how = { .name = run->arguments[0],
+        .removes = run->options->removes,
+        .wants_json = run->options->wants_json };
 
-    if (!how.name || poptPeekArg(words)) {
-        fprintf(stderr, "usage: knarrd prune NAME [--yes] [--json]\n");
-        return EXIT_USAGE;
-    }
-    return finish(prune(*conf, &how, &report), &report);
+    return finish(prune(run->conf, &how, &run->report), &run->report);
 }
 
 static int
-do_export(struct conf **conf, const struct options *options, poptContext words)
+do_export(struct run *run)
 {
-    struct report report = { CAUSE_NONE, "" };
-
-    if (poptPeekArg(words) || options->wants_json || options->is_forced) {
-        fprintf(stderr, "usage: knarrd export\n");
-        return EXIT_USAGE;
-    }
-    return finish(export_workspace(*conf, &report), &report);
+    if (run->options->wants_json || run->options->is_forced)
+        return SHOW_USAGE;
+    return finish(export_workspace(run->conf, &run->report), &run->report);
 }
 
 /* Reads the configuration itself, because a mistake there is a result of doctor. */
 static int
-do_doctor(const struct options *options, poptContext words)
+do_doctor(struct run *run)
 {
-    const char *word = poptGetArg(words);
-
-    if (word) {
-        fprintf(stderr, "knarrd: doctor takes no '%s'; see knarrd --help\n", word);
+    if (run->arguments[0]) {
+        fprintf(stderr, "knarrd: doctor takes no '%s'; see knarrd --help\n", run->arguments[0]);
         return EXIT_USAGE;
     }
-    return doctor(options->config, options->wants_json) ? EXIT_DONE : EXIT_FAILED;
+    return doctor(run->options->config, run->options->wants_json) ? EXIT_DONE : EXIT_FAILED;
 }
 
-static const struct {
-    const char *word; /* NULL: no command */
-    int (*run)(struct conf **, const struct options *, poptContext);
-    int (*run_unread)(const struct options *, poptContext); /* reads the configuration itself */
+static const char backup_usage[] = "rename OLD NEW | backup accept NAME [--force]";
+static const char key_usage[] = "init | rotate | audit [--json]";
+
+/* The rows of a word are neighbours. The first row is for no word. */
+static const struct command {
+    const char *word, *verb; /* `verb` NULL: the name has a single word */
+    int least, most;         /* arguments */
+    int (*run)(struct run *);
+    const char *usage; /* after `word` */
 } commands[] = {
-    { NULL, do_serve, NULL },
-    { "accept", do_accept, NULL },
-    { "backup", do_backup, NULL },
-    { "key", do_key, NULL },
-    { "plan", do_plan, NULL },
-    { "verify", do_verify, NULL },
-    { "restore", do_restore, NULL },
-    { "prune", do_prune, NULL },
-    { "export", do_export, NULL },
-    { "doctor", NULL, do_doctor },
+    { "", NULL, 0, 0, do_serve, "" },
+    { "accept", NULL, 1, 1, do_accept, "NAME|primary [--force]" },
+    { "backup", "accept", 1, 1, do_accept, backup_usage },
+    { "backup", "rename", 2, 2, do_rename, backup_usage },
+    { "key", "init", 0, 0, do_key_init, key_usage },
+    { "key", "rotate", 0, 0, do_key_rotate, key_usage },
+    { "key", "audit", 0, 0, do_key_audit, key_usage },
+    { "plan", NULL, 1, 1, do_plan, "NEW.conf [--json]" },
+    { "verify", NULL, 0, INT_MAX, do_verify, "[--content] [--json]" },
+    { "restore", NULL, 1, 2, do_restore,
+        "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]" },
+    { "prune", NULL, 1, 1, do_prune, "NAME [--yes] [--json]" },
+    { "export", NULL, 0, 0, do_export, "" },
+    { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
 };
 
 static int
-run_command(const struct options *options, const char *word, poptContext words)
+run_command(const struct command *command, const struct options *options, const char **arguments)
 {
-    struct guess guess = guess_begin(word);
-    struct conf *conf = NULL;
-    int status = EXIT_USAGE;
+    struct run run = { .options = options, .arguments = arguments };
+    int status, count = 0;
 
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
-        if (word && commands[i].word)
-            guess_try(&guess, commands[i].word);
-        if ((word == NULL) != (commands[i].word == NULL) ||
-            (word && strcmp(word, commands[i].word) != 0))
-            continue;
-        if (commands[i].run_unread)
-            return commands[i].run_unread(options, words);
-        status = load(options->config, &conf);
-        if (status == EXIT_DONE) {
-            log_setup((enum log_level) conf->log_level, conf->log_json);
-            status = commands[i].run(&conf, options, words);
-        }
-        conf_free(&conf);
-        return status;
+    while (arguments[count])
+        count++;
+    if (command->run == do_doctor)
+        return do_doctor(&run);
+    status = load(options->config, &run.conf);
+    if (status == EXIT_DONE) {
+        log_setup((enum log_level) run.conf->log_level, run.conf->log_json);
+        status =
+            count >= command->least && count <= command->most ? command->run(&run) : SHOW_USAGE;
     }
-    fprintf(stderr, "knarrd: there is no command '%s'%s\n", word,
-        guess.best ? guess_phrase(&guess) : "; see knarrd --help");
+    conf_free(&run.conf);
     return status;
+}
+
+static int
+run_words(const struct options *options, const char **words)
+{
+    const struct command *found = NULL;
+    struct guess guess = guess_begin(words[0]);
+    int status = SHOW_USAGE;
+
+    for (size_t i = 1; i < sizeof commands / sizeof *commands; i++) {
+        const struct command *command = &commands[i];
+
+        guess_try(&guess, command->word);
+        if (strcmp(words[0], command->word) != 0)
+            continue;
+        found = command;
+        if (!command->verb || (words[1] && strcmp(words[1], command->verb) == 0))
+            status = run_command(command, options, words + (command->verb ? 2 : 1));
+    }
+    if (!found)
+        fprintf(stderr, "knarrd: there is no command '%s'%s\n", words[0],
+            guess.best ? guess_phrase(&guess) : "; see knarrd --help");
+    else if (status == SHOW_USAGE)
+        fprintf(stderr, "usage: knarrd %s%s%s\n", found->word, *found->usage ? " " : "",
+            found->usage);
+    return status == SHOW_USAGE ? EXIT_USAGE : status;
 }
 
 /* Every backup needs a few dozen descriptors, and the shell's usual limit is low. */
@@ -386,8 +360,10 @@ main(int argc, const char **argv)
     } else if (options.wants_version) {
         printf("knarrd %s\n", KNARR_VERSION);
         status = EXIT_DONE;
+    } else if (poptPeekArg(words)) {
+        status = run_words(&options, poptGetArgs(words));
     } else {
-        status = run_command(&options, poptGetArg(words), words);
+        status = run_command(&commands[0], &options, (const char *[]){ NULL });
     }
     poptFreeContext(words);
     free(options.config);

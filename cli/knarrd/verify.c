@@ -413,7 +413,6 @@ static enum outcome
 open_side(const struct conf *conf, const struct conf_backend *backend, struct place_side *side,
     struct report *report)
 {
-    struct backend_args args;
     struct stat found;
     enum outcome outcome;
 
@@ -421,11 +420,9 @@ open_side(const struct conf *conf, const struct conf_backend *backend, struct pl
         return report_errno_at(report, errno, backend->place, "cannot open %.200s",
             backend->place); /* a look makes none */
     side->kind = backend_kind_of(conf, backend);
-    backend_args_of(conf, backend, &args);
-    args.is_reader = true;
-    outcome = side->kind->open(&side->backend, &args, report);
+    outcome = place_open_reader(conf, backend, side->kind, &side->backend, report);
     if (outcome == DONE)
-        outcome = side->kind->open(&side->walked, &args, report);
+        outcome = place_open_reader(conf, backend, side->kind, &side->walked, report);
     if (outcome == DONE)
         walk_init(&side->walk, side->kind, side->walked, "/", view_of(""));
     return outcome;
@@ -449,7 +446,7 @@ compare_one(struct comparison *self)
 
     if (!backup->receives)
         return report_set(self->report, DONE, CAUSE_NONE, "it receives nothing");
-    if (!(place_kind(backup->kind)->traits & KEEPS_OVER_RESTART))
+    if (!place_is_kept(backup))
         return report_set(self->report, DONE, CAUSE_NONE, "only its server knows what it has");
     self->outcome = open_side(self->conf, &self->conf->primary, &self->primary, self->report);
     if (self->outcome == DONE)

@@ -7,6 +7,7 @@
 #include "actors/worker/remote.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
+#include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/verify_progress.h"
 
@@ -92,7 +93,7 @@ verify(const struct conf *conf, const struct verify_options *options, struct rep
     struct all all = { .conf = conf, .options = options };
     bool is_same;
 
-    if (!(place_kind(conf->primary.kind)->traits & KEEPS_OVER_RESTART))
+    if (!place_is_kept(&conf->primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "only its server knows what a primary in memory has");
     all.told = options->wants_json ? json_array() : NULL;

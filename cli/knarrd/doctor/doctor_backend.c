@@ -7,6 +7,7 @@
 #include "actors/worker/remote.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "cli/knarrd/places/identity.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -292,7 +293,7 @@ look_at_backend(struct patient *patient, size_t number)
     struct subject subject = {
         .patient = patient,
         .number = number,
-        .conf = number == 0 ? &conf->primary : &conf->backups[number - 1],
+        .conf = place_at(conf, number),
         .sight = &patient->sights[number],
     };
 

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
+#include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/workers.h"
 
 #include <inttypes.h>
@@ -79,9 +80,7 @@ judge_end(struct patient *self, const struct child *child)
     if (child->end == CHILD_LEFT)
         check_fail(self->checks, label, fix_of(CAUSE_TIMEOUT),
             "%s does not answer: it was given up after %d s",
-            part->number == 0 ? self->conf->primary.place
-                              : self->conf->backups[part->number - 1].place,
-            child->patience_ms / 1000);
+            place_at(self->conf, part->number)->place, child->patience_ms / 1000);
     else if (child->end == CHILD_CRASHED)
         check_fail(self->checks, label, "please report this", "the look at it crashed");
 }
@@ -168,7 +167,7 @@ are_places_apart(struct patient *self)
 
     for (size_t b = 1; b <= conf->backup_count; b++)
         for (size_t a = 0; a < b; a++) {
-            const struct conf_backend *one = a == 0 ? &conf->primary : &conf->backups[a - 1];
+            const struct conf_backend *one = place_at(conf, a);
             const struct conf_backend *other = &conf->backups[b - 1];
 
             if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
@@ -193,8 +192,7 @@ finish_places(void *context)
         check_pass(self->checks, "Places", "each backend has its own");
     for (size_t i = 0; i <= self->conf->backup_count; i++)
         if (self->sights[i].is_seen)
-            scaffold_remove(&self->sights[i].scaffold,
-                i == 0 ? self->conf->primary.place : self->conf->backups[i - 1].place);
+            scaffold_remove(&self->sights[i].scaffold, place_at(self->conf, i)->place);
     return true;
 }
 

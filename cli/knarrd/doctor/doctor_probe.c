@@ -57,44 +57,6 @@ do_clear(struct probe *self)
     return change(self, REMOVE_TREE, PROBE_DIRECTORY, NULL, NULL);
 }
 
-static enum outcome
-do_mkdir(struct probe *self)
-{
-    return change(self, MKDIR, PROBE_DIRECTORY, NULL, NULL);
-}
-
-static enum outcome
-do_write(struct probe *self)
-{
-    return change(self, PUT, PROBE_FILE, NULL, "a probe of doctor");
-}
-
-static enum outcome
-do_read(struct probe *self)
-{
-    return read_back(self, PROBE_FILE, "a probe of doctor");
-}
-
-static enum outcome
-do_overwrite(struct probe *self)
-{
-    return change(self, PUT, PROBE_FILE, NULL, "another one");
-}
-
-static enum outcome
-do_read_again(struct probe *self)
-{
-    return read_back(self, PROBE_FILE, "another one");
-}
-
-static enum outcome
-do_rename(struct probe *self)
-{
-    enum outcome outcome = change(self, RENAME, PROBE_FILE, PROBE_RENAMED, NULL);
-
-    return outcome == DONE ? read_back(self, PROBE_RENAMED, "another one") : outcome;
-}
-
 static bool
 on_found(void *context, const char *name, const struct entry *entry)
 {
@@ -116,35 +78,38 @@ do_list(struct probe *self)
     return outcome;
 }
 
-static enum outcome
-do_delete(struct probe *self)
-{
-    enum outcome outcome = change(self, REMOVE, PROBE_RENAMED, NULL, NULL);
+enum act { DO_CHANGE, DO_READ, DO_LIST, DO_FLUSH };
 
-    return outcome == DONE ? change(self, REMOVE, PROBE_DIRECTORY, NULL, NULL) : outcome;
-}
-
-static enum outcome
-do_flush(struct probe *self)
-{
-    return backend_flush(self->kind, self->backend, self->report);
-}
-
-static const struct {
+static const struct step {
     const char *what;
-    enum outcome (*run)(struct probe *);
+    enum act act;
+    enum change_kind kind;
+    const char *path, *to, *content;
 } steps[] = {
-    { "removing what an earlier probe left", do_clear },
-    { "making a directory", do_mkdir },
-    { "writing a file", do_write },
-    { "reading it back", do_read },
-    { "overwriting it", do_overwrite },
-    { "reading it back again", do_read_again },
-    { "renaming it", do_rename },
-    { "listing it", do_list },
-    { "deleting it", do_delete },
-    { "flushing", do_flush },
+    { "removing what an earlier probe left", DO_CHANGE, REMOVE_TREE, .path = PROBE_DIRECTORY },
+    { "making a directory", DO_CHANGE, MKDIR, .path = PROBE_DIRECTORY },
+    { "writing a file", DO_CHANGE, PUT, PROBE_FILE, .content = "a probe of doctor" },
+    { "reading it back", DO_READ, .path = PROBE_FILE, .content = "a probe of doctor" },
+    { "overwriting it", DO_CHANGE, PUT, PROBE_FILE, .content = "another one" },
+    { "reading it back again", DO_READ, .path = PROBE_FILE, .content = "another one" },
+    { "renaming it", DO_CHANGE, RENAME, PROBE_FILE, .to = PROBE_RENAMED },
+    { "renaming it", DO_READ, .path = PROBE_RENAMED, .content = "another one" },
+    { "listing it", .act = DO_LIST },
+    { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_RENAMED },
+    { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_DIRECTORY },
+    { "flushing", .act = DO_FLUSH },
 };
+
+static enum outcome
+run(struct probe *self, const struct step *step)
+{
+    switch (step->act) {
+    case DO_CHANGE: return change(self, step->kind, step->path, step->to, step->content);
+    case DO_READ: return read_back(self, step->path, step->content);
+    case DO_LIST: return do_list(self);
+    default: return backend_flush(self->kind, self->backend, self->report);
+    }
+}
 
 enum outcome
 probe_backend(const struct backend_kind *kind, struct backend *backend, struct report *report)
@@ -159,7 +124,7 @@ probe_backend(const struct backend_kind *kind, struct backend *backend, struct r
     };
 
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        const enum outcome outcome = steps[i].run(&probe);
+        const enum outcome outcome = run(&probe, &steps[i]);
 
         if (outcome == DONE)
             continue;

@@ -132,13 +132,10 @@ static enum outcome
 count_all(struct audit *self, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
-    struct backend_args args;
     enum outcome outcome;
 
-    backend_args_of(self->conf, self->backend, &args);
-    args.is_reader = true;
     self->kind = place_kind(self->backend->kind);
-    outcome = self->kind->open(&self->handle, &args, report);
+    outcome = place_open_reader(self->conf, self->backend, self->kind, &self->handle, report);
     if (outcome == DONE) {
         walk_init(walk, self->kind, self->handle, "/", view_of(""));
         while (walk_next(walk) == WALK_ENTRY) {
@@ -235,12 +232,12 @@ audit_each(const struct all *all, json_t *list, struct report *first)
 
     for (size_t i = 0; i <= all->conf->backup_count; i++) {
         struct audit audit = { .conf = all->conf,
-            .backend = i == 0 ? &all->conf->primary : &all->conf->backups[i - 1],
+            .backend = place_at(all->conf, i),
             .accounts = &accounts,
             .unread = &unread };
 
         all->result->at = audit.backend;
-        if (!(place_kind(audit.backend->kind)->traits & KEEPS_OVER_RESTART))
+        if (!place_is_kept(audit.backend))
             continue; /* it is in the memory of the server */
         if (audit_one(all, &audit, list, &report) == DONE || outcome != DONE)
             continue;

@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #define LEASE "/" INTERNAL_PREFIX "-lease"
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
 enum {
     RENEW_MS = 5000,
@@ -90,17 +89,6 @@ tell_user(const struct bucket_lease *self, const char *text, enum outcome outcom
 
 /* ---- a start ----------------------------------------------------------------------------- */
 
-static void
-read_boot_id(char boot[BOOT_BYTES])
-{
-    const int file = disk->openat(AT_FDCWD, BOOT_ID, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got = file >= 0 ? disk->pread(file, boot, BOOT_BYTES - 1, 0) : 0;
-
-    boot[got > 0 ? got : 0] = '\0';
-    if (file >= 0)
-        disk->close(file);
-}
-
 static enum outcome
 lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *report)
 {
@@ -113,7 +101,7 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     if (RAND_bytes((unsigned char *) &run, sizeof run) != 1)
         memory_exhausted();
     primary_print_user(conf, user);
-    read_boot_id(boot);
+    workspace_read_text("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
     disk->statat(AT_FDCWD, conf->workspace, &workspace);
     snprintf(self->workspace, sizeof self->workspace, "%s\n%s %" PRIu64 "\n", user, boot,
         (uint64_t) workspace.st_ino);

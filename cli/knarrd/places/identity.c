@@ -20,6 +20,39 @@ backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
     return conf->keys ? sealed_kind(kind) : kind;
 }
 
+bool
+place_is_kept(const struct conf_backend *backend)
+{
+    return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
+}
+
+const struct conf_backend *
+place_at(const struct conf *conf, size_t number)
+{
+    return number == 0 ? &conf->primary : &conf->backups[number - 1];
+}
+
+enum outcome
+place_open_reader(const struct conf *conf, const struct conf_backend *place,
+    const struct backend_kind *kind, struct backend **backend, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, place, &args);
+    args.is_reader = true;
+    return kind->open(backend, &args, report);
+}
+
+enum outcome
+place_look_at(const struct conf *conf, const struct conf_backend *backend,
+    const struct marker *wanted, int patience_ms, struct place *place, struct report *report)
+{
+    struct backend_args args;
+
+    backend_args_of(conf, backend, &args);
+    return patient_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
+}
+
 static struct sealed_args
 sealed_args_of(const struct conf *conf, const struct conf_backend *backend)
 {
@@ -173,17 +206,6 @@ retire(struct catalog *catalog, struct catalog_backup *row, struct report *repor
     return catalog_backup_update(catalog, row, report);
 }
 
-static enum outcome
-look(const struct conf *conf, const struct conf_backend *backend, const struct marker *wanted,
-    struct place *place, struct report *report)
-{
-    struct backend_args args;
-
-    backend_args_of(conf, backend, &args);
-    return patient_look(place_kind(backend->kind), &args, wanted,
-        wanted ? SCAN_PATIENCE_MS : PATIENCE_MS, place, report);
-}
-
 /* Refuses the place of another backup, and of the primary. */
 static enum outcome
 check_free(const struct known_places *places, const struct conf_backend *backend,
@@ -233,7 +255,8 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     const struct conf_backend *backend = find_backup(conf, self->name, report);
     struct marker wanted = places->primary;
     struct place place;
-    enum outcome outcome = backend ? look(conf, backend, NULL, &place, report) : REFUSED;
+    enum outcome outcome =
+        backend ? place_look_at(conf, backend, NULL, PATIENCE_MS, &place, report) : REFUSED;
 
     if (outcome == DONE)
         outcome = check_free(places, backend, &place.marker, report);
@@ -249,7 +272,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     else
         outcome = marker_make_id(wanted.id, report);
     if (outcome == DONE)
-        outcome = look(conf, backend, &wanted, &place, report);
+        outcome = place_look_at(conf, backend, &wanted, SCAN_PATIENCE_MS, &place, report);
     memcpy(self->place_id, wanted.id, sizeof self->place_id);
     return outcome;
 }
@@ -297,7 +320,7 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
     struct known_places *places = memory_new(sizeof *places);
     struct acceptance acceptance = { .is_forced = is_forced };
     struct place primary;
-    enum outcome outcome = look(conf, &conf->primary, NULL, &primary, report);
+    enum outcome outcome = place_look_at(conf, &conf->primary, NULL, PATIENCE_MS, &primary, report);
 
     snprintf(acceptance.name, sizeof acceptance.name, "%s", name);
     places->primary = primary.marker;

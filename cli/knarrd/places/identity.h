@@ -16,6 +16,20 @@
 const struct backend_kind *backend_kind_of(const struct conf *, const struct conf_backend *);
 void backend_args_of(const struct conf *, const struct conf_backend *, struct backend_args *);
 
+/* False if the files are only in the memory of the server. */
+bool place_is_kept(const struct conf_backend *);
+
+/* Place 0 is the primary, and the backups follow. */
+const struct conf_backend *place_at(const struct conf *, size_t number);
+
+/* Opens a configured place for lookups, reads and listings. */
+enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
+    const struct backend_kind *, struct backend **, struct report *);
+
+/* patient_look() at a configured place. */
+enum outcome place_look_at(const struct conf *, const struct conf_backend *,
+    const struct marker *wanted, int patience_ms, struct place *, struct report *);
+
 /*
  * Adds the names and ids of the backups.  The caller has set the primary's marker; a life that no
  * run used is removed from the marker.

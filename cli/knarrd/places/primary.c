@@ -99,18 +99,12 @@ read_journal(struct beginning *self, int workspace, struct report *report)
     return outcome;
 }
 
-static bool
-is_kept(const struct conf_backend *backend)
-{
-    return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
-}
-
 /* A backup that may have the files; NULL: there is no such backup. */
 static const char *
 first_kept(const struct conf *conf)
 {
     for (size_t b = 0; b < conf->backup_count; b++)
-        if (is_kept(&conf->backups[b]))
+        if (place_is_kept(&conf->backups[b]))
             return conf->backups[b].name;
     return NULL;
 }
@@ -148,30 +142,17 @@ primary_know(const struct conf *conf, struct workspace *workspace, struct known_
 
 /* ---- places -------------------------------------------------------------------------------- */
 
-static enum outcome
-look(const struct conf *conf, const struct conf_backend *backend, const struct marker *wanted,
-    int patience_ms, struct place *place, struct report *report)
-{
-    struct backend_args args;
-
-    backend_args_of(conf, backend, &args);
-    return patient_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
-}
-
 /* The number of files, as far as counted until `until_ms`. */
 static uint64_t
 count_files(const struct conf *conf, const struct conf_backend *backup, uint64_t until_ms)
 {
     const struct backend_kind *kind = place_kind(backup->kind);
     struct walk *walk = memory_new(sizeof *walk);
-    struct backend_args args;
     struct backend *backend;
     struct report untold;
     uint64_t count = 0;
 
-    backend_args_of(conf, backup, &args);
-    args.is_reader = true;
-    if (kind->open(&backend, &args, &untold) == DONE) {
+    if (place_open_reader(conf, backup, kind, &backend, &untold) == DONE) {
         walk_init(walk, kind, backend, "/", view_of(""));
         while (clock_ms() < until_ms && walk_next(walk) == WALK_ENTRY)
             count += !walk->entry.is_directory;
@@ -194,7 +175,7 @@ ask_backups(const struct conf *conf, struct report *report)
     for (size_t b = 0; b < conf->backup_count; b++) {
         const struct conf_backend *backup = &conf->backups[b];
 
-        if (!is_kept(backup) || strcmp(backup->kind, "remote") == 0)
+        if (!place_is_kept(backup) || strcmp(backup->kind, "remote") == 0)
             continue;
         questions[count].kind = place_kind(backup->kind);
         backend_args_of(conf, backup, &questions[count].args);
@@ -218,27 +199,19 @@ ask_backups(const struct conf *conf, struct report *report)
 static enum outcome
 tell_user(const struct conf *conf, struct report *report)
 {
-    char host[MARKER_USER_BYTES] = "", lock[MARKER_USER_BYTES + 16], pid[16] = "unknown";
+    char host[MARKER_USER_BYTES] = "", pid[16] = "";
     struct place place;
     char *colon;
-    int file;
 
-    if (look(conf, &conf->primary, NULL, ASK_MS, &place, report) == DONE)
+    if (place_look_at(conf, &conf->primary, NULL, ASK_MS, &place, report) == DONE)
         memcpy(host, place.marker.used_by, sizeof host);
     colon = strchr(host, ':');
     if (colon) {
-        snprintf(lock, sizeof lock, "%s/.knarr/lock", colon + 1);
         *colon = '\0';
-        file = disk->openat(AT_FDCWD, lock, O_RDONLY | O_CLOEXEC, 0);
-        if (file >= 0) {
-            const ssize_t got = disk->pread(file, pid, sizeof pid - 1, 0);
-
-            pid[got > 0 ? got : 0] = '\0';
-            disk->close(file);
-        }
+        workspace_read_text(colon + 1, ".knarr/lock", pid, sizeof pid);
     }
     return report_set(report, REFUSED, CAUSE_CONFLICT, "another server (pid %s on %s) uses %.200s",
-        pid, host[0] ? host : "this machine", conf->primary.place);
+        *pid ? pid : "unknown", host[0] ? host : "this machine", conf->primary.place);
 }
 
 /* Two workspaces may use the same primary.  Some file systems have no locks. */
@@ -325,7 +298,7 @@ write_marker(struct beginning *self, const struct marker *marker, struct report 
 {
     struct place place;
     const enum outcome outcome =
-        look(self->conf, &self->conf->primary, marker, SCAN_PATIENCE_MS, &place, report);
+        place_look_at(self->conf, &self->conf->primary, marker, SCAN_PATIENCE_MS, &place, report);
 
     if (outcome == DONE)
         self->place = place;
@@ -473,8 +446,9 @@ primary_begin(const struct conf *conf, struct workspace *workspace, struct marke
     enum outcome outcome = DONE;
 
     *primary = (struct marker){ .id = "" };
-    if (is_kept(&conf->primary)) {
-        outcome = look(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+    if (place_is_kept(&conf->primary)) {
+        outcome =
+            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
         if (outcome != DONE)
             return outcome;
         outcome = judge(&self, report);
@@ -497,7 +471,8 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
     enum outcome outcome = lock_primary(conf, workspace, report);
 
     if (outcome == DONE)
-        outcome = look(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
+        outcome =
+            place_look_at(conf, &conf->primary, NULL, PRIMARY_PATIENCE_MS, &self.place, report);
     if (outcome == DONE && self.place.marker.name[0])
         return judge_primary(&self.known, conf->primary.place, &self.place, report) == STOP
             ? REFUSED
@@ -509,6 +484,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
     if (outcome == DONE)
         outcome = new_marker(&self, &wanted, report);
     if (outcome == DONE)
-        outcome = look(conf, &conf->primary, &wanted, SCAN_PATIENCE_MS, &self.place, report);
+        outcome =
+            place_look_at(conf, &conf->primary, &wanted, SCAN_PATIENCE_MS, &self.place, report);
     return outcome;
 }

@@ -138,3 +138,16 @@ workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *
     workspace->primary = primary;
     return outcome;
 }
+
+void
+workspace_read_text(const char *directory, const char *name, char *text, size_t room)
+{
+    char *path = memory_print("%s/%s", directory, name);
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    const ssize_t got = fd < 0 ? 0 : disk_read_all(fd, text, room - 1, 0);
+
+    text[got > 0 ? got : 0] = '\0';
+    if (fd >= 0)
+        disk->close(fd);
+    free(path);
+}

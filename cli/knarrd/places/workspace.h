@@ -26,4 +26,7 @@ void workspace_close(struct workspace *);
 enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
     struct report *);
 
+/* The start of a small file, such as the pid in `lock`, as a text; "" after any failure. */
+void workspace_read_text(const char *directory, const char *name, char *text, size_t room);
+
 #endif

@@ -138,32 +138,16 @@ settle_folders(struct copying *all)
     free(all->folders);
 }
 
-struct flushing {
-    struct flush flush; /* must come first: on_flushed() casts */
-    struct copying *all;
-};
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    struct copying *all = ((struct flushing *) flush)->all;
-
-    all->busy--;
-    if (outcome != DONE)
-        copier_stop(all, outcome, report);
-}
-
 /* Also after a failure, because another call skips the copied files. */
 static void
 flush(struct copying *all)
 {
-    struct copier_side *target = &all->copier->target;
-    struct flushing flushing = { { on_flushed }, all };
+    const struct copier_side *target = &all->copier->target;
+    struct report report;
+    const enum outcome outcome = backend_flush(target->kind, target->backend, &report);
 
-    all->busy++;
-    target->kind->flush(target->backend, &flushing.flush);
-    while (all->busy > 0)
-        turn(all);
+    if (outcome != DONE)
+        copier_stop(all, outcome, &report);
 }
 
 enum outcome

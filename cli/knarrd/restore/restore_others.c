@@ -138,8 +138,7 @@ restore_from_others(const struct restore *self, bool is_after)
     for (size_t i = 0; i < self->conf->backup_count && is_needed; i++) {
         const struct conf_backend *backup = &self->conf->backups[i];
 
-        if (backup == self->backup || !backup->receives ||
-            !(place_kind(backup->kind)->traits & KEEPS_OVER_RESTART) ||
+        if (backup == self->backup || !backup->receives || !place_is_kept(backup) ||
             copy_lacking(self, backup, is_after, &report) == DONE)
             continue;
         fprintf(stderr,

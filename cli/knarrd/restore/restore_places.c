@@ -59,7 +59,7 @@ restore_check_backup(struct restore *self, struct report *report)
     struct place place;
     enum outcome outcome;
 
-    if (!(place_kind(backup->kind)->traits & KEEPS_OVER_RESTART))
+    if (!place_is_kept(backup))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "'%s' is in the memory of the server, and is empty now", backup->name);
     outcome = restore_look(self->conf, backup, &place, report);
@@ -99,11 +99,8 @@ restore_settle(const struct conf *conf, const struct conf_backend *backup, struc
 enum outcome
 restore_look_at_primary(const struct restore *self, struct place *place, struct report *report)
 {
-    const struct conf_backend *primary = &self->conf->primary;
-    struct backend_args args;
-
-    backend_args_of(self->conf, primary, &args);
-    return patient_look(place_kind(primary->kind), &args, NULL, PRIMARY_PATIENCE_MS, place, report);
+    return place_look_at(self->conf, &self->conf->primary, NULL, PRIMARY_PATIENCE_MS, place,
+        report);
 }
 
 enum outcome

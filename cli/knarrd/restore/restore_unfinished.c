@@ -16,14 +16,7 @@
 void
 restore_read_unfinished(const char *directory, char name[NAME_BYTES_MAX + 1])
 {
-    char *path = memory_print("%s/" RESTORING, directory);
-    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t got = fd < 0 ? 0 : disk_read_all(fd, name, NAME_BYTES_MAX, 0);
-
-    name[got > 0 ? got : 0] = '\0';
-    if (fd >= 0)
-        disk->close(fd);
-    free(path);
+    workspace_read_text(directory, RESTORING, name, NAME_BYTES_MAX + 1);
 }
 
 enum outcome
