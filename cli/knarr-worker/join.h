@@ -14,7 +14,4 @@
 enum outcome join(const struct invitation *, const char *config, const char *directory,
     struct report *);
 
-/* Ask the server to allow `public_key` (Z85).  After DONE, the invitation is used up. */
-enum outcome join_enrol(const struct invitation *, const char *public_key, struct report *);
-
 #endif

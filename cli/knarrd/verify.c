@@ -1,5 +1,5 @@
 /*
- * One backup and the primary, side by side.
+ * Compares each backup and the primary, side by side.
  */
 
 #include "cli/knarrd/verify.h"
@@ -7,19 +7,24 @@
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
+#include "backends/backend.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "cli/knarr/output/progress.h"
+#include "cli/knarr/output/text.h"
+#include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
 #include "cli/knarrd/places/identity.h"
+#include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/restore/foreign.h"
-#include "cli/knarrd/verify_progress.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -68,6 +73,76 @@ static const struct conf_backend *
 backup_of(const struct comparison *self)
 {
     return &self->conf->backups[self->backup];
+}
+
+/* ---- progress -------------------------------------------------------------------------------- */
+
+/*
+ * The progress line of `verify`, for one backup at a time.
+ *
+ * A child compares, and has no terminal (places/child.h).  So the child counts in shared memory, and
+ * the parent draws the line at each beat.  Without a terminal, these functions do nothing.
+ */
+
+struct counts {
+    _Atomic uint64_t files, bytes, total_files, total_bytes;
+};
+
+static struct counts *shared; /* NULL: no terminal */
+static struct progress progress;
+
+static void
+verify_progress_begin(void)
+{
+    if (!text_is_terminal(stderr))
+        return;
+    shared = child_share(sizeof *shared); /* new, because an earlier child may still be alive */
+    shared->total_files = shared->total_bytes = PROGRESS_UNKNOWN;
+    progress_begin_files(&progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+}
+
+static void
+verify_progress_draw(void)
+{
+    if (!shared)
+        return;
+    progress.total_files = shared->total_files;
+    progress.total = shared->total_bytes;
+    progress_set(&progress, shared->files, shared->bytes);
+}
+
+/* Call before other output. */
+static void
+verify_progress_clear(void)
+{
+    progress_end(&progress);
+}
+
+static void
+verify_progress_add(const struct entry *entry)
+{
+    if (!shared || entry->is_directory)
+        return;
+    shared->files++;
+    shared->bytes += entry->size;
+}
+
+/* In the child: walks the primary for the totals. */
+static void
+verify_progress_measure(const struct backend_kind *kind, struct backend *backend)
+{
+    struct walk walk;
+
+    if (!shared)
+        return;
+    walk_init(&walk, kind, backend, "/", view_of(""));
+    while (walk_next(&walk) == WALK_ENTRY) {
+        verify_progress_add(&walk.entry);
+        child_beat();
+    }
+    walk_fini(&walk);
+    shared->total_bytes = atomic_exchange(&shared->bytes, 0);
+    shared->total_files = atomic_exchange(&shared->files, 0);
 }
 
 /* ---- what is told ------------------------------------------------------------------------ */
@@ -476,7 +551,8 @@ tell_summary(const struct comparison *self)
     json_decref(line);
 }
 
-bool
+/* `trouble`: the reason if the backup cannot be compared; or NULL. True: no difference. */
+static bool
 verify_one(const struct conf *conf, const struct verify_options *options, unsigned backup,
     const char *trouble)
 {
@@ -501,4 +577,101 @@ verify_one(const struct conf *conf, const struct verify_options *options, unsign
     free(self->pieces[1]);
     free(self);
     return is_same;
+}
+
+/* ---- all backups ----------------------------------------------------------------------------- */
+
+/* Compares one backup after the other, each in a child process. */
+
+/* Longer than the retries of any store. */
+enum { SILENCE_MS = 30000 };
+
+struct all {
+    const struct conf *conf;
+    const struct verify_options *options;
+    json_t *told; /* or NULL */
+    unsigned backup;
+    const char *trouble; /* why the backup is not compared; or NULL */
+};
+
+static bool
+visit_one(void *context)
+{
+    const struct all *all = context;
+    const bool is_remote = place_kind(all->conf->backups[all->backup].kind) == &remote_kind;
+    struct report report;
+    struct visit visit;
+    bool is_same;
+
+    if (!is_remote || all->trouble)
+        return verify_one(all->conf, all->options, all->backup, all->trouble);
+    is_same = verify_one(all->conf, all->options, all->backup,
+        visit_open(&visit, all->conf, &report) == DONE ? NULL : report.text);
+    visit_close(&visit);
+    return is_same;
+}
+
+static void
+hear(void *context, const char *line)
+{
+    struct all *all = context;
+
+    verify_progress_clear();
+    if (all->told)
+        json_array_append_new(all->told, json_loads(line, 0, NULL));
+    else
+        puts(line);
+}
+
+/* True: there is no difference. */
+static bool
+hear_one(struct all *all, const char *trouble)
+{
+    struct child child = { .patience_ms = SILENCE_MS, .is_long = true };
+
+    all->trouble = trouble;
+    child.on_beat = verify_progress_draw;
+    verify_progress_begin();
+    child_start(&child, visit_one, all);
+    children_hear(&child, 1, hear, all);
+    verify_progress_clear();
+    if (child.end == CHILD_LEFT)
+        return hear_one(all, "it does not answer");
+    if (child.end == CHILD_CRASHED)
+        return hear_one(all, "the comparison crashed; please report this");
+    return child.end == CHILD_SAID_YES;
+}
+
+/* Backups that are down for the server are not opened. */
+static bool
+verify_all(struct all *all)
+{
+    const struct conf *conf = all->conf;
+    json_t *status = ask_is_used(conf) ? ask_status(conf) : NULL;
+    bool is_same = true;
+
+    for (all->backup = 0; all->backup < conf->backup_count; all->backup++)
+        is_same = hear_one(all, ask_trouble(ask_backup(status, conf->backups[all->backup].name))) &&
+            is_same;
+    json_decref(status);
+    return is_same;
+}
+
+enum outcome
+verify(const struct conf *conf, const struct verify_options *options, struct report *report)
+{
+    struct all all = { .conf = conf, .options = options };
+    bool is_same;
+
+    if (!place_is_kept(&conf->primary))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "only its server knows what a primary in memory has");
+    all.told = options->wants_json ? json_array() : NULL;
+    is_same = verify_all(&all);
+    if (all.told) {
+        json_dumpf(all.told, stdout, JSON_COMPACT);
+        putchar('\n');
+    }
+    json_decref(all.told);
+    return is_same ? DONE : report_set(report, REFUSED, CAUSE_NONE, "%s", "");
 }

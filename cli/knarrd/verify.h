@@ -29,11 +29,4 @@ struct verify_options {
  */
 enum outcome verify(const struct conf *, const struct verify_options *, struct report *);
 
-/*
- * verify.c: compares one backup, and prints the differences and a summary.  `trouble`: the reason
- * if the backup cannot be compared; or NULL.  False: a difference, or an unknown state.
- */
-bool verify_one(const struct conf *, const struct verify_options *, unsigned backup,
-    const char *trouble);
-
 #endif

@@ -4,11 +4,17 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "actors/openviking/sidecar.h"
+#include "actors/place/walk.h"
+#include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
+#include "backends/request.h"
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,8 +22,134 @@
 
 enum { LEAST_PERCENT = 5, LEAST_FILES = 10000 };
 
+/* ---- sizes ----------------------------------------------------------------------------------- */
+
+/* Counts the bytes at a place, and the bytes that each backup needs. */
+
+enum { COUNT_MS = 3000 };
+
+static void
+share_out(const struct conf *conf, const struct walk *walk, uint64_t wanted[BACKUPS_MAX])
+{
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].receives && !plan_rule(conf, b, walk->path, walk->entry.size))
+            wanted[b] += walk->entry.size;
+}
+
+static void
+count_bytes(struct patient *patient, size_t number, const struct backend_kind *kind,
+    struct backend *backend)
+{
+    const uint64_t until_ms = clock_ms() + COUNT_MS;
+    struct sight *sight = &patient->sights[number];
+    struct walk *walk = memory_new(sizeof *walk);
+    enum walk_step step = WALK_ENTRY;
+    uint64_t bytes = 0;
+
+    walk_init(walk, kind, backend, "/", view_of(""));
+    while (clock_ms() < until_ms && (step = walk_next(walk)) == WALK_ENTRY) {
+        if (walk->entry.is_directory)
+            continue;
+        bytes += walk->entry.size;
+        if (number == 0)
+            share_out(patient->conf, walk, sight->wanted_bytes);
+    }
+    sight->own_bytes = step == WALK_OVER ? bytes : UINT64_MAX;
+    walk_fini(walk);
+    free(walk);
+}
+
+/* ---- leftovers ------------------------------------------------------------------------------- */
+
+/*
+ * Counts the files that a crash left behind: temporary files beside their targets, trees before
+ * their deletion, and stages in /.knarr-stage.  Backends do not list temporary files, so the
+ * directory of a local place is read directly.
+ */
+
+enum { DEPTH_MAX = 200, LOOK_MS = 3000 };
+
+struct leftovers {
+    uint64_t temporaries, stages, looked_at;
+    uint64_t unread; /* metadata of OpenViking that a server could not read, and renamed */
+    uint64_t until_ms;
+    bool is_cut_short;
+};
+
+static void
+count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth)
+{
+    void *stream = NULL;
+    const char *name;
+    unsigned char type;
+
+    while (!self->is_cut_short && disk->list(directory, &stream, &name, &type) > 0) {
+        int below;
+
+        if (++self->looked_at % 1024 == 0 && clock_ms() > self->until_ms)
+            self->is_cut_short = true;
+        self->temporaries += name_is_temporary(name);
+        self->unread += strncmp(name, SIDECAR_ASIDE, strlen(SIDECAR_ASIDE)) == 0;
+        if (name_is_temporary(name))
+            continue; /* its content is removed with the directory */
+        self->stages += is_stage;
+        if (type != DT_DIR || depth == DEPTH_MAX)
+            continue;
+        below = disk->openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
+        if (below < 0)
+            continue; /* removed in the meantime, or reported by the probe */
+        count_below(self, below, depth == 0 && strcmp(name, &STAGE_DIRECTORY[1]) == 0, depth + 1);
+        disk->close(below);
+    }
+    disk->list_end(&stream);
+}
+
+static void
+tell_unread(struct patient *patient, const char *place, const char *label, uint64_t count)
+{
+    char *fix =
+        memory_print("nothing is lost: the backups were compared. Look at them if you like, "
+                     "and remove them: find '%s' -name '" SIDECAR_ASIDE "*'",
+            place);
+
+    check_warn(patient->checks, label, fix,
+        "metadata of OpenViking that nobody could read: %" PRIu64, count);
+    free(fix);
+}
+
+static void
+look_for_leftovers(struct patient *patient, const struct conf_backend *backend, const char *label)
+{
+    struct leftovers found = { .until_ms = clock_ms() + LOOK_MS };
+    int directory = disk->openat(AT_FDCWD, backend->place, O_RDONLY | O_DIRECTORY, 0);
+    const char *part;
+    char *fix;
+
+    if (directory < 0)
+        return; /* the probe has reported the error */
+    count_below(&found, directory, false, 0);
+    disk->close(directory);
+    if (found.unread > 0)
+        tell_unread(patient, backend->place, label, found.unread);
+    part = found.is_cut_short ? ", as far as three seconds went" : "";
+    if (found.temporaries + found.stages == 0) {
+        check_pass(patient->checks, label, "none in %" PRIu64 " names%s", found.looked_at, part);
+        return;
+    }
+    fix = memory_print("start the server, which removes stages and trees that were set aside; "
+                       "temporaries can be removed while no server runs: "
+                       "find '%s' -name '" BACKEND_TEMPORARY "*' -prune -exec rm -rf {} +",
+        backend->place);
+    check_warn(patient->checks, label, fix,
+        "left by a crash%s: temporaries: %" PRIu64 ", stages: %" PRIu64, part, found.temporaries,
+        found.stages);
+    free(fix);
+}
+
+/* ---- the checks ------------------------------------------------------------------------------ */
+
 /* The backend under test. */
-struct subject {
+struct tested {
     struct patient *patient;
     size_t number;
     struct sight *sight;
@@ -30,14 +162,14 @@ struct subject {
 };
 
 static const char *
-label_of(const struct subject *self, const char *part, char into[CHECK_LABEL_BYTES])
+label_of(const struct tested *self, const char *part, char into[CHECK_LABEL_BYTES])
 {
     snprintf(into, CHECK_LABEL_BYTES, "%.140s %s", self->label, part);
     return into;
 }
 
 static void
-look_at_space(struct subject *self)
+look_at_space(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct checks *checks = self->patient->checks;
@@ -68,7 +200,7 @@ look_at_space(struct subject *self)
 }
 
 static void
-look_at_access(struct subject *self)
+look_at_access(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct checks *checks = self->patient->checks;
@@ -114,7 +246,7 @@ find_known(const struct patient *self, const char *name)
 
 /* Judges the place like the backup's store. */
 static enum verdict
-judge(const struct subject *self, struct report *report)
+judge(const struct tested *self, struct report *report)
 {
     const struct conf *conf = self->patient->conf;
     struct known_places *places = memory_new(sizeof *places);
@@ -142,7 +274,7 @@ judge(const struct subject *self, struct report *report)
 }
 
 static void
-look_at_identity(struct subject *self)
+look_at_identity(struct tested *self)
 {
     struct patient *patient = self->patient;
     const struct conf_backend *conf = self->conf;
@@ -165,7 +297,7 @@ look_at_identity(struct subject *self)
 }
 
 static void
-look_at_shape(struct subject *self)
+look_at_shape(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct report report;
@@ -180,20 +312,20 @@ look_at_shape(struct subject *self)
 }
 
 static bool
-is_directory_of_ours(const struct subject *self)
+is_directory_of_ours(const struct tested *self)
 {
     return strcmp(self->kind->name, "local") == 0;
 }
 
 static const char *
-fix_there(const struct subject *self, enum cause cause)
+fix_there(const struct tested *self, enum cause cause)
 {
     return self->conf->bucket ? fix_at_store(cause) : fix_of(cause);
 }
 
 /* Says nothing if the place keeps the attributes of a file. */
 static void
-look_at_attributes(struct subject *self)
+look_at_attributes(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
 
@@ -207,7 +339,7 @@ look_at_attributes(struct subject *self)
 }
 
 static void
-look_further(struct subject *self)
+look_further(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct report report;
@@ -231,7 +363,7 @@ look_further(struct subject *self)
 }
 
 static void
-look_at_store(struct subject *self)
+look_at_store(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
 
@@ -244,7 +376,7 @@ look_at_store(struct subject *self)
 }
 
 static enum outcome
-open_and_probe(struct subject *self, struct report *report)
+open_and_probe(struct tested *self, struct report *report)
 {
     enum outcome outcome = self->kind->open(&self->backend, &self->args, report);
 
@@ -252,7 +384,7 @@ open_and_probe(struct subject *self, struct report *report)
 }
 
 static void
-look_at_one(struct subject *self)
+look_at_one(struct tested *self)
 {
     struct checks *checks = self->patient->checks;
     struct scaffold *scaffold = &self->sight->scaffold;
@@ -290,7 +422,7 @@ void
 look_at_backend(struct patient *patient, size_t number)
 {
     const struct conf *conf = patient->conf;
-    struct subject subject = {
+    struct tested subject = {
         .patient = patient,
         .number = number,
         .conf = place_at(conf, number),

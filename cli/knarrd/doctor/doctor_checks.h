@@ -88,9 +88,6 @@ void look_at_backend(struct patient *, size_t number);
 void look_at_places(struct patient *);
 void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTES]);
 
-/* doctor_keys.c: the keys of clients and workers. */
-void look_at_keys(struct patient *);
-
 /* doctor_endpoint.c */
 void look_at_endpoints(struct patient *);
 
@@ -98,12 +95,6 @@ void look_at_endpoints(struct patient *);
 void look_at_mount(struct patient *, const struct location *, const char *label);
 /* "sda", or "0:45" for a place without a disk. */
 void disk_of(const struct location *, char name[DISK_NAME_BYTES]);
-
-/* doctor_size.c: counts the bytes below a place, within a time limit. */
-void count_bytes(struct patient *, size_t number, const struct backend_kind *, struct backend *);
-
-/* doctor_leftovers.c: files that a crash left at a place of kind "local". */
-void look_for_leftovers(struct patient *, const struct conf_backend *, const char *label);
 
 /* doctor_store.c: only for object stores. */
 const char *fix_at_store(enum cause);

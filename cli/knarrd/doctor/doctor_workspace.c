@@ -4,11 +4,13 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
 #include "cli/knarrd/server/server.h"
+#include "conf/roster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +25,62 @@ static const uint64_t first_second = 1704067200; /* of 2024: an earlier time is 
 static const uint64_t least_free_bytes = 1000000000;
 
 enum { LEAST_PERCENT = 5 };
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* The directories with the keys of clients and of workers. */
+
+/* A line for each copied key file; or NULL. */
+static char *
+list_twins(const struct roster *keys)
+{
+    char *list = NULL, *longer;
+
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct roster_key *twin = roster_twin(keys, i);
+
+        if (!twin)
+            continue;
+        longer = memory_print("%s%s%s has the key of %s", list ? list : "", list ? "\n" : "",
+            keys->keys[i].file, twin->file);
+        free(list);
+        list = longer;
+    }
+    return list;
+}
+
+static void
+look_at_directory(struct patient *self, const char *label, const char *directory, const char *whose)
+{
+    struct roster keys = { NULL, 0 };
+    struct report report;
+    zcert_t *own;
+    char *twins;
+
+    if (!directory)
+        return;
+    own = curve_load(directory, &report);
+    roster_refresh(&keys, directory);
+    twins = list_twins(&keys);
+    if (!own)
+        check_fail(self->checks, label, fix_of(report.cause), "%s", report.text);
+    else if (twins)
+        check_warn(self->checks, label, "remove the copies", "%s", twins);
+    else
+        check_pass(self->checks, label, "encrypted, for %s whose keys are in %s", whose, directory);
+    free(twins);
+    roster_clear(&keys);
+    zcert_destroy(&own);
+}
+
+static void
+look_at_keys(struct patient *self)
+{
+    look_at_directory(self, "Connections", self->conf->curve_dir, "clients");
+    look_at_directory(self, "Workers' keys", self->conf->worker_curve_dir, "workers");
+}
+
+/* ---- the machine ----------------------------------------------------------------------------- */
 
 static void
 look_at_clock(struct patient *self)
@@ -278,4 +336,59 @@ look_at_disk(struct patient *self)
     }
     if (directory >= 0)
         disk->close(directory);
+}
+
+/* ---- missing directories --------------------------------------------------------------------- */
+
+/* Creates a missing place for the checks, and removes the place again. */
+
+enum { PLACE_MODE = 0755 };
+
+/* Like mkdir -p; remembers the first created directory. */
+enum outcome
+scaffold_build(struct scaffold *self, const char *place, struct report *report)
+{
+    char *path = memory_copy(place, strlen(place)), *whole = memory_print("%s/", place);
+    enum outcome outcome = DONE;
+
+    self->missing[0] = '\0';
+    for (char *at = path + 1; outcome == DONE; at++) {
+        const char kept = *at;
+
+        if (kept != '/' && kept != '\0')
+            continue;
+        *at = '\0';
+        if (disk->mkdirat(AT_FDCWD, path, PLACE_MODE) == 0) {
+            if (!self->missing[0])
+                snprintf(self->missing, sizeof self->missing, "%s", path);
+        } else if (errno != EEXIST) {
+            outcome =
+                report_errno_at(report, errno, whole, "cannot make the directory %.200s", path);
+        }
+        *at = kept;
+        if (kept == '\0')
+            break;
+    }
+    free(whole);
+    free(path);
+    return outcome;
+}
+
+/* Removes the created directories, the innermost first. */
+void
+scaffold_remove(const struct scaffold *self, const char *place)
+{
+    char *path = memory_copy(place, strlen(place));
+
+    while (self->missing[0] && strlen(path) >= strlen(self->missing)) {
+        char *slash = strrchr(path, '/');
+
+        /* Skip a directory that could not be created.  Stop at a directory with content. */
+        if (disk->unlinkat(AT_FDCWD, path, AT_REMOVEDIR) != 0 && errno != ENOENT)
+            break;
+        if (!slash || slash == path)
+            break;
+        *slash = '\0';
+    }
+    free(path);
 }

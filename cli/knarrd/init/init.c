@@ -5,14 +5,17 @@
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/draft.h"
-#include "cli/knarrd/init/prompt.h"
 #include "conf/places.h"
 
+#include <ctype.h>
+#include <signal.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 #define USER_FILE "~/.openviking/ov.conf"
@@ -43,6 +46,87 @@ exists(const char *path)
     struct stat about;
 
     return lstat(path, &about) == 0;
+}
+
+/* ---- the terminal ---------------------------------------------------------------------------- */
+
+/* Reads an answer from standard input.  Only a terminal gets the question. */
+
+enum { LINE_BYTES = 8192 }; /* a terminal accepts 4096 */
+
+static struct termios echoing;
+
+static bool
+read_answer(char **answer)
+{
+    char line[LINE_BYTES];
+    const char *start = line, *end;
+
+    fflush(stdout);
+    if (!fgets(line, sizeof line, stdin))
+        return false;
+    while (isspace((unsigned char) *start))
+        start++;
+    for (end = start + strlen(start); end > start && isspace((unsigned char) end[-1]);)
+        end--;
+    if (end > start) {
+        free(*answer);
+        *answer = memory_copy(start, (size_t) (end - start));
+    }
+    return true;
+}
+
+/*
+ * Replaces *answer by the next line without blanks at its ends, on the heap.  After an empty line,
+ * *answer stays; the question shows that default.  False: the input has ended.
+ */
+static bool
+prompt_line(const char *question, char **answer)
+{
+    if (*answer)
+        printf("%s [%s]: ", question, *answer);
+    else
+        printf("%s: ", question);
+    return read_answer(answer);
+}
+
+/* Ctrl-C must not leave the terminal without an echo. */
+static void
+on_interrupt(int number)
+{
+    tcsetattr(STDIN_FILENO, TCSANOW, &echoing);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+static void
+handle_interrupts(void (*handler)(int))
+{
+    signal(SIGINT, handler);
+    signal(SIGQUIT, handler);
+    signal(SIGTERM, handler);
+}
+
+/* The same without an echo and without a default. */
+static bool
+prompt_secret(const char *question, char **answer)
+{
+    struct termios silent;
+    bool is_read;
+
+    free(*answer);
+    *answer = NULL;
+    if (tcgetattr(STDIN_FILENO, &echoing) != 0)
+        return read_answer(answer);
+    silent = echoing;
+    silent.c_lflag = (silent.c_lflag & ~(tcflag_t) ECHO) | ECHONL;
+    handle_interrupts(on_interrupt);
+    tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+    printf("%s: ", question);
+    is_read = read_answer(answer);
+    tcsetattr(STDIN_FILENO, TCSANOW, &echoing);
+    handle_interrupts(SIG_DFL);
+    return is_read;
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */

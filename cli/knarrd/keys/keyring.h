@@ -22,4 +22,23 @@ enum outcome keyring_rotate(const struct conf *, struct report *);
 /* `knarrd key audit`: counts the files of each place by root key. */
 enum outcome keyring_audit(const struct conf *, bool wants_json, struct report *);
 
+/*
+ * keeper - the storage of the root key, from `encryption.provider`: a file, or HashiCorp Vault.
+ */
+
+struct keeper {
+    /* Reads the key and the retired keys.  NOT_FOUND: there is no key yet. */
+    enum outcome (*read)(const struct conf *, struct keys **, struct report *);
+    /* Creates a key.  ALREADY_EXISTS: there is a key. */
+    enum outcome (*make)(const struct conf *, struct report *);
+    /* Creates a key, and retires the old key. */
+    enum outcome (*rotate)(const struct conf *, struct report *);
+    /* For messages: "the key file /etc/knarr/master.key".  The caller frees the text. */
+    char *(*name)(const struct conf *);
+};
+
+const struct keeper *keeper_of(const struct conf *);
+
+extern const struct keeper keeper_vault;
+
 #endif

@@ -13,7 +13,7 @@
  * API documentation, of the transit engine and of both KV engines.
  */
 
-#include "cli/knarrd/keys/keeper.h"
+#include "cli/knarrd/keys/keyring.h"
 
 #include "backends/s3/request/http.h"
 #include "base/memory.h"

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarrd/keys/keeper.h"
+#include "cli/knarrd/keys/keyring.h"
 #include "cli/knarrd/places/identity.h"
 
 #include <inttypes.h>

@@ -57,7 +57,7 @@ enum outcome restore_set_aside(struct restore *, struct report *);
 enum outcome restore_expect(struct restore *, struct report *);
 
 /*
- * restore_unfinished.c: no server starts between the first two.  The name is "" without an
+ * restore_workspace.c: no server starts between the first two.  The name is "" without an
  * unfinished restore.
  */
 enum outcome restore_begin(const struct restore *, struct report *);
@@ -79,7 +79,7 @@ bool restore_is_redirected(const struct restore *, const struct conf_backend *, 
 enum outcome restore_redirects(struct restore *, struct report *);
 
 /*
- * restore_owner.c: root becomes the user of the server.  `may_be_new`: the workspace may belong to
+ * restore_workspace.c: root becomes the user of the server.  `may_be_new`: the workspace may belong to
  * root, because its disk is new.
  */
 enum outcome restore_become_owner(const struct restore *, bool may_be_new, struct report *);
