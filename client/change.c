@@ -3,6 +3,7 @@
  */
 
 #include "client/change.h"
+#include "client/pages.h"
 
 /* The options of a change. NULL becomes a struct with the defaults. */
 struct knarr_wish
@@ -42,34 +43,12 @@ change_ended(struct knarr *self, struct envelope *envelope, struct ending *endin
     return result_answer(ending->result, self, envelope, &ending->report);
 }
 
-/* `id` points to the number in `message`. */
-static enum knarr_outcome
-request(struct knarr *self, struct message *message, uint64_t *id, struct knarr_result *result)
-{
-    struct ending ending = { .result = result };
-    struct envelope *envelope = NULL;
-    enum outcome outcome;
-
-    result_init(result);
-    outcome = session_open(self, &ending.report);
-    if (outcome == DONE) {
-        *id = session_id(self);
-        outcome = session_say(self, message, NULL, &ending.report);
-    }
-    if (outcome == DONE)
-        outcome = session_hear(self, (struct span){ *id, *id }, &envelope, &ending.report);
-    if (outcome == DONE)
-        outcome = change_ended(self, envelope, &ending);
-    envelope_close(&envelope);
-    return result_end(&ending, outcome);
-}
-
 enum knarr_outcome
 knarr_ping(struct knarr *self, struct knarr_result *result)
 {
     struct message message = { .tag = PING };
 
-    return request(self, &message, &message.ping.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -88,7 +67,7 @@ knarr_truncate(struct knarr *self, const char *uri, uint64_t size, const struct 
         },
     };
 
-    return request(self, &message, &message.truncate.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -108,7 +87,7 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct k
         },
     };
 
-    return request(self, &message, &message.delete.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -121,7 +100,7 @@ knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_wish 
         .delete_empty = { 0, view_of(uri), wish.acks, wish.wait, wish.timeout_ms },
     };
 
-    return request(self, &message, &message.delete_empty.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -140,7 +119,7 @@ knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_wish *wished
         },
     };
 
-    return request(self, &message, &message.make.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -159,7 +138,7 @@ knarr_move(struct knarr *self, const char *uri, const char *to, const struct kna
         },
     };
 
-    return request(self, &message, &message.move.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -179,11 +158,11 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct kna
     };
 
     if (wish.mtime_ns == 0)
-        return request(self, &message, &message.mode.id, result);
+        return pages_ask(self, &message, result);
     message = (struct message){ .tag = MODE_DATED,
         .mode_dated = { 0, view_of(uri), mode, wish.mtime_ns, wish.acks, wish.wait,
             wish.timeout_ms } };
-    return request(self, &message, &message.mode_dated.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -197,7 +176,7 @@ knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes
     wish.mtime_ns = wish.mode = 0;
     message = write_message(0, uri, 0, &wish);
     message.write.how = HOW_ATTRIBUTES;
-    return request(self, &message, &message.write.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -208,7 +187,7 @@ knarr_sync_retry(struct knarr *self, const char *uri, struct knarr_result *resul
         .retry_sync = { .uri = view_of(uri ? uri : "") },
     };
 
-    return request(self, &message, &message.retry_sync.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -216,7 +195,7 @@ knarr_prune(struct knarr *self, const char *backup, struct knarr_result *result)
 {
     struct message message = { .tag = PRUNE, .prune = { .backup = view_of(backup) } };
 
-    return request(self, &message, &message.prune.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -224,7 +203,7 @@ knarr_arrange(struct knarr *self, bool begin, struct knarr_result *result)
 {
     struct message message = { .tag = ARRANGE, .arrange = { .begin = begin } };
 
-    return request(self, &message, &message.arrange.id, result);
+    return pages_ask(self, &message, result);
 }
 
 enum knarr_outcome
@@ -241,5 +220,5 @@ knarr_sync_wait(struct knarr *self, uint64_t seq, const char *uri, const char *b
         },
     };
 
-    return request(self, &message, &message.wait_sync.id, result);
+    return pages_ask(self, &message, result);
 }

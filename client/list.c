@@ -18,175 +18,122 @@ add_detail(struct texts *texts, struct view text)
 }
 
 static enum reading
-on_entry(void *context, const struct message *message)
+on_entry(void *context, const struct message *message, struct texts *texts)
 {
     struct finder *finder = context;
     struct knarr_entry entry;
-    struct texts texts = { .count = 0 };
     bool is_wanted;
 
     if (message->tag != ENTRY)
         return READ_GARBLED;
     entry = (struct knarr_entry){
-        .uri = texts_add(&texts, message->entry.uri),
+        .uri = texts_add(texts, message->entry.uri),
         .is_directory = message->entry.is_directory,
         .mode = (uint32_t) message->entry.mode & 07777,
         .size = message->entry.size,
         .mtime_ns = message->entry.mtime_ns,
-        .name = add_detail(&texts, message->entry.name),
+        .name = add_detail(texts, message->entry.name),
         .version = message->entry.version,
-        .attributes = add_detail(&texts, message->entry.attributes),
+        .attributes = add_detail(texts, message->entry.attributes),
     };
     is_wanted = finder->found(finder->context, &entry);
-    texts_free(&texts);
     return is_wanted && ++finder->count != finder->limit ? READ_ON : READ_NO_MORE;
 }
 
+/* `after`: as in struct pages. */
 static enum knarr_outcome
-stat_entry(struct knarr *session, const char *uri, bool is_detailed, knarr_found *found,
-    void *context, struct knarr_result *result)
+find(struct pages *pages, struct view *after, struct finder finder, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = { .tag = STAT, .stat = { .uri = view_of(uri), .detailed = is_detailed } },
-        .id = &pages.request.stat.id,
-        .each = on_entry,
-        .context = &finder,
-    };
-
-    return pages_read(&pages, result);
+    pages->after = after;
+    pages->each = on_entry;
+    pages->context = &finder;
+    return pages_read(pages, result);
 }
 
 enum knarr_outcome
 knarr_stat(struct knarr *session, const char *uri, knarr_found *found, void *context,
     struct knarr_result *result)
 {
-    return stat_entry(session, uri, false, found, context, result);
+    struct pages pages = { session, .request = { .tag = STAT, .stat = { .uri = view_of(uri) } } };
+
+    return find(&pages, NULL, (struct finder){ found, context, .limit = 0 }, result);
 }
 
 enum knarr_outcome
 knarr_describe(struct knarr *session, const char *uri, knarr_found *found, void *context,
     struct knarr_result *result)
 {
-    return stat_entry(session, uri, true, found, context, result);
+    struct pages pages = { session,
+        .request = { .tag = STAT, .stat = { .uri = view_of(uri), .detailed = true } } };
+
+    return find(&pages, NULL, (struct finder){ found, context, .limit = 0 }, result);
 }
 
 enum knarr_outcome
 knarr_list_names(struct knarr *session, const char *uri, const char *after_name, uint64_t limit,
     knarr_found *found, void *context, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context, .limit = limit };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = LIST,
-            .list = {
-                .uri = view_of(uri),
+    struct pages pages = { session,
+        .request = { .tag = LIST,
+            .list = { .uri = view_of(uri),
                 .after = view_of(after_name),
                 .limit = limit,
-                .detailed = true,
-            },
-        },
-        .id = &pages.request.list.id,
-        .after = &pages.request.list.after,
-        .each = on_entry,
-        .context = &finder,
-    };
+                .detailed = true } } };
 
-    return pages_read(&pages, result);
+    return find(&pages, &pages.request.list.after,
+        (struct finder){ found, context, .limit = limit }, result);
 }
 
 enum knarr_outcome
 knarr_describe_copy(struct knarr *session, const char *backup, const char *path, knarr_found *found,
     void *context, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = LIST_COPY,
-            .list_copy = { .path = view_of(path), .backup = view_of(backup), .detailed = true },
-        },
-        .id = &pages.request.list_copy.id,
-        .each = on_entry,
-        .context = &finder,
-    };
+    struct pages pages = { session,
+        .request = { .tag = LIST_COPY,
+            .list_copy = { .path = view_of(path), .backup = view_of(backup), .detailed = true } } };
 
-    return pages_read(&pages, result);
+    return find(&pages, NULL, (struct finder){ found, context, .limit = 0 }, result);
 }
 
 enum knarr_outcome
 knarr_list(struct knarr *session, const char *uri, uint64_t depth, bool hidden, knarr_found *found,
     void *context, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = LIST,
-            .list = {
-                .uri = view_of(uri),
+    struct pages pages = { session,
+        .request = { .tag = LIST,
+            .list = { .uri = view_of(uri),
                 .limit = PAGE_ENTRIES,
                 .depth = depth,
-                .hidden = hidden,
-            },
-        },
-        .id = &pages.request.list.id,
-        .after = &pages.request.list.after,
-        .each = on_entry,
-        .context = &finder,
-    };
+                .hidden = hidden } } };
 
-    return pages_read(&pages, result);
+    return find(&pages, &pages.request.list.after, (struct finder){ found, context, .limit = 0 },
+        result);
 }
 
 enum knarr_outcome
 knarr_list_copy(struct knarr *session, const char *backup, const char *path, bool is_itself,
     knarr_found *found, void *context, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = LIST_COPY,
-            .list_copy = {
-                .path = view_of(path),
+    struct pages pages = { session,
+        .request = { .tag = LIST_COPY,
+            .list_copy = { .path = view_of(path),
                 .backup = view_of(backup),
-                .limit = is_itself ? 0 : PAGE_ENTRIES,
-            },
-        },
-        .id = &pages.request.list_copy.id,
-        .after = &pages.request.list_copy.after,
-        .each = on_entry,
-        .context = &finder,
-    };
+                .limit = is_itself ? 0 : PAGE_ENTRIES } } };
 
-    return pages_read(&pages, result);
+    return find(&pages, &pages.request.list_copy.after,
+        (struct finder){ found, context, .limit = 0 }, result);
 }
 
 enum knarr_outcome
 knarr_glob(struct knarr *session, const char *uri, const char *pattern, knarr_found *found,
     void *context, struct knarr_result *result)
 {
-    struct finder finder = { .found = found, .context = context };
-    struct pages pages = {
-        .session = session,
-        .request = {
-            .tag = GLOB,
-            .glob = {
-                .uri = view_of(uri),
-                .pattern = view_of(pattern),
-                .limit = PAGE_ENTRIES,
-            },
-        },
-        .id = &pages.request.glob.id,
-        .after = &pages.request.glob.after,
-        .each = on_entry,
-        .context = &finder,
-    };
+    struct pages pages = { session,
+        .request = { .tag = GLOB,
+            .glob = { .uri = view_of(uri), .pattern = view_of(pattern), .limit = PAGE_ENTRIES } } };
 
-    return pages_read(&pages, result);
+    return find(&pages, &pages.request.glob.after, (struct finder){ found, context, .limit = 0 },
+        result);
 }
 
 struct grepper {
@@ -196,18 +143,16 @@ struct grepper {
 };
 
 static enum reading
-on_match(void *context, const struct message *message)
+on_match(void *context, const struct message *message, struct texts *texts)
 {
     struct grepper *grepper = context;
     const struct message_match *match = &message->match;
-    struct texts texts = { .count = 0 };
     bool is_wanted;
 
     if (message->tag != MATCH)
         return READ_GARBLED;
-    is_wanted = grepper->found(grepper->context, texts_add(&texts, match->uri), match->line,
-        texts_add(&texts, match->text));
-    texts_free(&texts);
+    is_wanted = grepper->found(grepper->context, texts_add(texts, match->uri), match->line,
+        texts_add(texts, match->text));
     grepper->left--;
     return is_wanted && grepper->left > 0 ? READ_ON : READ_NO_MORE;
 }
@@ -231,7 +176,6 @@ knarr_grep(struct knarr *session, const char *uri, const char *pattern, bool ign
                 .depth = depth,
             },
         },
-        .id = &pages.request.grep.id,
         .after = &pages.request.grep.after,
         .each = on_match,
         .context = &grepper,

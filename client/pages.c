@@ -4,6 +4,13 @@
 
 #include <assert.h>
 
+enum { TEXTS_MAX = 8 };
+
+struct texts {
+    char *at[TEXTS_MAX];
+    size_t count;
+};
+
 const char *
 texts_add(struct texts *texts, struct view text)
 {
@@ -12,24 +19,20 @@ texts_add(struct texts *texts, struct view text)
     return texts->at[texts->count++];
 }
 
-void
-texts_free(struct texts *texts)
-{
-    while (texts->count > 0)
-        free(texts->at[--texts->count]);
-}
-
 static enum reading
 read_body(struct pages *pages, const struct message_page *page, struct view body)
 {
     enum reading reading = READ_ON;
+    struct texts texts = { .count = 0 };
     struct message message;
     uint64_t count = 0;
 
     for (; body.length > 0 && reading == READ_ON; count++) {
         if (!message_next(&body, &message))
             return READ_GARBLED;
-        reading = pages->each(pages->context, &message);
+        reading = pages->each(pages->context, &message, &texts);
+        while (texts.count > 0)
+            free(texts.at[--texts.count]);
     }
     return reading == READ_ON && count != page->count ? READ_GARBLED : reading;
 }
@@ -66,27 +69,28 @@ static enum outcome
 next_page(struct pages *pages, struct ending *ending, bool *is_over)
 {
     struct knarr *session = pages->session;
+    uint64_t *id = &pages->request.ping.id; /* the first field of every request */
     struct envelope *envelope = NULL;
     enum outcome outcome;
 
     outcome = session_open(session, &ending->report); /* `each` may have lost the connection */
     if (outcome != DONE)
         return outcome;
-    *pages->id = session_id(session);
+    *id = session_id(session);
     outcome = session_say(session, &pages->request, NULL, &ending->report);
     if (outcome == DONE)
-        outcome = session_hear(session, (struct span){ *pages->id, *pages->id }, &envelope,
-            &ending->report);
+        outcome = session_hear(session, (struct span){ *id, *id }, &envelope, &ending->report);
     if (outcome != DONE)
         return outcome;
     *is_over = true;
-    if (envelope_message(envelope)->tag == PAGE) {
+    if (envelope_message(envelope)->tag == PAGE && pages->each) {
         outcome = on_page(pages, envelope, is_over, &ending->report);
     } else if (envelope_message(envelope)->tag == ANSWER) {
         ending->is_told = true;
         outcome = result_answer(ending->result, session, envelope, &ending->report);
     } else {
-        outcome = session_garbled(session, "a page was expected", &ending->report);
+        outcome = session_garbled(session,
+            pages->each ? "a page was expected" : "a change was not answered", &ending->report);
     }
     envelope_close(&envelope);
     return outcome;
@@ -104,4 +108,10 @@ pages_read(struct pages *pages, struct knarr_result *result)
         outcome = next_page(pages, &ending, &is_over);
     free(pages->place);
     return result_end(&ending, outcome);
+}
+
+enum knarr_outcome
+pages_ask(struct knarr *session, const struct message *request, struct knarr_result *result)
+{
+    return pages_read(&(struct pages){ .session = session, .request = *request }, result);
 }

@@ -14,27 +14,29 @@ enum { PAGE_ENTRIES = 1000 };
 
 enum reading { READ_ON, READ_NO_MORE, READ_GARBLED };
 
+/* Copies of texts for a callback, with a NUL at the end. They are valid until `each` returns. */
+struct texts;
+
+const char *texts_add(struct texts *, struct view);
+
 struct pages {
     struct knarr *session;
-    struct message request;
-    uint64_t *id;       /* the number in `request` */
-    struct view *after; /* the position in `request`; NULL: the answer has a single page */
-    enum reading (*each)(void *context, const struct message *);
+    struct message request; /* gets its `id` from pages_read */
+    struct view *after;     /* the position in `request`; NULL: the answer has a single page */
+    enum reading (*each)(void *context, const struct message *, struct texts *);
     void *context;
     char *place; /* the text of `after`, owned by pages_read */
 };
 
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 
-/* Copies of texts for a callback, with a NUL at the end. texts_free() frees all copies. */
-enum { TEXTS_MAX = 8 };
+/* For a request that gets an ANSWER, and no page. */
+enum knarr_outcome pages_ask(struct knarr *, const struct message *, struct knarr_result *);
 
-struct texts {
-    char *at[TEXTS_MAX];
-    size_t count;
-};
-
-const char *texts_add(struct texts *, struct view);
-void texts_free(struct texts *);
+static inline enum reading
+read_on_if(bool is_wanted)
+{
+    return is_wanted ? READ_ON : READ_NO_MORE;
+}
 
 #endif

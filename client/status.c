@@ -1,5 +1,6 @@
 /*
- * The state of the backups: sources of reads, a LAG for each backup, then the state of each path.
+ * Questions about the server. The state of the backups comes first: sources of reads, a LAG for each
+ * backup, then the state of each path.
  */
 
 #include "client/pages.h"
@@ -26,15 +27,14 @@ tell_tally(const struct observer *observer, const struct message_tally *m)
 }
 
 static bool
-tell_lag(const struct observer *observer, const struct message_lag *m)
+tell_lag(const struct observer *observer, const struct message_lag *m, struct texts *texts)
 {
-    struct texts texts = { .count = 0 };
     struct knarr_lag lag = {
-        .backup = texts_add(&texts, m->backup),
-        .kind = texts_add(&texts, m->kind),
-        .state = texts_add(&texts, m->state),
-        .oldest_uri = texts_add(&texts, m->oldest_uri),
-        .reason = texts_add(&texts, m->reason),
+        .backup = texts_add(texts, m->backup),
+        .kind = texts_add(texts, m->kind),
+        .state = texts_add(texts, m->state),
+        .oldest_uri = texts_add(texts, m->oldest_uri),
+        .reason = texts_add(texts, m->reason),
         .pending = m->pending,
         .pending_bytes = m->pending_bytes,
         .lag_ms = m->lag_ms,
@@ -56,23 +56,20 @@ tell_lag(const struct observer *observer, const struct message_lag *m)
         .missing = m->missing,
         .left_out = m->left_out,
     };
-    bool is_wanted = !observer->lag || observer->lag(observer->context, &lag);
 
-    texts_free(&texts);
-    return is_wanted;
+    return !observer->lag || observer->lag(observer->context, &lag);
 }
 
 static bool
-tell_target(const struct observer *observer, const struct message_target *m)
+tell_target(const struct observer *observer, const struct message_target *m, struct texts *texts)
 {
-    struct texts texts = { .count = 0 };
     struct knarr_target target = {
-        .uri = texts_add(&texts, m->uri),
-        .path = texts_add(&texts, m->path),
-        .op = texts_add(&texts, m->op),
-        .backup = texts_add(&texts, m->backup),
-        .reason = texts_add(&texts, m->reason),
-        .excluded = texts_add(&texts, m->excluded),
+        .uri = texts_add(texts, m->uri),
+        .path = texts_add(texts, m->path),
+        .op = texts_add(texts, m->op),
+        .backup = texts_add(texts, m->backup),
+        .reason = texts_add(texts, m->reason),
+        .excluded = texts_add(texts, m->excluded),
         .latest_seq = m->latest_seq,
         .size = m->size,
         .acked_seq = m->acked_seq,
@@ -80,26 +77,20 @@ tell_target(const struct observer *observer, const struct message_target *m)
         .quarantined = m->quarantined,
         .in_sync = m->in_sync,
     };
-    bool is_wanted = !observer->target || observer->target(observer->context, &target);
 
-    texts_free(&texts);
-    return is_wanted;
+    return !observer->target || observer->target(observer->context, &target);
 }
 
 static enum reading
-on_status(void *context, const struct message *message)
+on_status(void *context, const struct message *message, struct texts *texts)
 {
-    bool is_wanted;
-
     if (message->tag == TALLY)
-        is_wanted = tell_tally(context, &message->tally);
-    else if (message->tag == LAG)
-        is_wanted = tell_lag(context, &message->lag);
-    else if (message->tag == TARGET)
-        is_wanted = tell_target(context, &message->target);
-    else
-        return READ_GARBLED;
-    return is_wanted ? READ_ON : READ_NO_MORE;
+        return read_on_if(tell_tally(context, &message->tally));
+    if (message->tag == LAG)
+        return read_on_if(tell_lag(context, &message->lag, texts));
+    if (message->tag == TARGET)
+        return read_on_if(tell_target(context, &message->target, texts));
+    return READ_GARBLED;
 }
 
 enum knarr_outcome
@@ -116,7 +107,6 @@ knarr_status(struct knarr *session, const char *uri,
             .tag = STATUS,
             .status = { .uri = view_of(uri ? uri : ""), .limit = PAGE_ENTRIES },
         },
-        .id = &pages.request.status.id,
         .after = &pages.request.status.after,
         .each = on_status,
         .context = &observer,
@@ -131,22 +121,18 @@ struct counting {
 };
 
 static enum reading
-on_counter(void *context, const struct message *message)
+on_counter(void *context, const struct message *message, struct texts *texts)
 {
     const struct counting *counting = context;
-    struct texts texts = { .count = 0 };
     struct knarr_counter counter;
-    bool is_wanted;
 
     if (message->tag != COUNTER)
         return READ_GARBLED;
-    counter.name = texts_add(&texts, message->counter.name);
-    counter.subject = texts_add(&texts, message->counter.subject);
-    counter.outcome = texts_add(&texts, message->counter.outcome);
+    counter.name = texts_add(texts, message->counter.name);
+    counter.subject = texts_add(texts, message->counter.subject);
+    counter.outcome = texts_add(texts, message->counter.outcome);
     counter.value = message->counter.value;
-    is_wanted = counting->found(counting->context, &counter);
-    texts_free(&texts);
-    return is_wanted ? READ_ON : READ_NO_MORE;
+    return read_on_if(counting->found(counting->context, &counter));
 }
 
 enum knarr_outcome
@@ -157,7 +143,6 @@ knarr_counters(struct knarr *session, bool (*found)(void *context, const struct 
     struct pages pages = {
         .session = session,
         .request = { .tag = MEASURE },
-        .id = &pages.request.measure.id,
         .each = on_counter,
         .context = &counting,
     };
@@ -177,10 +162,137 @@ knarr_extras(struct knarr *session, const char *backup,
             .tag = EXTRAS,
             .extras = { .backup = view_of(backup), .limit = PAGE_ENTRIES },
         },
-        .id = &pages.request.extras.id,
         .after = &pages.request.extras.after,
         .each = on_status,
         .context = &observer,
+    };
+
+    return pages_read(&pages, result);
+}
+
+/* ---- explain --------------------------------------------------------------------------------- */
+
+/* The policies for a path: an EXPLAINED, then a FATE for each backup. */
+
+struct explainer {
+    bool (*explained)(void *context, const struct knarr_explained *);
+    bool (*fate)(void *context, const struct knarr_fate *);
+    void *context;
+};
+
+static bool
+tell_explained(const struct explainer *explainer, const struct message_explained *m,
+    struct texts *texts)
+{
+    struct knarr_explained explained = {
+        .uri = texts_add(texts, m->uri),
+        .path = texts_add(texts, m->path),
+        .read = texts_add(texts, m->read),
+        .redirect = texts_add(texts, m->redirect),
+        .exists = m->exists,
+        .is_directory = m->is_directory,
+        .size = m->size,
+        .required = m->required,
+        .timeout_ms = m->timeout_ms,
+    };
+
+    return explainer->explained(explainer->context, &explained);
+}
+
+static bool
+tell_fate(const struct explainer *explainer, const struct message_fate *m, struct texts *texts)
+{
+    struct knarr_fate fate = {
+        .backup = texts_add(texts, m->backup),
+        .rule = texts_add(texts, m->rule),
+        .gets = m->gets,
+    };
+
+    return explainer->fate(explainer->context, &fate);
+}
+
+static enum reading
+on_explanation(void *context, const struct message *message, struct texts *texts)
+{
+    if (message->tag == EXPLAINED)
+        return read_on_if(tell_explained(context, &message->explained, texts));
+    if (message->tag == FATE)
+        return read_on_if(tell_fate(context, &message->fate, texts));
+    return READ_GARBLED;
+}
+
+enum knarr_outcome
+knarr_explain(struct knarr *session, const char *uri, uint64_t size,
+    bool (*explained)(void *context, const struct knarr_explained *),
+    bool (*fate)(void *context, const struct knarr_fate *), void *context,
+    struct knarr_result *result)
+{
+    struct explainer explainer = { explained, fate, context };
+    struct pages pages = {
+        .session = session,
+        .request = {
+            .tag = EXPLAIN,
+            .explain = { .uri = view_of(uri), .size = size },
+        },
+        .each = on_explanation,
+        .context = &explainer,
+    };
+
+    return pages_read(&pages, result);
+}
+
+/* ---- reload ---------------------------------------------------------------------------------- */
+
+/* Reload of the configuration, with the results from the server. */
+
+struct asker {
+    bool (*found)(void *context, const struct knarr_finding *);
+    void *context;
+};
+
+static enum reading
+on_finding(void *context, const struct message *message, struct texts *texts)
+{
+    const struct message_finding *m = &message->finding;
+    const struct asker *asker = context;
+    struct knarr_finding finding;
+
+    if (message->tag != FINDING)
+        return READ_GARBLED;
+    finding = (struct knarr_finding){
+        .what = texts_add(texts, m->what),
+        .path = texts_add(texts, m->path),
+        .from = texts_add(texts, m->from),
+        .to = texts_add(texts, m->to),
+        .text = texts_add(texts, m->text),
+    };
+    return read_on_if(!asker->found || asker->found(asker->context, &finding));
+}
+
+enum knarr_outcome
+knarr_reload(struct knarr *session, bool (*found)(void *context, const struct knarr_finding *),
+    void *context, struct knarr_result *result)
+{
+    struct asker asker = { found, context };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = RELOAD },
+        .each = on_finding,
+        .context = &asker,
+    };
+
+    return pages_read(&pages, result);
+}
+
+enum knarr_outcome
+knarr_accept(struct knarr *session, const char *backup, bool forced, struct knarr_result *result)
+{
+    struct asker asker = { NULL, NULL };
+    struct pages pages = {
+        .session = session,
+        .request = { .tag = ACCEPT, .accept = { .backup = view_of(backup), .forced = forced } },
+        .each = on_finding,
+        .context = &asker,
     };
 
     return pages_read(&pages, result);

@@ -110,27 +110,16 @@ static const struct poptOption limit_options[] = {
     POPT_TABLEEND,
 };
 
-static enum reading
-refuse_page(void *context, const struct message *message)
-{
-    (void) context;
-    (void) message;
-    return READ_GARBLED;
-}
-
 static enum exit_code
 send_limit(struct call *call, struct message_limit limit)
 {
-    struct pages pages = { .request = { .tag = LIMIT, .limit = limit },
-        .id = &pages.request.limit.id,
-        .each = refuse_page };
     struct knarr_result result;
 
     if (!call_connect(call))
         return call->status;
-    pages.session = call->knarr;
-    pages.request.limit.backup = view_of(call->arguments[0]);
-    if (pages_read(&pages, &result) == KNARR_DONE)
+    limit.backup = view_of(call->arguments[0]);
+    if (pages_ask(call->knarr, &(struct message){ .tag = LIMIT, .limit = limit }, &result) ==
+        KNARR_DONE)
         text_line(stdout, "%s", result.reason);
     return call_end(&result);
 }

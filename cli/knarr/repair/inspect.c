@@ -18,15 +18,13 @@ struct listener {
 };
 
 static enum reading
-on_record(void *context, const struct message *message)
+on_record(void *context, const struct message *message, struct texts *texts)
 {
     const struct message_record *m = &message->record;
     const struct listener *listener = context;
     struct record record;
-    bool is_wanted;
-    char *path;
 
-    if (message->tag != RECORD || !listener)
+    if (message->tag != RECORD)
         return READ_GARBLED;
     record = (struct record){ .seq = m->seq,
         .size = m->size,
@@ -40,10 +38,7 @@ on_record(void *context, const struct message *message)
         .is_authentic = m->authentic };
     if (record.has_hash)
         memcpy(record.hash, m->hash.at, sizeof record.hash);
-    path = view_dup(m->path);
-    is_wanted = listener->found(listener->context, path, &record);
-    free(path);
-    return is_wanted ? READ_ON : READ_NO_MORE;
+    return read_on_if(listener->found(listener->context, texts_add(texts, m->path), &record));
 }
 
 enum knarr_outcome
@@ -58,7 +53,6 @@ inspect_records(struct knarr *knarr, const char *path, uint64_t size, bool redir
             .list_records = { .path = view_of(path ? path : ""),
                 .size = size,
                 .redirected = redirected } },
-        .id = &pages.request.list_records.id,
         .after = &pages.request.list_records.after,
         .each = on_record,
         .context = &listener,
@@ -252,18 +246,13 @@ enum knarr_outcome
 order_copy(struct knarr *knarr, const struct file *file, const char *backup, enum remedy remedy,
     struct knarr_result *result)
 {
-    struct pages pages = {
-        .session = knarr,
-        .request = { .tag = REPAIR,
-            .repair = { .path = view_of(file->path),
-                .backup = view_of(backup),
-                .size = file->right ? file->right->size : 0,
-                .compares = remedy == REMEDY_COMPARE } },
-        .id = &pages.request.repair.id,
-        .each = on_record,
-    };
+    const struct message request = { .tag = REPAIR,
+        .repair = { .path = view_of(file->path),
+            .backup = view_of(backup),
+            .size = file->right ? file->right->size : 0,
+            .compares = remedy == REMEDY_COMPARE } };
 
-    return pages_read(&pages, result);
+    return pages_ask(knarr, &request, result);
 }
 
 struct upload {
