@@ -59,59 +59,6 @@ compare_object(struct conf_changes *changes, const char *where, const struct obj
     }
 }
 
-/* ---- backups ------------------------------------------------------------------------- */
-
-static char *
-kind_text(const struct conf_backend *backend)
-{
-    return memory_print("%s", backend->kind);
-}
-
-static char *
-place_text(const struct conf_backend *backend)
-{
-    return memory_print("%s", backend->place);
-}
-
-static char *
-max_bytes_text(const struct conf_backend *backend)
-{
-    return memory_print("%" PRIu64, backend->max_bytes);
-}
-
-static char *
-refill_text(const struct conf_backend *backend)
-{
-    return memory_print("%s", backend->refill == REFILL_LAZY ? "lazy" : "background");
-}
-
-static char *
-history_text(const struct conf_backend *backend)
-{
-    return memory_print("%s", backend->has_history ? "true" : "false");
-}
-
-static char *
-keep_days_text(const struct conf_backend *backend)
-{
-    return memory_print("%" PRIu64, backend->keep_days);
-}
-
-static char *
-encryption_text(const struct conf_backend *backend)
-{
-    return memory_print("%s", backend->is_sealed ? "true" : "false");
-}
-
-static char *
-operations_text(const struct conf_backend *backend)
-{
-    if (!backend->serves_reads)
-        return memory_print("write");
-    return memory_print("read (priority %u)%s", backend->read_priority,
-        backend->receives ? ", write" : "");
-}
-
 /* ---- the primary's bucket ------------------------------------------------------------- */
 
 /* Only show whether the secret has changed: the text appears in logs and on screens. */
@@ -273,29 +220,42 @@ compare_rules(struct conf_changes *changes, char *path, struct rules was, struct
 
 /* ---- each backup ---------------------------------------------------------------------- */
 
-static const struct {
-    const char *name;
-    char *(*text)(const struct conf_backend *);
-} traits[] = {
-    { "backend", kind_text },
-    { "place", place_text },
-    { "max_bytes", max_bytes_text },
-    { "refill", refill_text },
-    { "history", history_text },
-    { "keep_days", keep_days_text },
-    { "operations", operations_text },
-    { "encryption.enabled", encryption_text },
+static const char *const refill_words[] = { "background", "lazy", NULL };
+
+/* Only for the comparison: the reader finds these settings in several objects. */
+static const struct key backup_keys[] = {
+    { ROW_TEXT("backend", conf_backend, kind, NULL) },
+    { ROW_TEXT("place", conf_backend, place, NULL) },
+    { ROW_NUMBER("max_bytes", conf_backend, max_bytes, 0, 0, INT64_MAX, NULL) },
+    { ROW_WORD("refill", conf_backend, refill, refill_words) },
+    { ROW_FLAG("history", conf_backend, has_history, true) },
+    { ROW_NUMBER("keep_days", conf_backend, keep_days, 0, 0, INT64_MAX, NULL) },
+    { ROW_FLAG("encryption.enabled", conf_backend, is_sealed, false) },
 };
+
+static const struct object backup_object = OBJECT("a backup", backup_keys);
+
+static char *
+operations_text(const struct conf_backend *backend)
+{
+    if (!backend->serves_reads)
+        return memory_print("write");
+    return memory_print("read (priority %u)%s", backend->read_priority,
+        backend->receives ? ", write" : "");
+}
 
 static void
 compare_backup(struct conf_changes *changes, const struct conf_backend *was,
     const struct conf_backend *is)
 {
-    for (size_t i = 0; i < sizeof traits / sizeof *traits; i++)
-        note(changes, memory_print("storage.agfs.backups.items['%s'].%s", is->name, traits[i].name),
-            traits[i].text(was), traits[i].text(is), false);
-    compare_rules(changes, memory_print("storage.agfs.backups.items['%s'].excludes", is->name),
+    char *where = memory_print("storage.agfs.backups.items['%s']", is->name);
+
+    compare_object(changes, where, &backup_object, was, is);
+    note(changes, memory_print("%s.operations", where), operations_text(was), operations_text(is),
+        false);
+    compare_rules(changes, memory_print("%s.excludes", where),
         (struct rules){ .all = was->excludes }, (struct rules){ .all = is->excludes });
+    free(where);
 }
 
 const struct conf_backend *
@@ -324,8 +284,8 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     compare_top(changes, was, is);
     compare_http(changes, was, is);
     compare_s3_lists(changes, &was->s3, &is->s3);
-    note(changes, memory_print("storage.agfs.backend"), kind_text(&was->primary),
-        kind_text(&is->primary), true);
+    note(changes, memory_print("storage.agfs.backend"), memory_print("%s", was->primary.kind),
+        memory_print("%s", is->primary.kind), true);
     if (was->primary.bucket && is->primary.bucket)
         compare_buckets(changes, was->primary.bucket, is->primary.bucket);
     compare_backups(changes, was, is);

@@ -2,6 +2,9 @@
 
 #include "base/memory.h"
 #include "base/names/path.h"
+#include <pwd.h>
+#include <stdio.h>
+#include <unistd.h>
 
 /*
  * The device, the mounted directory, and the path below the mount point.
@@ -57,4 +60,256 @@ location_compare(const struct location *a, const struct location *b)
     const enum relation relation = by_name(a->name, b->name);
 
     return relation == APART ? by_name(a->mounted, b->mounted) : relation;
+}
+
+/* ---- the mount table ------------------------------------------------------------------------- */
+
+/* Decode the octal escapes of /proc/self/mountinfo in place. */
+static void
+unescape(char *text)
+{
+    char *to = text;
+
+    for (const char *from = text; *from; from++) {
+        unsigned byte;
+
+        if (from[0] == '\\' && sscanf(from, "\\%3o", &byte) == 1) {
+            *to++ = (char) byte;
+            from += 3;
+        } else {
+            *to++ = *from;
+        }
+    }
+    *to = '\0';
+}
+
+void
+mounts_read(struct mounts *self)
+{
+    FILE *table = fopen("/proc/self/mountinfo", "re");
+    char line[16384], device[32], root[4097], point[4097];
+
+    *self = (struct mounts){ NULL, 0 };
+    while (table && fgets(line, sizeof line, table)) {
+        if (sscanf(line, "%*d %*d %31s %4096s %4096s", device, root, point) != 3)
+            continue;
+        unescape(root);
+        unescape(point);
+        self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
+        self->at[self->count++] = (struct mount){
+            .device = memory_copy(device, strlen(device)),
+            .root = memory_copy(root, strlen(root)),
+            .point = memory_copy(point, strlen(point)),
+        };
+    }
+    if (table)
+        fclose(table);
+}
+
+/* The longest mount point wins. Of equal mount points, the last hides the earlier mounts. */
+const struct mount *
+mounts_find(const struct mounts *self, const char *path)
+{
+    const struct mount *best = NULL;
+
+    for (size_t i = 0; i < self->count; i++) {
+        const char *point = self->at[i].point;
+
+        if ((strcmp(path, point) == 0 || path_is_under(view_of(path), view_of(point))) &&
+            (!best || strlen(point) >= strlen(best->point)))
+            best = &self->at[i];
+    }
+    return best;
+}
+
+void
+mounts_free(struct mounts *self)
+{
+    for (size_t i = 0; i < self->count; i++) {
+        free(self->at[i].device);
+        free(self->at[i].root);
+        free(self->at[i].point);
+    }
+    free(self->at);
+    *self = (struct mounts){ NULL, 0 };
+}
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+#define SERVICE_CONF "/etc/openviking/ov.conf"
+#define SERVICE_DIRECTORY "/var/lib/knarr"
+
+static char *
+home_of(struct view user)
+{
+    const char *home = user.length ? NULL : getenv("HOME");
+    char *name = view_dup(user);
+    const struct passwd *entry = user.length ? getpwnam(name) : getpwuid(getuid());
+
+    free(name);
+    if (home && *home == '/')
+        return memory_print("%s", home);
+    return entry ? memory_print("%s", entry->pw_dir) : NULL;
+}
+
+/* Remove "." and empty parts. Only the file system can resolve "..". */
+static char *
+tidy(const char *path)
+{
+    struct view rest = view_of(path), part;
+    char *tidied = memory_new(rest.length + 2);
+    size_t length = 0;
+
+    while (path_next(&rest, &part)) {
+        if (part.length == 0 || view_is(part, "."))
+            continue;
+        tidied[length++] = '/';
+        memcpy(tidied + length, part.at, part.length);
+        length += part.length;
+    }
+    if (length == 0)
+        tidied[0] = '/';
+    return tidied;
+}
+
+static bool
+has_parent_part(const char *path)
+{
+    struct view rest = view_of(path), part;
+
+    while (path_next(&rest, &part))
+        if (view_is(part, ".."))
+            return true;
+    return false;
+}
+
+/* `base` is the start of the path: the working directory or a home directory. */
+static char *
+without_parents(const char *path, const char *base)
+{
+    struct location location;
+    char *name;
+
+    location_find(&location, path, base);
+    name = memory_copy(location.name, strlen(location.name));
+    location_fini(&location);
+    return name;
+}
+
+char *
+places_absolute(const char *path)
+{
+    size_t user = path[0] == '~' ? strcspn(path, "/") - 1 : 0;
+    char *base, *joined, *tidied;
+
+    if (path[0] == '~')
+        base = home_of((struct view){ path + 1, user });
+    else
+        base = path[0] == '/' ? memory_print("/") : getcwd(NULL, 0);
+    if (!base)
+        return NULL;
+    joined = memory_print("%s/%s", base, path[0] == '~' ? path + 1 + user : path);
+    tidied = has_parent_part(joined) ? without_parents(joined, base) : tidy(joined);
+    free(base);
+    free(joined);
+    return tidied;
+}
+
+char *
+places_given(const char *file, const char *path)
+{
+    const bool is_home = path[0] == '~' && (path[1] == '/' || path[1] == '\0');
+    char *below, *absolute;
+
+    if (strcmp(file, SERVICE_CONF) != 0 || path[0] == '/' || (path[0] == '~' && !is_home))
+        return places_absolute(path);
+    below = memory_print(SERVICE_DIRECTORY "/%s", path + is_home);
+    absolute = places_absolute(below);
+    free(below);
+    return absolute;
+}
+
+char *
+places_below(const char *directory, const char *path)
+{
+    return memory_print("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, path);
+}
+
+/* A path that is resolved part by part, as in the kernel. */
+struct walk {
+    const struct mounts *mounts;
+    const struct mount *root, *home; /* the file systems on which links are followed */
+    char *at;                        /* the resolved part, without links */
+    char *rest;                      /* the remaining part: "" or "/..." */
+    unsigned links;
+};
+
+enum { LINKS_MAX = 40, TARGET_BYTES_MAX = 4096 };
+
+/* If the new last part is a link, remove the part and continue with the target of the link. */
+static void
+follow(struct walk *self, size_t length_before)
+{
+    const struct mount *mount = mounts_find(self->mounts, self->at);
+    char target[TARGET_BYTES_MAX];
+    ssize_t length = -1;
+    char *rest;
+
+    if (mount == self->root || mount == self->home)
+        length = readlink(self->at, target, sizeof target);
+    if (length < 0 || ++self->links > LINKS_MAX)
+        return;
+    self->at[target[0] == '/' ? 0 : length_before] = '\0';
+    rest = memory_print("/%.*s%s", (int) length, target, self->rest);
+    free(self->rest);
+    self->rest = rest;
+}
+
+static void
+walk_part(struct walk *self, struct view part)
+{
+    size_t length = strlen(self->at);
+
+    if (part.length == 0 || view_is(part, "."))
+        return;
+    if (view_is(part, "..")) {
+        char *slash = strrchr(self->at, '/');
+
+        if (slash)
+            *slash = '\0';
+        return;
+    }
+    self->at = memory_resize(self->at, length + part.length + 2);
+    self->at[length] = '/';
+    memcpy(self->at + length + 1, part.at, part.length);
+    self->at[length + 1 + part.length] = '\0';
+}
+
+char *
+mounts_resolve(const struct mounts *mounts, const char *path, const char *home)
+{
+    struct walk walk = {
+        .mounts = mounts,
+        .root = mounts_find(mounts, "/"),
+        .home = mounts_find(mounts, home),
+        .at = memory_copy("", 0),
+        .rest = memory_copy(path, strlen(path)),
+    };
+    struct view part;
+
+    for (;;) {
+        struct view rest = view_of(walk.rest);
+        size_t length = strlen(walk.at);
+
+        if (!path_next(&rest, &part))
+            break;
+        walk_part(&walk, part);
+        memmove(walk.rest, rest.at, rest.length + 1);
+        if (strlen(walk.at) > length)
+            follow(&walk, length);
+    }
+    free(walk.rest);
+    if (walk.at[0] == '\0')
+        return strcpy(memory_resize(walk.at, 2), "/");
+    return walk.at;
 }

@@ -49,7 +49,7 @@ char *places_given(const char *file, const char *path);
 
 char *places_below(const char *directory, const char *path); /* "/data", "a/b": "/data/a/b" */
 
-/* ---- mounts.c: the mount table ---------------------------------------------------- */
+/* ---- the mount table ---------- ---------------------------------------------------- */
 
 struct mount {
     char *device; /* "8:1" */

@@ -27,7 +27,7 @@ extern const struct object bucket_object;
 void settle_store(struct reader *, const struct spot *, struct store_parameters *,
     struct conf_backend *);
 
-/* conf/sections/credentials.c: find credentials in the environment or in a file, like the AWS tools. */
+/* Find credentials in the environment or in a file, like the AWS tools. */
 void credentials_find(struct store_parameters *);
 
 #endif
