@@ -7,10 +7,16 @@
  * With max_bytes, the store evicts files when necessary, the least recently read or written first.
  * A read of an evicted file gets NOT_FOUND, and the owner writes the file again.
  */
-#include "backends/memory/memory_internal.h"
+#include "backends/memory/memory_store.h"
 
 #include "backends/request.h"
 #include "base/memory.h"
+#include <inttypes.h>
+
+struct backend {
+    char *name;
+    struct store *store;
+};
 
 static enum outcome
 memory_open(struct backend **backend, const struct backend_args *args, struct report *report)
@@ -37,12 +43,415 @@ memory_close(struct backend **backend)
     *backend = NULL;
 }
 
-enum outcome
+static enum outcome
 memory_not_found(const struct backend *self, const char *path, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no %s", self->name,
         path_excerpt(path).text);
 }
+
+/* ---- lookup, read, list ---------------------------------------------------------------------- */
+
+static struct entry
+entry_of(const struct node *node)
+{
+    return (struct entry){
+        .is_directory = node->is_directory,
+        .mode = node->mode,
+        .size = node->content ? node->content->size : 0,
+        .mtime_ns = node->mtime_ns,
+        .version = node->version,
+    };
+}
+
+static void
+memory_lookup(struct backend *self, struct lookup *lookup)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = path_check(self->name, lookup->path, &report);
+
+    if (outcome == DONE) {
+        struct node *at;
+
+        pthread_mutex_lock(&self->store->lock);
+        at = store_find(self->store, lookup->path);
+        if (at) {
+            lookup->entry = entry_of(at);
+            attributes_fill(lookup->attributes,
+                (struct view){ at->attributes, at->attribute_bytes });
+        }
+        pthread_mutex_unlock(&self->store->lock);
+        if (!at)
+            outcome = memory_not_found(self, lookup->path, &report);
+    }
+    lookup->ended(lookup, outcome, &report);
+}
+
+static enum outcome
+read_file(struct backend *self, struct reading *reading, struct report *report)
+{
+    struct node *at = store_find(self->store, reading->path);
+    uint64_t left;
+
+    if (!at)
+        return memory_not_found(self, reading->path, report);
+    reading->entry = entry_of(at);
+    attributes_fill(reading->attributes, (struct view){ at->attributes, at->attribute_bytes });
+    if (at->is_directory)
+        return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s: %s is a directory",
+            self->name, path_excerpt(reading->path).text);
+    if (reading->if_version && reading->if_version != at->version)
+        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
+            self->name, path_excerpt(reading->path).text);
+    node_used(self->store, at);
+    if (reading->offset >= at->content->size)
+        return DONE;
+    left = at->content->size - reading->offset;
+    reading->got = reading->length < left ? reading->length : (size_t) left;
+    if (reading->got > 0)
+        memcpy(reading->into, at->content->bytes + reading->offset, reading->got);
+    return DONE;
+}
+
+static void
+memory_read(struct backend *self, struct reading *reading)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = path_check(self->name, reading->path, &report);
+
+    reading->got = 0;
+    if (outcome == DONE) {
+        pthread_mutex_lock(&self->store->lock);
+        outcome = read_file(self, reading, &report);
+        pthread_mutex_unlock(&self->store->lock);
+    }
+    reading->ended(reading, outcome, &report);
+}
+
+/* Names and entries, copied so that `found` is called without the lock. */
+struct page {
+    struct line {
+        char *name;
+        struct entry entry;
+    } * lines;
+    size_t count, room;
+};
+
+static void
+copy_page(const struct node *directory, struct listing *listing, struct page *page)
+{
+    struct node *at = node_after(directory, listing->after);
+
+    for (; at && page->count < listing->limit; at = at->next[0]) {
+        if (name_is_temporary(at->name))
+            continue;
+        if (page->count == page->room) {
+            page->room = page->room ? 2 * page->room : 64;
+            page->lines = memory_resize(page->lines, page->room * sizeof *page->lines);
+        }
+        page->lines[page->count++] =
+            (struct line){ memory_copy(at->name, strlen(at->name)), entry_of(at) };
+    }
+    listing->has_more = at;
+}
+
+static enum outcome
+list_directory(struct backend *self, struct listing *listing, struct page *page,
+    struct report *report)
+{
+    struct node *directory = store_find(self->store, listing->path);
+
+    if (!directory)
+        return memory_not_found(self, listing->path, report);
+    if (!directory->is_directory)
+        return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is not a directory",
+            self->name, path_excerpt(listing->path).text);
+    copy_page(directory, listing, page);
+    return DONE;
+}
+
+static void
+memory_list(struct backend *self, struct listing *listing)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = path_check(self->name, listing->path, &report);
+    struct page page = { .count = 0 };
+
+    listing->has_more = false;
+    if (outcome == DONE) {
+        pthread_mutex_lock(&self->store->lock);
+        outcome = list_directory(self, listing, &page, &report);
+        pthread_mutex_unlock(&self->store->lock);
+    }
+    for (size_t i = 0; i < page.count; i++) {
+        listing->found(listing, page.lines[i].name, &page.lines[i].entry);
+        free(page.lines[i].name);
+    }
+    free(page.lines);
+    listing->ended(listing, outcome, &report);
+}
+
+/* ---- PUT ------------------------------------------------------------------------------------- */
+
+struct upload {
+    struct content *content;
+};
+
+static void
+end(struct change *change, enum outcome outcome, const struct report *report)
+{
+    free(change->of_backend);
+    change->of_backend = NULL;
+    change->ended(change, outcome, report);
+}
+
+static void
+complete(struct backend *self, struct change *change)
+{
+    const struct report report = { .cause = CAUSE_NONE };
+    struct upload *upload = change->of_backend;
+    struct node *file;
+
+    pthread_mutex_lock(&self->store->lock);
+    file = store_set_file(self->store, change->path, upload->content);
+    file->mode = change->mode & 0777;
+    node_set_attributes(file, change->attributes);
+    if (change->mtime_ns)
+        file->mtime_ns = change->mtime_ns;
+    pthread_mutex_unlock(&self->store->lock);
+    end(change, DONE, &report);
+}
+
+static enum outcome
+too_large(struct backend *self, const char *path, uint64_t size, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_TOO_LARGE,
+        "%s: %s with %" PRIu64 " bytes is larger than the whole store (max_bytes %" PRIu64 ")",
+        self->name, path_excerpt(path).text, size, self->store->max_bytes);
+}
+
+static bool
+can_hold(const struct store *store, uint64_t size)
+{
+    return !store->max_bytes ||
+        (store->max_bytes >= CONTENT_OVERHEAD && size <= store->max_bytes - CONTENT_OVERHEAD);
+}
+
+static void
+memory_put_begin(struct backend *self, struct change *change)
+{
+    const uint64_t size = change->size == SIZE_UNKNOWN ? 0 : change->size;
+    struct upload *upload = memory_new(sizeof *upload);
+    struct report report;
+
+    change->of_backend = upload;
+    if (!can_hold(self->store, size)) {
+        too_large(self, change->path, size, &report);
+        end(change, REFUSED, &report);
+        return;
+    }
+    pthread_mutex_lock(&self->store->lock);
+    upload->content = content_new(self->store);
+    pthread_mutex_unlock(&self->store->lock);
+    if (change->size == 0)
+        complete(self, change);
+}
+
+static void
+memory_cancel(struct backend *self, struct change *change)
+{
+    struct upload *upload = change->of_backend;
+
+    pthread_mutex_lock(&self->store->lock);
+    content_release(self->store, &upload->content);
+    pthread_mutex_unlock(&self->store->lock);
+    free(upload);
+    change->of_backend = NULL;
+}
+
+static enum outcome
+store_bytes(struct backend *self, struct change *change, const void *bytes, size_t length,
+    struct report *report)
+{
+    struct content *content = ((struct upload *) change->of_backend)->content;
+    const uint64_t size = content->size;
+    bool is_kept;
+
+    if (length > change->size - size)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "%s: more bytes came for %s than were announced", self->name,
+            path_excerpt(change->path).text);
+    if (!can_hold(self->store, size + length))
+        return too_large(self, change->path, size + length, report);
+    pthread_mutex_lock(&self->store->lock);
+    is_kept = content_grow(self->store, content, length);
+    if (is_kept && length > 0)
+        memcpy(content->bytes + size, bytes, length);
+    pthread_mutex_unlock(&self->store->lock);
+    if (is_kept)
+        return DONE;
+    return report_set(report, RETRY, CAUSE_NO_SPACE,
+        "%s: no room for %s beside the files that are being written", self->name,
+        path_excerpt(change->path).text);
+}
+
+static void
+memory_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+{
+    struct upload *upload = change->of_backend;
+    struct report report = { .cause = CAUSE_NONE };
+    const enum outcome outcome = store_bytes(self, change, bytes, length, &report);
+    bool is_last;
+
+    if (outcome != DONE) {
+        memory_cancel(self, change);
+        change->ended(change, outcome, &report);
+        return;
+    }
+    is_last = upload->content->size == change->size;
+    if (change->consumed)
+        change->consumed(change, length); /* may call finish */
+    if (is_last)
+        complete(self, change);
+}
+
+static void
+memory_finish(struct backend *self, struct change *change)
+{
+    complete(self, change);
+}
+
+/* ---- the other changes ----------------------------------------------------------------------- */
+
+static enum outcome
+make_directory(struct backend *self, struct change *change, struct report *report)
+{
+    struct store *store = self->store;
+    struct node *at = store_find(store, change->path), *parent;
+
+    (void) report;
+    if (at == store->root) {
+        while (change->clear && at->children[0])
+            node_remove(store, at->children[0]);
+        return DONE;
+    }
+    if (at && (change->clear || !at->is_directory)) {
+        node_remove(store, at);
+        at = NULL;
+    }
+    if (!at) {
+        parent = store_make_parent(store, change->path);
+        at = node_new(store, path_name(view_of(change->path)), true);
+        node_insert(parent, at);
+    }
+    at->mode = change->mode & 0777;
+    return DONE;
+}
+
+static enum outcome
+remove_path(struct backend *self, struct change *change, struct report *report)
+{
+    struct node *at = store_find(self->store, change->path);
+
+    if (!at)
+        return DONE;
+    if (change->kind == REMOVE && at->is_directory && at->children[0])
+        return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
+            "%s: the directory %s is not empty", self->name, path_excerpt(change->path).text);
+    node_remove(self->store, at);
+    return DONE;
+}
+
+static enum outcome
+rename_path(struct backend *self, struct change *change, struct report *report)
+{
+    struct store *store = self->store;
+    struct node *at = store_find(store, change->path), *occupant, *parent;
+
+    if (!at)
+        return memory_not_found(self, change->path, report);
+    if (strcmp(change->path, change->to) == 0)
+        return DONE;
+    occupant = store_find(store, change->to);
+    if (occupant)
+        node_remove(store, occupant);
+    parent = store_make_parent(store, change->to);
+    node_detach(at);
+    free(at->name);
+    at->name = view_dup(path_name(view_of(change->to)));
+    node_insert(parent, at);
+    return DONE;
+}
+
+static enum outcome
+link_path(struct backend *self, struct change *change, struct report *report)
+{
+    struct store *store = self->store;
+    struct node *at = store_find(store, change->path), *file;
+
+    if (!at)
+        return memory_not_found(self, change->path, report);
+    if (at->is_directory)
+        return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
+            "%s: %s is a directory and cannot be linked", self->name,
+            path_excerpt(change->path).text);
+    if (strcmp(change->path, change->to) == 0)
+        return DONE;
+    at->content->references++;
+    file = store_set_file(store, change->to, at->content);
+    file->mode = at->mode;
+    file->mtime_ns = at->mtime_ns;
+    node_set_attributes(file,
+        change->attributes.length > 0 ? change->attributes
+                                      : (struct view){ at->attributes, at->attribute_bytes });
+    return DONE;
+}
+
+static enum outcome
+change_mode(struct backend *self, struct change *change, struct report *report)
+{
+    struct node *at = store_find(self->store, change->path);
+
+    if (!at)
+        return memory_not_found(self, change->path, report);
+    at->mode = change->mode & 0777;
+    if (change->sets_attributes && !at->is_directory) {
+        node_set_attributes(at, change->attributes);
+        at->mtime_ns = change->mtime_ns;
+        at->version = ++self->store->versions;
+    }
+    return DONE;
+}
+
+static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, struct change *,
+    struct report *) = {
+    [MKDIR] = make_directory,
+    [REMOVE] = remove_path,
+    [REMOVE_TREE] = remove_path,
+    [RENAME] = rename_path,
+    [LINK] = link_path,
+    [CHMOD] = change_mode,
+};
+
+static void
+memory_begin(struct backend *self, struct change *change)
+{
+    struct report report = { .cause = CAUSE_NONE };
+    enum outcome outcome = change_check(self->name, change, &report);
+
+    if (outcome == DONE && change->kind == PUT) {
+        memory_put_begin(self, change);
+        return;
+    }
+    if (outcome == DONE) {
+        pthread_mutex_lock(&self->store->lock);
+        outcome = changes[change->kind](self, change, &report);
+        pthread_mutex_unlock(&self->store->lock);
+    }
+    change->ended(change, outcome, &report);
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
 
 static void
 memory_flush(struct backend *self, struct flush *flush)

@@ -154,13 +154,13 @@ bool
 object_is_intact(const struct ask *ask, struct view whole)
 {
     const char *hash = http_header(&ask->http, "x-amz-meta-sha256");
-    char text[S3_HASH_BYTES];
+    char text[SIGV4_HEX_BYTES];
 
     if (object_tag_is_md5(ask)) {
         s3_md5(whole, text);
         return version_of(http_header(&ask->http, "ETag")) == version_of(text);
     }
-    s3_hash(whole, text);
+    sigv4_hash(whole, text);
     return !hash || strcmp(hash, text) == 0;
 }
 

@@ -5,6 +5,7 @@
  * copy does not inherit metadata, so the source's label is fetched first.
  */
 #include "backends/s3/s3_upload.h"
+#include "base/names/percent.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -91,9 +92,9 @@ add_source(const struct copying *self, struct ask *ask)
     struct bytes source = { NULL, 0, 0 };
 
     bytes_add(&source, view_of("/"));
-    key_encode(&source, view_of(ask->place->bucket->name), true);
+    percent_encode(&source, view_of(ask->place->bucket->name), "");
     bytes_add(&source, view_of("/"));
-    key_encode(&source, view_of(self->copy->from), false);
+    percent_encode(&source, view_of(self->copy->from), "/");
     ask_header(ask, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
     if (self->copy->tag && !self->is_looked_at)
         ask_header(ask, "x-amz-copy-source-if-match", "%s", self->copy->tag);

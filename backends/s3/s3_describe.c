@@ -53,7 +53,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     if (change->as_of)
         ask_header(ask, METADATA "knarr-seq", "%" PRIu64, change->as_of);
     if (part_bytes == 0) {
-        s3_hash(ask->body, ask->hash);
+        sigv4_hash(ask->body, ask->hash);
         ask_header(ask, METADATA "sha256", "%s", ask->hash);
         if (!task->job.place->is_sealed)
             blocks_describe(ask);

@@ -49,7 +49,7 @@ refuses_damage(struct job *job, const char *probe)
     struct ask *ask = ask_next(job);
 
     ask->body = view_of("damaged");
-    s3_hash(view_of("not so"), ask->hash);
+    sigv4_hash(view_of("not so"), ask->hash);
     return ask_send(job, HTTP_PUT, probe) != DONE;
 }
 

@@ -121,9 +121,8 @@ struct view key_parent(const char *key);
 char *key_below(const char *key); /* the prefix of a directory's content; also the marker */
 /* Unescape control characters in place, as in OpenViking's keys. False if the key has none. */
 bool key_to_theirs(const struct backend *, char *key);
-bool key_fits_xml(const char *key);                                 /* true for knarr's keys */
-void key_encode(struct bytes *out, struct view key, bool is_value); /* for a URL */
-void key_decode(char *key);                                         /* from a listing */
+bool key_fits_xml(const char *key); /* true for knarr's keys */
+void key_decode(char *key);         /* from a listing */
 /* Encode "NAME=VALUE" pairs in the given order. A NULL name ends the list. Free the result. */
 char *query_of(const char *name, ...);
 
@@ -150,7 +149,7 @@ void folder_forget_below(struct backend *, const char *key); /* keeps the direct
 void folder_forget_above(struct backend *, const char *key); /* the ancestors */
 void folders_free(struct backend *);
 
-/* ---- s3_marker.c ---- */
+/* Markers. */
 
 enum { DIRECTORY_MODE = 0755 };
 

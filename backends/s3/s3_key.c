@@ -11,6 +11,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
+#include "base/names/percent.h"
 #include "base/names/utf8.h"
 
 #include <ctype.h>
@@ -95,8 +96,7 @@ key_of(const struct backend *self, const char *path, bool is_directory, struct r
         bytes_free(&key);
         return NULL;
     }
-    *bytes_more(&key, 1) = '\0';
-    return key.at;
+    return bytes_text(&key);
 }
 
 bool
@@ -130,21 +130,6 @@ key_parent(const char *key)
     while (length > 0 && key[length - 1] != '/')
         length--;
     return (struct view){ key, length };
-}
-
-void
-key_encode(struct bytes *out, struct view key, bool is_value)
-{
-    for (size_t i = 0; i < key.length; i++) {
-        const char byte = key.at[i];
-
-        if (isalnum((unsigned char) byte) || strchr("-_.~", byte) || (byte == '/' && !is_value)) {
-            bytes_add(out, (struct view){ &byte, 1 });
-            continue;
-        }
-        snprintf(bytes_more(out, 4), 4, "%%%02X", (unsigned char) byte);
-        out->length += 3;
-    }
 }
 
 bool
@@ -202,11 +187,10 @@ query_of(const char *name, ...)
         bytes_add(&query, view_of(query.length > 0 ? "&" : ""));
         bytes_add(&query, view_of(name));
         bytes_add(&query, view_of("="));
-        key_encode(&query, view_of(value), true);
+        percent_encode(&query, view_of(value), "");
     }
     va_end(rest);
-    *bytes_more(&query, 1) = '\0';
-    return query.at;
+    return bytes_text(&query);
 }
 
 char *

@@ -172,9 +172,9 @@ char *
 note_key(const struct backend *self, const char *key, const char *what)
 {
     const char *prefix = self->bucket->prefix;
-    char hash[S3_HASH_BYTES];
+    char hash[SIGV4_HEX_BYTES];
 
-    s3_hash(view_of(key), hash);
+    sigv4_hash(view_of(key), hash);
     return memory_print("%s%s" NOTES "/%.32s%s", prefix, *prefix ? "/" : "", hash, what);
 }
 

@@ -50,18 +50,6 @@ stubs_release(void)
 
 /* ---- one stub --------------------------------------------------------------------- */
 
-struct finding {
-    struct reading reading; /* first: the store hands back a pointer to it */
-    bool is_found;
-};
-
-static void
-on_found(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    (void) report;
-    ((struct finding *) reading)->is_found = outcome == DONE;
-}
-
 bool
 stub_find(const struct backend *self, const char *path, struct entry *entry)
 {
@@ -73,31 +61,31 @@ stub_describe(const struct backend *self, const char *path, struct entry *entry,
     struct attributes *attributes)
 {
     struct stub stub;
-    struct finding finding = { .reading = { .path = path,
-                                   .into = &stub,
-                                   .length = sizeof stub,
-                                   .attributes = attributes,
-                                   .ended = on_found } };
+    struct reading reading = { .path = path,
+        .into = &stub,
+        .length = sizeof stub,
+        .attributes = attributes };
+    struct report report;
 
-    backend_memory.read(self->stubs, &finding.reading);
-    if (!finding.is_found)
+    if (backend_read(&backend_memory, self->stubs, &reading, &report) != DONE)
         return false;
     *entry = (struct entry){
-        .mode = finding.reading.entry.mode,
+        .mode = reading.entry.mode,
         .size = stub.size,
-        .mtime_ns = finding.reading.entry.mtime_ns,
+        .mtime_ns = reading.entry.mtime_ns,
         .version = stub.kept,
         .kept = stub.kept,
     };
     return true;
 }
 
+/* A refusal is no error: the path has no stub, or a directory is not empty. */
 static void
-on_changed(struct change *change, enum outcome outcome, const struct report *report)
+apply(struct backend *self, struct change change, const struct stub *content)
 {
-    (void) change;
-    (void) outcome;
-    (void) report;
+    struct report report;
+
+    backend_do(&backend_memory, self->stubs, &change, content, &report);
 }
 
 void
@@ -111,13 +99,11 @@ stub_put(struct backend *self, const char *path, const struct entry *entry, stru
         .mode = entry->mode,
         .mtime_ns = entry->mtime_ns,
         .attributes = attributes,
-        .ended = on_changed,
     };
 
     assert(entry->kept != 0);
     stubs_hold();
-    backend_memory.begin(self->stubs, &change);
-    backend_memory.write(self->stubs, &change, &stub, sizeof stub);
+    apply(self, change, &stub);
     stubs_release();
 }
 
@@ -147,13 +133,11 @@ drop_empty(struct backend *self, const char *path)
     struct entry entry;
 
     for (; above.length > 1; above = path_parent(above)) {
-        struct change change = { .kind = REMOVE, .path = directory, .ended = on_changed };
-
         memcpy(directory, above.at, above.length);
         directory[above.length] = '\0';
         if (stub_find(self, directory, &entry))
             return;
-        backend_memory.begin(self->stubs, &change); /* refused if not empty */
+        apply(self, (struct change){ .kind = REMOVE, .path = directory }, NULL);
     }
 }
 
@@ -161,19 +145,12 @@ void
 stubs_change(struct backend *self, enum change_kind kind, const char *path, const char *to,
     uint32_t mode)
 {
-    struct change change = {
-        .kind = kind,
-        .path = path,
-        .to = to,
-        .mode = mode,
-        .ended = on_changed,
-    };
     struct entry entry;
 
     stubs_hold();
     if (kind == REMOVE_TREE && stub_find(self, path, &entry))
         ++*returns_of(path);
-    backend_memory.begin(self->stubs, &change);
+    apply(self, (struct change){ .kind = kind, .path = path, .to = to, .mode = mode }, NULL);
     if (kind != CHMOD)
         drop_empty(self, path);
     stubs_release();

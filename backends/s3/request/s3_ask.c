@@ -17,6 +17,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "base/clock.h"
+#include "base/names/percent.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -99,13 +100,12 @@ path_of(const struct backend *self, const struct ask *ask)
 
     bytes_add(&path, view_of("/"));
     if (self->bucket->is_path_style) {
-        key_encode(&path, view_of(self->bucket->name), false);
+        percent_encode(&path, view_of(self->bucket->name), "/");
         bytes_add(&path, view_of(ask->key ? "/" : ""));
     }
     if (ask->key)
-        key_encode(&path, view_of(ask->key), false);
-    *bytes_more(&path, 1) = '\0';
-    return path.at;
+        percent_encode(&path, view_of(ask->key), "/");
+    return bytes_text(&path);
 }
 
 /* A signature in the headers is valid for some minutes. */
@@ -113,10 +113,10 @@ static void
 sign_headers(const struct backend *self, struct ask *ask, struct s3_signing *signing,
     const char *session_token)
 {
-    char time[S3_TIME_BYTES], *authorization;
+    char time[SIGV4_TIME_BYTES], *authorization;
 
     signing->time_s = clock_wall_ns() / 1000000000 + (uint64_t) self->skew_s;
-    s3_time(signing->time_s, time);
+    sigv4_time(signing->time_s, time);
     ask_header(ask, "x-amz-content-sha256", "%s", ask->hash);
     ask_header(ask, "x-amz-date", "%s", time);
     if (session_token)
@@ -376,7 +376,7 @@ hash_body(struct ask *ask)
     char md5[S3_MD5_BASE64_BYTES];
 
     if (!*ask->hash)
-        s3_hash(ask->body, ask->hash);
+        sigv4_hash(ask->body, ask->hash);
     if (ask->tree || (ask->method == HTTP_PUT && ask->place->keep_days > 0)) {
         s3_md5_base64(ask->body, md5);
         ask_header(ask, "content-md5", "%s", md5);
@@ -475,4 +475,60 @@ ask_put(struct job *job, const char *key, struct view body)
 {
     ask_next(job)->body = body;
     return ask_send(job, HTTP_PUT, key);
+}
+
+/* ---- in the background ----------------------------------------------------------------------- */
+
+/* Background requests: useful but not required, so no caller waits for the result. */
+
+struct aside {
+    struct job job; /* must be first */
+    char *query;    /* of a DELETE; or NULL */
+    char *text;     /* the body of a PUT; NULL: a DELETE */
+    char key[];
+};
+
+static enum outcome
+run(struct job *job)
+{
+    struct aside *aside = (struct aside *) job;
+    char *query = aside->query;
+
+    aside->query = NULL;
+    return aside->text ? ask_put(job, aside->key, view_of(aside->text))
+                       : ask_plain(job, HTTP_DELETE, aside->key, query);
+}
+
+static void
+aside_free(struct job *job)
+{
+    struct aside *aside = (struct aside *) job;
+
+    free(aside->query);
+    free(aside->text);
+    free(aside);
+}
+
+static void
+start(struct backend *self, const char *key, char *take_query, char *take_text)
+{
+    struct aside *aside = memory_new(sizeof *aside + strlen(key) + 1);
+
+    memcpy(aside->key, key, strlen(key));
+    aside->query = take_query;
+    aside->text = take_text;
+    aside->job.is_detached = true;
+    job_start(self, &aside->job, run, aside_free);
+}
+
+void
+delete_aside(struct backend *self, const char *key, char *take_query)
+{
+    start(self, key, take_query, NULL);
+}
+
+void
+put_aside(struct backend *self, const char *key, char *take_text)
+{
+    start(self, key, NULL, take_text);
 }

@@ -24,7 +24,7 @@ struct ask {
     /* Optional, from the caller. */
     char *query; /* owned by the ask */
     struct view body;
-    char hash[S3_HASH_BYTES]; /* of the body; "": not computed yet */
+    char hash[SIGV4_HEX_BYTES]; /* of the body; "": not computed yet */
     /* The XML element that proves success in a 2xx response. NULL: a PUT needs an ETag header. */
     const char *proof;
     const char *tree;  /* of a batch delete: the prefix of all keys */
@@ -90,7 +90,7 @@ struct refusal {
 bool refusal_read(const struct ask *, struct refusal *);
 enum outcome refusal_tell(const struct backend *, const struct ask *, const struct refusal *,
     struct report *);
-/* s3_right.c: append the missing permission, if any, to the report. */
+/* Append the missing permission, if any, to the report. */
 void right_tell(const struct ask *, const struct refusal *, struct report *);
 /* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
 bool refusal_sets_clock(struct backend *, const struct ask *);
@@ -101,7 +101,7 @@ enum outcome identity_await(struct job *);
 bool identity_refused(struct backend *, const struct ask *, const struct refusal *);
 void identity_free(struct backend *);
 
-/* s3_aside.c: background requests, whose result is ignored. */
+/* Background requests, whose result is ignored. */
 void delete_aside(struct backend *, const char *key, char *take_query);
 void put_aside(struct backend *, const char *key, char *take_text);
 

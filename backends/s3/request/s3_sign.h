@@ -7,6 +7,7 @@
  * Source: "Authenticating Requests: Using the Authorization Header", Amazon S3 API Reference.
  */
 
+#include "base/bucket/sigv4.h"
 #include "base/view.h"
 
 #include <stdint.h>
@@ -27,11 +28,8 @@ struct s3_signing {
     uint64_t time_s; /* since the epoch */
 };
 
-enum { S3_TIME_BYTES = 17, S3_HASH_BYTES = 65, S3_MD5_BYTES = 33, S3_MD5_BASE64_BYTES = 25 };
+enum { S3_MD5_BYTES = 33, S3_MD5_BASE64_BYTES = 25 };
 
-/* "20130524T000000Z"; "" if the year has more than four digits. */
-void s3_time(uint64_t time_s, char text[S3_TIME_BYTES]);
-void s3_hash(struct view bytes, char text[S3_HASH_BYTES]);             /* SHA-256, in hexadecimal */
 void s3_md5(struct view bytes, char text[S3_MD5_BYTES]);               /* the usual ETag */
 void s3_md5_base64(struct view bytes, char text[S3_MD5_BASE64_BYTES]); /* for "content-md5" */
 /* The value of "authorization"; `headers` must include x-amz-content-sha256. Free the result. */

@@ -49,7 +49,7 @@ a_get_is_signed_as_published(void)
 static void
 a_put_is_signed_as_published(void)
 {
-    char hash[S3_HASH_BYTES];
+    char hash[SIGV4_HEX_BYTES];
     struct s3_header headers[HEADERS_MAX] = {
         { "date", "Fri, 24 May 2013 00:00:00 GMT" },
         { "host", "examplebucket.s3.amazonaws.com" },
@@ -58,7 +58,7 @@ a_put_is_signed_as_published(void)
         { "x-amz-storage-class", "REDUCED_REDUNDANCY" },
     };
 
-    s3_hash(view_of("Welcome to Amazon S3."), hash);
+    sigv4_hash(view_of("Welcome to Amazon S3."), hash);
     check(strcmp(hash, "44ce7dd67c959e0d3524ffac1771dfbba87d2b6b4b4e99e42034a8b803f8b072") == 0);
     signs("PUT", "/test%24file.text", "", headers,
         CREDENTIAL "SignedHeaders=date;host;x-amz-content-sha256;x-amz-date;x-amz-storage-class,"
@@ -85,13 +85,13 @@ queries_are_signed_as_published(void)
 static void
 a_time_has_four_digits_for_the_year(void)
 {
-    char text[S3_TIME_BYTES];
+    char text[SIGV4_TIME_BYTES];
 
-    s3_time(UINT64_C(253402300799), text);
+    sigv4_time(UINT64_C(253402300799), text);
     check(strcmp(text, "99991231T235959Z") == 0);
-    s3_time(UINT64_C(253402300800), text);
+    sigv4_time(UINT64_C(253402300800), text);
     check(!*text);
-    s3_time(UINT64_MAX / 2, text);
+    sigv4_time(UINT64_MAX / 2, text);
     check(!*text);
 }
 

@@ -1,15 +1,8 @@
-#ifndef BACKENDS_MEMORY_MEMORY_INTERNAL_H
-#define BACKENDS_MEMORY_MEMORY_INTERNAL_H
+#ifndef BACKENDS_MEMORY_MEMORY_STORE_H
+#define BACKENDS_MEMORY_MEMORY_STORE_H
 
 /*
- * memory_internal - the tree of files in a memory store.
- *
- *     memory.c         open, close, flush, space, and the table
- *     memory_put.c     PUT
- *     memory_change.c  the other changes
- *     memory_read.c    lookup, read, list
- *     memory_store.c   the stores of this process, their paths and contents
- *     memory_node.c    the tree
+ * memory_store - the tree of files in a memory store.
  *
  *     store ─▶ root ─▶ node ─▶ node      children of a directory: a skip list,
  *                        │               so a lookup and a listing in byte
@@ -90,21 +83,5 @@ struct node *store_make_parent(struct store *, const char *path);
 
 /* Create a file with this content at a path, and remove the old node. */
 struct node *store_set_file(struct store *, const char *path, struct content *take_content);
-
-struct backend {
-    char *name;
-    struct store *store;
-};
-
-enum outcome memory_not_found(const struct backend *, const char *path, struct report *);
-
-void memory_begin(struct backend *, struct change *);
-void memory_put_begin(struct backend *, struct change *);
-void memory_write(struct backend *, struct change *, const void *bytes, size_t length);
-void memory_finish(struct backend *, struct change *);
-void memory_cancel(struct backend *, struct change *);
-void memory_lookup(struct backend *, struct lookup *);
-void memory_read(struct backend *, struct reading *);
-void memory_list(struct backend *, struct listing *);
 
 #endif
