@@ -10,18 +10,31 @@
 #include "base/log.h"
 
 #include "base/clock.h"
-#include "base/log_internal.h"
+#include "base/names/utf8.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { STAMP_BYTES = 80 };
+
+enum {
+    LOG_PAIRS_BYTES = 4096,
+    LOG_LINE_BYTES = 8 * LOG_PAIRS_BYTES, /* JSON makes a pair up to 6 times longer */
+    LOG_TAIL_BYTES = 2,                   /* reserved for "}\n" */
+};
+
+/* A line under construction. Text beyond the end is cut off. */
+struct log_line {
+    char text[LOG_LINE_BYTES];
+    size_t length;
+};
 
 static const char *const level_names[] = { "debug", "info", "warn", "error" };
 static atomic_int least_level = LEVEL_INFO;
@@ -34,7 +47,7 @@ log_setup(enum log_level least, int is_json)
     atomic_store(&is_json_mode, is_json);
 }
 
-void
+static void
 log_put(struct log_line *line, const char *text, size_t length)
 {
     const size_t room = sizeof line->text - LOG_TAIL_BYTES - line->length;
@@ -45,11 +58,206 @@ log_put(struct log_line *line, const char *text, size_t length)
     line->length += length;
 }
 
-void
+static void
 log_put_text(struct log_line *line, const char *text)
 {
     log_put(line, text, strlen(text));
 }
+
+/* ---- quoting --------------------------------------------------------------------------------- */
+
+/*
+ * Quoting of text from outside, and the reverse. The quote, the backslash, control characters and
+ * invalid UTF-8 are escaped. Control characters include U+0080 to U+009F: some terminals obey them.
+ */
+
+enum { QUOTE_BYTES = 1024, QUOTES = 8 };
+
+static int
+hex_digit(char c)
+{
+    const char *const digits = "0123456789abcdef";
+    const char *found = c ? strchr(digits, c) : NULL;
+
+    return found ? (int) (found - digits) : -1;
+}
+
+/* Decode a character of a log_quote value, and advance *at. */
+static char
+log_unquote(const char **at)
+{
+    const char *text = *at;
+
+    if (text[0] == '\\' && text[1] == 'x' && hex_digit(text[2]) >= 0 && hex_digit(text[3]) >= 0) {
+        *at += 4;
+        return (char) (hex_digit(text[2]) * 16 + hex_digit(text[3]));
+    }
+    if (text[0] == '\\' && text[1]) {
+        *at += 2;
+        return text[1] == 'n' ? '\n' : text[1] == 't' ? '\t' : text[1];
+    }
+    *at += 1;
+    return *text;
+}
+
+static bool
+is_control(const char *at)
+{
+    const unsigned char first = (unsigned char) at[0];
+
+    return first < 0x20 || first == 0x7f || (first == 0xc2 && (unsigned char) at[1] < 0xa0);
+}
+
+/* Copy or escape a character. Returns its length in `at`. */
+static size_t
+quote_one(char into[8], const char *at)
+{
+    const size_t length = utf8_length(at);
+
+    if (length == 0 || is_control(at)) {
+        snprintf(into, 8, "\\x%02x", (unsigned) (unsigned char) *at);
+        return 1;
+    }
+    snprintf(into, 8, "%s%.*s", *at == '"' || *at == '\\' ? "\\" : "", (int) length, at);
+    return length;
+}
+
+const char *
+log_quote(const char *text)
+{
+    static _Thread_local char quotes[QUOTES][QUOTE_BYTES];
+    static _Thread_local unsigned turn;
+    char *const quoted = quotes[turn++ % QUOTES];
+    const char *const rest = "...\"";
+    size_t length = 0;
+    char one[8];
+
+    quoted[length++] = '"';
+    for (const char *at = text; *at;) {
+        at += quote_one(one, at);
+        if (length + strlen(one) + strlen(rest) >= QUOTE_BYTES) {
+            strcpy(quoted + length, rest);
+            return quoted;
+        }
+        strcpy(quoted + length, one);
+        length += strlen(one);
+    }
+    strcpy(quoted + length, "\"");
+    return quoted;
+}
+
+/* ---- JSON ------------------------------------------------------------------------------------ */
+
+/*
+ * The JSON form of the printed pairs of an event. Numbers stay numbers, and other values become
+ * strings.
+ */
+
+/* Write a character of a JSON string. Returns its length in `at`. */
+static size_t
+put_json_character(struct log_line *line, const char *at)
+{
+    const size_t length = utf8_length(at);
+    char escaped[8];
+
+    if (length == 0) {
+        log_put_text(line, "\xef\xbf\xbd"); /* U+FFFD, the replacement character */
+        return 1;
+    }
+    if (*at == '"' || *at == '\\') {
+        log_put_text(line, "\\");
+        log_put(line, at, 1);
+    } else if ((unsigned char) *at < 0x20 || *at == 0x7f) {
+        snprintf(escaped, sizeof escaped, "\\u%04x", (unsigned) (unsigned char) *at);
+        log_put_text(line, escaped);
+    } else if ((unsigned char) at[0] == 0xc2 && (unsigned char) at[1] < 0xa0) {
+        snprintf(escaped, sizeof escaped, "\\u%04x", (unsigned) (unsigned char) at[1]);
+        log_put_text(line, escaped);
+    } else {
+        log_put(line, at, length);
+    }
+    return length;
+}
+
+/* Write a value up to its closing quote or the next space. Returns the rest. */
+static const char *
+put_json_value(struct log_line *line, const char *at)
+{
+    const bool is_quoted = *at == '"';
+    char raw[LOG_PAIRS_BYTES];
+    size_t length = 0;
+
+    at += is_quoted;
+    while (*at && *at != (is_quoted ? '"' : ' '))
+        if (is_quoted)
+            raw[length++] = log_unquote(&at);
+        else
+            raw[length++] = *at++;
+    at += is_quoted && *at == '"';
+    raw[length] = '\0';
+    log_put_text(line, "\"");
+    for (size_t i = 0; i < length;)
+        i += put_json_character(line, raw + i);
+    log_put_text(line, "\"");
+    return at;
+}
+
+/* The length of a number for JSON: an optional minus, digits without leading zeros, a fraction. */
+static size_t
+number_length(const char *at)
+{
+    const size_t minus = *at == '-';
+    const size_t whole = strspn(at + minus, "0123456789");
+    size_t length = minus + whole;
+    size_t part;
+
+    if (whole == 0 || whole > 15 || (whole > 1 && at[minus] == '0'))
+        return 0;
+    if (at[length] == '.') {
+        part = strspn(at + length + 1, "0123456789");
+        if (part == 0)
+            return 0;
+        length += 1 + part;
+    }
+    return at[length] == ' ' || at[length] == '\0' ? length : 0;
+}
+
+static void
+log_put_json(struct log_line *line, const char *pairs)
+{
+    const char *at = pairs + strspn(pairs, " ");
+
+    while (*at) {
+        const size_t key = strcspn(at, "= ");
+        size_t number;
+
+        log_put_text(line, ",\"");
+        for (const char *end = at + key; at < end;)
+            at += put_json_character(line, at);
+        log_put_text(line, "\":");
+        if (*at == '=')
+            at++;
+        number = number_length(at);
+        log_put(line, at, number);
+        at = number ? at + number : put_json_value(line, at);
+        at += strspn(at, " ");
+    }
+}
+
+/* Write the object without its closing brace. */
+static void
+log_begin_json(struct log_line *line, const char *date, const char *level, const char *event)
+{
+    log_put_text(line, "{\"time\":\"");
+    log_put_text(line, date);
+    log_put_text(line, "\",\"level\":\"");
+    log_put_text(line, level);
+    log_put_text(line, "\",\"event\":\"");
+    log_put_text(line, event);
+    log_put_text(line, "\"");
+}
+
+/* ---- a line ---------------------------------------------------------------------------------- */
 
 static void
 stamp(char into[STAMP_BYTES])

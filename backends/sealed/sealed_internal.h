@@ -4,10 +4,9 @@
 /*
  * sealed_internal - shared by the files of the sealed (encrypting) backend.
  *
- *     sealed.c        the table; sizes
+ *     sealed.c        the table; sizes; attributes
  *     sealed_put.c    PUT: encrypts or decrypts the arriving bytes
  *     sealed_read.c   read
- *     sealed_attributes.c  encrypts and decrypts attributes
  */
 
 #include "backends/sealed/sealed.h"

@@ -46,11 +46,4 @@ void fault_kill(void) __attribute__((noreturn));
 
 #endif
 
-/* For programs that include only this header. */
-static inline void
-disk_fault_install(void)
-{
-    fault_install();
-}
-
 #endif

@@ -44,15 +44,6 @@ drop(struct file *file)
     *file = (struct file){ .id = "" };
 }
 
-void
-kept_free(struct kept **self)
-{
-    for (size_t i = 0; *self && i < FILES_MAX; i++)
-        drop(&(*self)->files[i]);
-    free(*self);
-    *self = NULL;
-}
-
 static void
 drop_old(struct kept *self)
 {

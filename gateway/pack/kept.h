@@ -15,7 +15,6 @@ enum { KEPT_ID = 33 };
 struct kept;
 
 struct kept *kept_new(void);
-void kept_free(struct kept **);
 
 /*
  * Keeps a part of an upload, and takes over its file.  upload_store() must have moved the whole

@@ -311,16 +311,16 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
     char token[64];
 
     choose_token(request, token);
-    xml_add(&text,
+    bytes_add_text(&text,
         "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n"
         "<D:prop xmlns:D=\"DAV:\"><D:lockdiscovery><D:activelock><D:locktype><D:write/>"
         "</D:locktype><D:lockscope><D:exclusive/></D:lockscope><D:depth>0</D:depth><D:owner>");
     xml_add_text(&text, owner);
-    xml_add(&text, "</D:owner><D:timeout>Second-3600</D:timeout><D:locktoken><D:href>");
+    bytes_add_text(&text, "</D:owner><D:timeout>Second-3600</D:timeout><D:locktoken><D:href>");
     xml_add_text(&text, token);
-    xml_add(&text, "</D:href></D:locktoken><D:lockroot><D:href>");
+    bytes_add_text(&text, "</D:href></D:locktoken><D:lockroot><D:href>");
     webdav_add_href(&text, uri, false);
-    xml_add(&text, "</D:href></D:lockroot></D:activelock></D:lockdiscovery></D:prop>\n");
+    bytes_add_text(&text, "</D:href></D:lockroot></D:activelock></D:lockdiscovery></D:prop>\n");
     answer_bytes(request, status, "application/xml; charset=utf-8", &text);
     answer_header(request, "Lock-Token", "<%s>", token);
 }

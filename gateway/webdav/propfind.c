@@ -30,7 +30,7 @@ enum { MULTISTATUS = 207 };
 static void
 add_type(struct bytes *into, const struct knarr_entry *entry)
 {
-    xml_add(into, entry->is_directory ? "<D:collection/>" : "");
+    bytes_add_text(into, entry->is_directory ? "<D:collection/>" : "");
 }
 
 static void
@@ -48,7 +48,7 @@ add_size(struct bytes *into, const struct knarr_entry *entry)
     char text[32];
 
     snprintf(text, sizeof text, "%" PRIu64, entry->size);
-    xml_add(into, text);
+    bytes_add_text(into, text);
 }
 
 static void
@@ -57,7 +57,7 @@ add_time(struct bytes *into, const struct knarr_entry *entry)
     char text[TEXT_BYTES];
 
     text_date(text, entry->mtime_ns);
-    xml_add(into, text);
+    bytes_add_text(into, text);
 }
 
 static void
@@ -73,7 +73,7 @@ static void
 add_lock_kinds(struct bytes *into, const struct knarr_entry *entry)
 {
     (void) entry;
-    xml_add(into,
+    bytes_add_text(into,
         "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope>"
         "<D:locktype><D:write/></D:locktype></D:lockentry>");
 }
@@ -122,14 +122,14 @@ static void
 add_property(struct bytes *into, const struct property *property, const struct knarr_entry *entry,
     bool wants_names)
 {
-    xml_add(into, "<");
-    xml_add(into, property->element);
-    xml_add(into, ">");
+    bytes_add_text(into, "<");
+    bytes_add_text(into, property->element);
+    bytes_add_text(into, ">");
     if (!wants_names)
         property->add(into, entry);
-    xml_add(into, "</");
-    xml_add(into, property->element);
-    xml_add(into, ">");
+    bytes_add_text(into, "</");
+    bytes_add_text(into, property->element);
+    bytes_add_text(into, ">");
 }
 
 static void
@@ -158,23 +158,23 @@ add_missing(struct bytes *into, const struct webdav_body *body, const struct kna
         if (property && has(entry, property))
             continue;
         if (count++ == 0)
-            xml_add(into, "<D:propstat><D:prop>");
+            bytes_add_text(into, "<D:propstat><D:prop>");
         xml_add_element(into, body->names[i]);
     }
     if (count > 0)
-        xml_add(into, "</D:prop><D:status>HTTP/1.1 404 Not Found</D:status></D:propstat>");
+        bytes_add_text(into, "</D:prop><D:status>HTTP/1.1 404 Not Found</D:status></D:propstat>");
 }
 
 static void
 add_response(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
 {
-    xml_add(into, "<D:response><D:href>");
+    bytes_add_text(into, "<D:response><D:href>");
     webdav_add_href(into, entry->uri, entry->is_directory);
-    xml_add(into, "</D:href><D:propstat><D:prop>");
+    bytes_add_text(into, "</D:href><D:propstat><D:prop>");
     add_wanted(into, body, entry);
-    xml_add(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
+    bytes_add_text(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
     add_missing(into, body, entry);
-    xml_add(into, "</D:response>\n");
+    bytes_add_text(into, "</D:response>\n");
 }
 
 /* ---- the listing ------------------------------------------------------------------------- */
@@ -280,10 +280,10 @@ webdav_propfind(struct request *request)
         return;
     listing.spool = memory_new(sizeof *listing.spool);
     upload_init(listing.spool);
-    xml_add(&listing.spool->buffer, XML_BEGIN);
+    bytes_add_text(&listing.spool->buffer, XML_BEGIN);
     uri = webdav_uri(request, request->path);
     if (fill(&listing, uri, !depth || strcmp(depth, "0") != 0)) {
-        xml_add(&listing.spool->buffer, XML_END);
+        bytes_add_text(&listing.spool->buffer, XML_END);
         answer_listing(request, listing.spool);
     } else {
         free_spool(listing.spool);
@@ -300,12 +300,12 @@ webdav_proppatch(struct request *request)
 
     if (!webdav_body_read(request, &body))
         return;
-    xml_add(&text, XML_BEGIN "<D:response><D:href>");
+    bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
     xml_add_text(&text, request->path);
-    xml_add(&text, "</D:href><D:propstat><D:prop>");
+    bytes_add_text(&text, "</D:href><D:propstat><D:prop>");
     for (size_t i = 0; i < body.count; i++)
         xml_add_element(&text, body.names[i]);
-    xml_add(&text,
+    bytes_add_text(&text,
         "</D:prop><D:status>HTTP/1.1 403 Forbidden</D:status></D:propstat></D:response>"
         "\n" XML_END);
     answer_bytes(request, MULTISTATUS, XML_TYPE, &text);

@@ -60,16 +60,16 @@ webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
     char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
     char escaped[4];
 
-    xml_add(into, WEBDAV_ROOT "/");
+    bytes_add_text(into, WEBDAV_ROOT "/");
     for (const char *at = path; *at; at++) {
         const unsigned char byte = (unsigned char) *at;
         const bool is_plain = byte < 0x80 && (isalnum(byte) || strchr("/-._~", byte));
 
         snprintf(escaped, sizeof escaped, is_plain ? "%c" : "%%%02X", byte);
-        xml_add(into, escaped);
+        bytes_add_text(into, escaped);
     }
     if (is_directory && *path)
-        xml_add(into, "/");
+        bytes_add_text(into, "/");
     free(path);
 }
 

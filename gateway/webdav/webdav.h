@@ -60,7 +60,6 @@ void webdav_body_fini(struct webdav_body *);
 /* The problem with the document, which may come from a stranger, or NULL. */
 const char *webdav_body_parse(struct webdav_body *, struct view document);
 
-void xml_add(struct bytes *, const char *text);      /* unchanged */
 void xml_add_text(struct bytes *, const char *text); /* escaped; any bytes */
 void xml_add_element(struct bytes *,
     const char *name); /* an empty element, for a name in webdav_body */

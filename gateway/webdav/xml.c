@@ -134,12 +134,6 @@ webdav_body_fini(struct webdav_body *body)
 
 /* ---- writing -------------------------------------------------------------------------------- */
 
-void
-xml_add(struct bytes *into, const char *text)
-{
-    bytes_add(into, view_of(text));
-}
-
 static const char *
 escape_of(char c)
 {
@@ -173,10 +167,10 @@ xml_add_element(struct bytes *into, const char *name)
 
     if (local)
         *local = '\0';
-    xml_add(into, "<");
+    bytes_add_text(into, "<");
     xml_add_text(into, local ? local + 1 : name);
-    xml_add(into, " xmlns=\"");
+    bytes_add_text(into, " xmlns=\"");
     xml_add_text(into, local ? space : "");
-    xml_add(into, "\"/>");
+    bytes_add_text(into, "\"/>");
     free(space);
 }

@@ -68,9 +68,9 @@ a_hostile_document_is_refused(void)
         body = parse(rows[i].document, rows[i].problem);
         webdav_body_fini(&body);
     }
-    xml_add(&many, BEGIN "<D:prop>");
+    bytes_add_text(&many, BEGIN "<D:prop>");
     for (int i = 0; i < 1000; i++)
-        xml_add(&many, "<D:a/>");
+        bytes_add_text(&many, "<D:a/>");
     bytes_add(&many, (struct view){ "", 1 });
     body = parse(many.at, "more than 64");
     webdav_body_fini(&body);
