@@ -255,6 +255,24 @@ wal_rotate(struct wal *wal, struct report *report)
     return end_segment(wal, report);
 }
 
+enum outcome
+wal_resize(struct wal *wal, uint64_t segment_bytes, struct report *report)
+{
+    enum outcome outcome;
+
+    if (segment_bytes == wal->args.segment_bytes)
+        return DONE;
+    outcome = wal_check_size(segment_bytes, report);
+    if (outcome == DONE && wal->fd >= 0)
+        outcome = end_segment(wal, report);
+    while (outcome == DONE && wal->spares.count > 0)
+        outcome = wal_file_remove(wal, wal->spares.at[--wal->spares.count].number, report);
+    wal_prepare_stop(wal);
+    if (outcome == DONE)
+        wal->args.segment_bytes = segment_bytes;
+    return outcome;
+}
+
 /* Oldest first. The last segment stays: its header page has the highest seq and the epoch. */
 static enum outcome
 release_chain(struct wal *wal, uint64_t before_segment, struct report *report)

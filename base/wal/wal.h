@@ -99,6 +99,8 @@ bool wal_is_broken(const struct wal *);
 uint64_t wal_segment(const struct wal *); /* the number of the segment for new records */
 /* Complete the current segment; new records go to a new segment. */
 enum outcome wal_rotate(struct wal *, struct report *);
+/* Rotate to segments of another size, unless the size is the same. Commit long records first. */
+enum outcome wal_resize(struct wal *, uint64_t segment_bytes, struct report *);
 /*
  * Recycle or remove segments with lower numbers, oldest first. Each step is durable before the next
  * step. The last segment stays and preserves last_seq and the epoch.

@@ -96,6 +96,9 @@ struct wal {
     struct report broken;
 };
 
+/* wal_open.c */
+enum outcome wal_check_size(uint64_t segment_bytes, struct report *);
+
 /* wal_format.c: conversion between bytes and structs. */
 
 static inline size_t

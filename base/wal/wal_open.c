@@ -418,17 +418,17 @@ check_all(struct opening *opening, struct report *report)
     return outcome == DONE ? read_chain(opening, report) : outcome;
 }
 
-static enum outcome
-check_args(const struct wal_args *args, struct report *report)
+enum outcome
+wal_check_size(uint64_t segment_bytes, struct report *report)
 {
     const uint64_t most = (uint64_t) UINT32_MAX * WAL_BLOCK_BYTES;
 
-    if (args->segment_bytes % WAL_PAGE_BYTES == 0 && args->segment_bytes <= most &&
-        args->segment_bytes >= 2 * WAL_PAGE_BYTES)
+    if (segment_bytes % WAL_PAGE_BYTES == 0 && segment_bytes <= most &&
+        segment_bytes >= 2 * WAL_PAGE_BYTES)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "a journal segment of %" PRIu64 " bytes: it must be a multiple of %d from %d",
-        args->segment_bytes, WAL_PAGE_BYTES, 2 * WAL_PAGE_BYTES);
+        segment_bytes, WAL_PAGE_BYTES, 2 * WAL_PAGE_BYTES);
 }
 
 /* Prepare a spare for the first commit. If this fails, the first commit reports the reason. */
@@ -446,7 +446,7 @@ wal_open(struct wal **opened, const struct wal_args *args, wal_each *each, void 
     struct wal_found *found, struct report *report)
 {
     struct opening opening = { .each = each, .context = context, .found = found };
-    enum outcome outcome = check_args(args, report);
+    enum outcome outcome = wal_check_size(args->segment_bytes, report);
 
     *opened = NULL;
     memset(found, 0, sizeof *found);

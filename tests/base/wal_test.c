@@ -454,7 +454,28 @@ both_ways_to_a_checksum_agree(void)
         }
 }
 
+/* The first change finds an empty segment, and the later changes find a spare. */
+static void
+segments_change_their_size(void)
+{
+    static const uint64_t sizes[] = { 2 * SMALL, SMALL, 3 * SMALL };
+    uint64_t seq = 0;
+
+    begin(SMALL);
+    check(wal_resize(wal, SMALL + 1, &report) == REFUSED);
+    for (size_t i = 0; i < 3; i++) {
+        check(wal_resize(wal, sizes[i], &report) == DONE);
+        check(log_dir_append(wal, seq + 1, sizes[i], &report) == REFUSED);
+        for (int count = 0; count < 40; count++, seq++)
+            put(seq + 1, length_of(seq + 1));
+    }
+    reopen();
+    check_history(1, seq);
+    end();
+}
+
 static const struct test tests[] = {
+    { "segments change their size", segments_change_their_size },
     { "an empty log has nothing", an_empty_log_has_nothing },
     { "what was committed is read back", what_was_committed_is_read_back },
     { "what was not committed is not there", what_was_not_committed_is_not_there },
