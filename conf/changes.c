@@ -258,6 +258,15 @@ compare_backup(struct conf_changes *changes, const struct conf_backend *was,
     free(where);
 }
 
+bool
+conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
+{
+    return strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0 &&
+        was->max_bytes == is->max_bytes && was->refill == is->refill &&
+        was->keep_days == is->keep_days && was->receives == is->receives &&
+        was->is_sealed == is->is_sealed && (!was->bucket || bucket_equal(was->bucket, is->bucket));
+}
+
 const struct conf_backend *
 conf_find_backup(const struct conf *conf, const char *name)
 {

@@ -60,13 +60,9 @@ vault_fini(struct conf_vault *vault)
     free(vault->encrypted_root_key_key);
 }
 
-void
-conf_free(struct conf **self)
+static void
+destroy(struct conf *conf)
 {
-    struct conf *conf = *self;
-
-    if (!conf)
-        return;
     for (size_t i = 0; i < conf->backup_count; i++)
         backend_fini(&conf->backups[i]);
     free(conf->backups);
@@ -90,7 +86,59 @@ conf_free(struct conf **self)
     conf_s3_fini(&conf->s3);
     keys_free(&conf->keys);
     free(conf);
+}
+
+struct conf *
+conf_hold(const struct conf *shared)
+{
+    struct conf *conf = (struct conf *) (uintptr_t) shared;
+
+    if (conf)
+        atomic_fetch_add(&conf->other_holders, 1);
+    return conf;
+}
+
+void
+conf_free(struct conf **self)
+{
+    struct conf *conf = *self;
+
     *self = NULL;
+    while (conf && atomic_fetch_sub(&conf->other_holders, 1) == 0) {
+        struct conf *next = conf->next;
+
+        destroy(conf);
+        conf = next;
+    }
+}
+
+void
+conf_follow(struct conf **self)
+{
+    struct conf *next = conf_hold((*self)->next);
+
+    conf_free(self);
+    *self = next;
+}
+
+unsigned
+conf_index_of(const struct conf *conf, uint64_t serial)
+{
+    unsigned b = 0;
+
+    while (b < conf->backup_count && conf->backups[b].serial != serial)
+        b++;
+    return b;
+}
+
+uint64_t
+conf_receivers(const struct conf *conf)
+{
+    uint64_t set = 0;
+
+    for (size_t b = 0; b < conf->backup_count; b++)
+        set |= (uint64_t) conf->backups[b].receives << b;
+    return set;
 }
 
 /* The message of the JSON library without the quoted input, which may be a secret. */

@@ -58,6 +58,11 @@ struct conf_backend {
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
     bool is_sealed; /* files are encrypted */
+    /*
+     * Names the backup's store and replica in a server: the slot, plus a multiple of BACKUPS_MAX. At
+     * a start, the index. A reload keeps the number as long as these actors continue.
+     */
+    uint64_t serial;
 };
 
 /* The targets of a rule in storage.agfs.redirects: indexes of backups, in the order of the rule. */
@@ -150,6 +155,9 @@ struct conf {
     int log_level; /* enum log_level */
     bool log_json;
     struct conf_settings settings;
+
+    struct conf *next;         /* read by a reload; held by this configuration; or NULL */
+    atomic_uint other_holders; /* see conf_hold() */
 };
 
 /*
@@ -171,7 +179,15 @@ enum outcome conf_load_worker(struct conf **, const char *named, struct conf_pro
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,
     struct conf_problems *);
 
+/* Each holder calls conf_free(), in any thread. Both accept NULL. */
+struct conf *conf_hold(const struct conf *);
 void conf_free(struct conf **);
+/* Exchange a held configuration for its `next`. */
+void conf_follow(struct conf **);
+/* The index of the backup with this serial number; backup_count: no such backup. */
+unsigned conf_index_of(const struct conf *, uint64_t serial);
+uint64_t conf_receivers(const struct conf *); /* the set of backups that receive changes */
+
 void conf_problems_free(struct conf_problems *);
 
 /* A problem as a line for users: "ov.conf:12: storage.agfs.backend: ...". */

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct bucket *
 bucket_new(void)
@@ -45,4 +46,34 @@ bucket_free(struct bucket **freed)
         free(*header);
     free(bucket->headers);
     free(bucket);
+}
+
+static bool
+is_same(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+static bool
+is_same_list(char *const *a, char *const *b)
+{
+    for (; a && b && *a && is_same(*a, *b); a++)
+        b++;
+    return !(a && *a) && !(b && *b);
+}
+
+bool
+bucket_equal(const struct bucket *a, const struct bucket *b)
+{
+    return is_same(a->name, b->name) && is_same(a->region, b->region) &&
+        is_same(a->server, b->server) && is_same(a->prefix, b->prefix) &&
+        is_same(a->access_key, b->access_key) && is_same(a->secret_key, b->secret_key) &&
+        is_same(a->session_token, b->session_token) && is_same(a->keys_file, b->keys_file) &&
+        is_same(a->keys_profile, b->keys_profile) && is_same(a->ca_file, b->ca_file) &&
+        is_same(a->escaped, b->escaped) && is_same_list(a->headers, b->headers) &&
+        a->marker == b->marker && a->is_path_style == b->is_path_style &&
+        a->deletes_singly == b->deletes_singly && a->tells_type == b->tells_type &&
+        a->part_bytes == b->part_bytes && a->copy_bytes == b->copy_bytes &&
+        a->connections == b->connections && a->connect_ms == b->connect_ms &&
+        a->stall_ms == b->stall_ms;
 }

@@ -44,5 +44,6 @@ struct bucket {
 struct bucket *bucket_new(void);
 struct bucket *bucket_hold(struct bucket *);
 void bucket_free(struct bucket **);
+bool bucket_equal(const struct bucket *, const struct bucket *); /* in all settings */
 
 #endif

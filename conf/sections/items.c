@@ -153,8 +153,9 @@ add_backup(struct conf *conf)
     struct conf_backend *backup;
 
     conf->backups = memory_resize(conf->backups, (conf->backup_count + 1) * sizeof *conf->backups);
-    backup = &conf->backups[conf->backup_count++];
+    backup = &conf->backups[conf->backup_count];
     *backup = (struct conf_backend){ .receives = true, .is_sealed = conf->encrypts };
+    backup->serial = conf->backup_count++;
     return backup;
 }
 

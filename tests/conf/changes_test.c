@@ -175,6 +175,8 @@ whatever_changes_at_the_primarys_bucket_needs_a_restart(void)
         check(!is_secret ||
             (strcmp(changes.at[0].from, "(not shown)") == 0 &&
                 strcmp(changes.at[0].to, "(another)") == 0));
+        check(
+            conf_same_place(&was.conf->primary, &is.conf->primary) == !is_used); /* as a backup's */
         conf_changes_free(&changes);
         parsed_free(&is);
     }
