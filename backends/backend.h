@@ -171,7 +171,7 @@ struct reading {
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
     struct attributes *attributes; /* as in a lookup */
-    unsigned lender;               /* 1 + index of the backup that served the courier; else 0 */
+    unsigned lender;               /* 1 + serial of the backup that served the courier; else 0 */
     bool shows_damage;             /* compare no checksums; ask no courier after a failure */
     /* With encryption: see backends/sealed/sealed.h. */
     const char *owner; /* as in a PUT */

@@ -107,6 +107,41 @@ ledger_add(struct ledger *ledger, uint32_t id, const char *name)
     return ledger->backup_count++;
 }
 
+/*
+ * The policies may have changed. A removal is only complete if its prune and its walk follow the
+ * same policies, so such a walk begins again. Any other walk only repeats its last request.
+ */
+void
+ledger_take(struct ledger *ledger, struct ledger *old, unsigned old_backup)
+{
+    struct backup *b = &ledger->backups[ledger->backup_count++], *from = &old->backups[old_backup];
+
+    *b = *from;
+    b->idle_links = NULL;
+    wait_pass_on(&from->idle_links, &b->idle_links);
+    *from = (struct backup){ 0 };
+    if (ledger->next_attempt < old->next_attempt)
+        ledger->next_attempt = old->next_attempt;
+    b->walk_number = ledger->args.first_attempt;
+    b->walk_asked = false;
+    if (b->walking && b->walking->removes)
+        ledger_cancel_walk(b);
+}
+
+void
+ledger_restart(struct ledger *ledger, unsigned backup)
+{
+    struct backup *b = &ledger->backups[backup];
+
+    while (b->sent)
+        ledger_ended(ledger, backup, b->sent->attempt, RETRY, CAUSE_BUSY,
+            view_of("a reload has started the backup again"));
+    b->no_space_bytes = 0;
+    ledger_note_success(b);
+    ledger_reached(ledger, backup, view_of(""));
+    ledger_revive(ledger, backup, "");
+}
+
 struct mark *
 ledger_find(struct backup *b, const char *path)
 {

@@ -125,6 +125,14 @@ void ledger_free(struct ledger **);
 unsigned ledger_add(struct ledger *, uint32_t id, const char *name);
 
 /*
+ * Like ledger_add(), but move the queue of a backup out of the ledger `old`, with its attempts and
+ * waiters. The caller renumbers the waiters (wait.h).
+ */
+void ledger_take(struct ledger *, struct ledger *old, unsigned old_backup);
+/* The backup has a new store. Repeat the attempts of the old store, and all failed paths. */
+void ledger_restart(struct ledger *, unsigned backup);
+
+/*
  * Declare the backup a cache, which is empty after a restart. After a rename, the removal of the
  * old copy need not wait for the new copy.
  */
@@ -222,15 +230,6 @@ uint64_t ledger_revive(struct ledger *, unsigned backup, const char *path);
 
 /* Attach a waiter to all pending marks of change `seq`. If seq is 0: at and below `path`. */
 void ledger_await(struct ledger *, unsigned backup, uint64_t seq, const char *path, struct wait *);
-
-/*
- * Hand the waiters over to the next ledger. ledger_each_hold() reports each waiter with each of its
- * paths, or with "" if the waiter waits for rows in the catalog. In the next ledger,
- * ledger_hold_again() attaches the waiter to the pending mark of the path.
- */
-void ledger_each_hold(struct ledger *, unsigned backup,
-    void (*each)(void *context, struct wait *, const char *path), void *context);
-void ledger_hold_again(struct ledger *, unsigned backup, struct wait *, const char *path);
 
 void ledger_state(struct ledger *, unsigned backup, struct ledger_state *);
 

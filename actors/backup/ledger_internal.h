@@ -5,7 +5,7 @@
  * The internals of the ledger: marks and queues. ledger.h defines "mark" and "by state".
  *
  *     ledger.c          how a new change affects the marks
- *     ledger_promise.c  changes from the journal
+ *     ledger_promise.c  changes from the journal, and their waiters
  *     ledger_rename.c   how a RENAME affects the marks
  *     ledger_send.c     the next mark to send, and the result of an attempt
  *     ledger_breaker.c  whether a failure is the fault of the backup
@@ -17,7 +17,6 @@
  *     ledger_view.c     the state for operators and waiters
  *     ledger_moved.c    marks by state; an old copy stays until the new copy has arrived
  *     ledger_fresh.c    whether a path may be stale on a backup
- *     ledger_hold.c     waiters, and their handover to the next ledger
  *
  * A row is a mark saved in the catalog. A spilled row has no mark in memory. A sleeper is a spilled
  * row that is parked after a failure.

@@ -6,6 +6,21 @@
 
 #include <string.h>
 
+void
+ledger_hold(struct ledger *ledger, struct backup *b, struct mark *mark, struct wait *wait)
+{
+    if (wait)
+        wait_hold(wait, ledger_index(ledger, b), mark ? &mark->links : &b->idle_links);
+}
+
+void
+ledger_hold_all(struct ledger *ledger, struct backup *b, struct mark *mark,
+    const struct wait_link *links)
+{
+    for (; links; links = links->next)
+        ledger_hold(ledger, b, mark, links->wait);
+}
+
 static void
 promise_change(struct ledger *ledger, struct backup *b, const struct promise *p, unsigned kind,
     struct wait *wait)

@@ -46,12 +46,39 @@ wait_required(uint64_t acks, uint64_t targets)
     return acks < eligible || eligible == 0 ? acks : eligible;
 }
 
-void
-wait_exclude(struct wait *wait, unsigned backup, struct view rule)
+uint64_t
+set_renumber(uint64_t set, const unsigned was[], unsigned backups)
 {
-    wait->excluded |= UINT64_C(1) << backup;
-    free(wait->backup[backup].reason);
-    wait->backup[backup].reason = view_dup(rule);
+    uint64_t renumbered = 0;
+
+    for (unsigned b = 0; b < backups; b++)
+        if (was[b] < WAIT_BACKUPS_MAX)
+            renumbered |= (set >> was[b] & 1) << b;
+    return renumbered;
+}
+
+struct wait *
+wait_renumber(struct wait *old, const unsigned was[], unsigned backups)
+{
+    struct wait *wait = wait_new(backups, 0, 0, 0);
+
+    *wait = *old;
+    wait->targets = set_renumber(old->targets, was, backups);
+    wait->excluded = set_renumber(old->excluded, was, backups);
+    wait->pending = set_renumber(old->pending, was, backups);
+    wait->hopeless = set_renumber(old->hopeless, was, backups);
+    for (unsigned b = 0; b < backups; b++) {
+        if (!((wait->targets | wait->excluded) >> b & 1))
+            continue;
+        wait->backup[b] = old->backup[was[b]];
+        old->backup[was[b]].reason = NULL;
+    }
+    for (struct wait_link *link = wait->links; link; link = link->wait_next)
+        link->wait = wait;
+    old->links = NULL;
+    old->path = NULL;
+    wait_free(old);
+    return wait;
 }
 
 const char *

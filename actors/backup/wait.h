@@ -58,8 +58,13 @@ void wait_free(struct wait *);
  */
 uint64_t wait_required(uint64_t acks, uint64_t targets);
 
-/* A rule excludes the backup. The rule is copied. */
-void wait_exclude(struct wait *, unsigned backup, struct view rule);
+/*
+ * After a reload, backup b is the former backup was[b], or new if was[b] is WAIT_BACKUPS_MAX. The
+ * other backups leave the set, or the wait; their marks must be gone. The result replaces the wait.
+ */
+uint64_t set_renumber(uint64_t set, const unsigned was[], unsigned backups);
+struct wait *wait_renumber(struct wait *, const unsigned was[], unsigned backups);
+
 /* The reason of the backup's last failure, or the excluding rule, or "". */
 const char *wait_reason(const struct wait *, unsigned backup);
 

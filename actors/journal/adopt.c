@@ -407,7 +407,7 @@ adopt(struct journal *journal, const struct sidecar_home *primary, struct report
         return RETRY;
     journal->redo->foretold_seq = global.next_seq;
     journal->redo->least_seq = catalog_number(journal->catalog, LEAST);
-    if (journal->is_successor || (!is_new && is_ours(journal, &global)))
+    if (!is_new && is_ours(journal, &global))
         return DONE;
     /* knarr crashed, and the catalog is lost. */
     if (is_new && journal->redo->least_seq == 0 && global.is_there &&

@@ -14,9 +14,8 @@
  * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
  * clients, some rename always waits.
  *
- * When the router ends or pauses, a last checkpoint follows the router's last change. If the router
- * has ended, the result is then exported for OpenViking. A paused router still waits for answers.
- * So the primary's refusals must be answered first, even while the log is full.
+ * When the router ends, a last checkpoint follows the router's last change. The result is then
+ * exported for OpenViking.
  */
 
 #include "actors/journal/journal_internal.h"
@@ -36,37 +35,10 @@ is_due(const struct journal *self)
 
     if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
         return false;
-    return self->is_finishing || self->settle > 0 || self->arranging.request > 0 ||
+    return self->is_finishing || self->reload.is_asked || self->arranging.request > 0 ||
         self->gate_requests || self->arranging.is_over || changes >= CHECKPOINT_CHANGES ||
         wal_segment(self->wal) > self->pending_segment + 1 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
-}
-
-static void
-tell_finished(struct journal *self, uint64_t pause)
-{
-    host_post(self->host, "supervisor",
-        &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1, pause } }, NULL);
-}
-
-/* If a pause was cancelled, SETTLE also stops the immediate checkpoints for that pause. */
-void
-on_settle(void *arg, struct envelope *envelope)
-{
-    struct journal *self = arg;
-
-    self->settle = envelope_message(envelope)->settle.pause;
-    self->is_finishing = false;
-    self->pause = 0;
-}
-
-/* Answer the SETTLE, even if more changes were logged since. */
-static void
-tell_settled(struct journal *self)
-{
-    if (self->settle > 0)
-        tell_finished(self, self->settle);
-    self->settle = 0;
 }
 
 void
@@ -74,7 +46,7 @@ on_finish(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
 
-    self->pause = envelope_message(envelope)->finish.pause;
+    (void) envelope;
     self->is_finishing = true;
     self->finish_ms = clock_ms();
 }
@@ -83,15 +55,14 @@ void
 checkpoint_consider(struct journal *self)
 {
     bool is_clean = self->dirty_ms == 0 && !self->is_checkpointing && !self->redo &&
-        !self->renaming && self->moves.recalls == 0 && !(self->pause > 0 && self->aborted);
+        !self->renaming && self->moves.recalls == 0;
 
-    if (is_clean)
-        tell_settled(self);
     if (self->is_finishing && (self->is_broken || is_clean)) {
-        if (self->hands_over && self->pause == 0 && !self->is_broken)
+        if (self->hands_over && !self->is_broken)
             hand_over(self);
         self->is_finishing = false;
-        tell_finished(self, self->pause);
+        host_post(self->host, "supervisor",
+            &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1 } }, NULL);
     }
     if (self->is_broken)
         return;
@@ -179,8 +150,8 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
     arrange_committed(self);
     maps_committed(self);
     gates_committed(self);
+    reload_committed(self);
     away_catch_up(self);
-    tell_settled(self);
     if (self->redo)
         recovery_checkpointed(self);
 }

@@ -77,8 +77,8 @@ void
 on_passed(void *arg, struct envelope *envelope)
 {
     const struct message_passed *m = &envelope_message(envelope)->passed;
-    const unsigned backup = (unsigned) m->store - 1;
     struct journal *self = arg;
+    const unsigned backup = journal_backup_of(self, m->store);
     char *path;
 
     if (backup >= self->backup_count)

@@ -74,8 +74,8 @@ void
 on_extra(void *arg, struct envelope *envelope)
 {
     const struct message_extra *m = &envelope_message(envelope)->extra;
-    const unsigned backup = (unsigned) m->store - 1;
     struct journal *self = arg;
+    const unsigned backup = journal_backup_of(self, m->store);
     char *path;
 
     if (backup >= self->backup_count)

@@ -62,6 +62,22 @@ journal_find_receiver(struct journal *self, uint64_t request, struct view name, 
 
 /* ---- the primary and the backups ------------------------------------------------- */
 
+void
+journal_post(struct journal *self, uint64_t store, const struct message *message,
+    struct body *take_body)
+{
+    char name[STORE_NAME_BYTES];
+
+    store_name(name, store > 0 ? 1 + self->conf->backups[store - 1].serial : 0);
+    host_post(self->host, name, message, take_body);
+}
+
+unsigned
+journal_backup_of(const struct journal *self, uint64_t store)
+{
+    return conf_index_of(self->conf, store - 1);
+}
+
 /* The field `kind` of COMMIT, PROMISE and APPLY. */
 uint64_t
 journal_kind(const struct op *op)
@@ -125,8 +141,7 @@ journal_done_seq(const struct journal *self)
 void
 journal_flush(struct journal *self, enum ticket ticket)
 {
-    host_post(self->host, "store/0",
-        &(struct message){ .tag = FLUSH, .flush = { self->epoch << 8 | ticket } }, NULL);
+    host_post(self->host, "store/0", &(struct message){ .tag = FLUSH, .flush = { ticket } }, NULL);
 }
 
 /*
@@ -181,9 +196,11 @@ backup_applied(struct journal *self, const struct message_applied *m)
 static void
 on_applied(void *arg, struct envelope *envelope)
 {
-    const struct message_applied *m = &envelope_message(envelope)->applied;
+    struct message_applied by_index = envelope_message(envelope)->applied, *m = &by_index;
     struct journal *self = arg;
 
+    if (m->store > 0)
+        m->store = 1 + journal_backup_of(self, m->store);
     if (m->store > self->backup_count || rollback_applied(self, m) || moves_applied(self, m))
         return;
     if (m->store > 0)
@@ -203,15 +220,11 @@ on_flushed(void *arg, struct envelope *envelope)
     /* After a failed flush, an open place never flushes again. The next checkpoint detects this. */
     if (m->store == 0 && m->outcome != DONE && self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
-    if (m->ticket & OWN_ATTEMPT) {
+    if (m->ticket & OWN_ATTEMPT)
         moves_flushed(self, m);
-        return;
-    }
-    if (m->ticket >> 8 != self->epoch)
-        return; /* for a previous journal: says nothing about our changes */
-    if ((m->ticket & 0xff) == TICKET_RENAME)
+    else if (m->ticket == TICKET_RENAME)
         rename_flushed(self, m);
-    else
+    else if (m->ticket == TICKET_CHECKPOINT)
         checkpoint_flushed(self, m);
 }
 
@@ -222,7 +235,6 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
 {
     /* With encryption, every body in memory is encrypted. */
     const uint64_t sealed = order->body && is_sealing(&self->primary.sealed) ? BODY_IS_SEALED : 0;
-    char name[STORE_NAME_BYTES];
     struct message message = {
         .tag = APPLY,
         .apply = {
@@ -258,8 +270,7 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
         message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
     else if (!message.apply.inlined)
         version_tell_hash(self, order->path, order->size, &body);
-    store_name(name, backup + 1);
-    host_post(self->host, name, &message, &body);
+    journal_post(self, backup + 1, &message, &body);
 }
 
 static void
@@ -376,8 +387,6 @@ journal_close(void *arg)
     struct wait *wait, *next;
     struct report report;
 
-    if (self->pause > 0)
-        heirs_tell(self);
     HASH_ITER(hh, self->ops, op, next_op)
     {
         HASH_DEL(self->ops, op);
@@ -428,11 +437,10 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->rollback.is_on = a->is_marked && !a->primary.is_careless;
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
-    self->is_successor = a->is_successor;
+    self->reload = (struct reload){ .describe = a->describe, .context = a->context };
     self->hands_over = a->hands_over;
     if (recovery_open(self, a, report) == DONE) {
         gates_open(self);
-        heirs_take(self, a->told, a->told_count);
         return DONE;
     }
     journal_close(self);
@@ -449,7 +457,8 @@ static const struct handler handlers[] = {
     { AWAIT, on_await },
     { GIVE_UP, on_give_up },
     { FINISH, on_finish },
-    { SETTLE, on_settle },
+    { RECONFIGURE, on_reconfigure },
+    { RECONFIGURED, on_reconfigured },
     { REVIVE, on_revive },
     { RETURNED, on_returned },
     { REACHED, on_reached },

@@ -9,13 +9,12 @@
  *               APPLIED FLUSHED               from the stores
  *               WALKED LOCATE                 from the reader
  *               RETURNED                      from the hub
- *               SETTLE                        from the supervisor
+ *               RECONFIGURE                   from the supervisor; see reload.c
  *     sends     COMMITTED SURVEYED ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
  *               APPLY FLUSH                   to the stores
  *               WALK LOCATED                  to the reader
  *               SERVING FATAL FINISHED        to the supervisor
- *               WAITING HELD                  to the supervisor, for the next journal
  *
  *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
  *                                                   │ APPLIED
@@ -39,6 +38,16 @@
 #include "backends/backend.h"
 #include "conf/conf.h"
 
+struct catalog;
+struct journal_backup;
+
+/*
+ * Describes the backups of `conf->next` for a reload, or refuses the reload. Runs in the journal's
+ * thread, and may commit the catalog.
+ */
+typedef enum outcome journal_describe(void *context, struct catalog *, struct journal_backup *,
+    struct report *);
+
 struct journal_args {
     const struct conf *conf;
     const char *directory; /* {workspace}/.knarr */
@@ -60,20 +69,14 @@ struct journal_args {
     unsigned backup_count;
     uint64_t since;  /* new change numbers start above this number */
     bool hands_over; /* the primary has metadata files for OpenViking */
-    /*
-     * is_successor: this journal replaces another journal, while the router and the primary's store
-     * continue. `told` has the previous journal's WAITING and HELD messages, in order.
-     */
-    bool is_successor;
-    struct envelope *const *told;
-    size_t told_count;
+    journal_describe *describe;
+    void *context;
 };
 
 /*
  * Record that the primary was restored from a backup while no server ran. The next start compares
  * all backups with the primary, and does not expect the staged content of the lost primary.
  */
-struct catalog;
 enum outcome journal_expect_restored(struct catalog *, struct report *);
 
 /*

@@ -24,7 +24,7 @@
  *     older.c           files that a backup omits, because they are older than the backup
  *     outages.c         log lines about a backup that is down
  *     silence.c         a backup whose place hangs
- *     heirs.c           handing waiting clients over to the next journal
+ *     reload.c          the change to the next configuration
  *     gate.c            the pause and the rate of a backup
  *     records.c         the records of files, for a repair
  */
@@ -171,6 +171,15 @@ struct rollback {
     bool is_on, is_written;
 };
 
+/* A reload; see reload.c. */
+struct reload {
+    journal_describe *describe;
+    void *context;
+    bool is_asked;             /* waits for the end of a checkpoint */
+    bool is_router_behind;     /* COMMITs still follow the old configuration */
+    unsigned was[BACKUPS_MAX]; /* the old index of each backup's queue; BACKUPS_MAX: a new queue */
+};
+
 struct journal {
     struct host *host;
     const struct conf *conf;
@@ -219,12 +228,11 @@ struct journal {
     uint64_t pending_seq;    /* its last change */
     uint64_t pending_segment;
     bool is_finishing; /* the supervisor waits for the last checkpoint */
-    uint64_t pause;    /* the pause that needs that checkpoint, or 0 */
-    uint64_t settle;   /* the pause that a checkpoint prepares (SETTLE), or 0 */
-    bool is_successor; /* replaces another journal while the server continues */
     uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
 
-    uint64_t spared; /* backups that are not compared or read in this run; see recovery.c */
+    uint64_t spared;   /* backups that are not compared or read in this run; see recovery.c */
+    uint64_t returned; /* backups in an unknown state: compare the whole tree */
+    struct reload reload;
     struct rollback rollback;
     struct moves moves;
     struct arranging arranging;
@@ -235,6 +243,10 @@ struct journal {
 
 /* journal.c */
 void journal_break(struct journal *, const struct report *);
+/* Post to a store.  `store` is 0 for the primary, else 1 + the backup's index. */
+void journal_post(struct journal *, uint64_t store, const struct message *, struct body *take_body);
+/* The index for the field `store` of a message.  backup_count: a reload has stopped the store. */
+unsigned journal_backup_of(const struct journal *, uint64_t store);
 uint64_t journal_kind(const struct op *);
 void journal_apply(struct journal *, const struct op *, uint64_t attempt);
 void journal_flush(struct journal *, enum ticket);
@@ -317,19 +329,12 @@ void rollback_check_backup(struct journal *, unsigned backup, uint64_t marked_se
 
 /* checkpoint.c */
 void on_finish(void *, struct envelope *);
-void on_settle(void *, struct envelope *);
 void checkpoint_consider(struct journal *);
 void checkpoint_begin(struct journal *);
 void checkpoint_flushed(struct journal *, const struct message_flushed *);
 
 /* recovery_open.c */
 enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);
-/*
- * The index of the backup with this name and place; backup_count: none. A store that hung during a
- * reload may send late, when its index belongs to another backup. So the name decides, if the name
- * still means the same place.
- */
-unsigned backup_at(const struct journal *, struct view name, struct view place);
 void on_placed(void *, struct envelope *);
 
 /* recovery.c */
@@ -340,7 +345,7 @@ void recovery_close(struct journal *);
 /* routes.c */
 void on_mend(void *, struct envelope *);
 void on_route(void *, struct envelope *);
-size_t routes_fresh(struct journal *, const char *path, char order[BACKUPS_MAX]);
+size_t routes_fresh(struct journal *, const char *path, uint64_t serials[BACKUPS_MAX]);
 
 /* adopt.c */
 /* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
@@ -404,6 +409,7 @@ void moves_flushed(struct journal *, const struct message_flushed *);
 void moves_note(struct journal *, const char *path, const struct message_apply *,
     struct body *take_body);
 void moves_free(struct journal *);
+void moves_forget_backups(struct journal *); /* their errands and backoffs, as at a start */
 void moves_recall(struct journal *, const struct op *);
 /* `backup` inherits the content kept by the backup `id`, because both are the same place. */
 void moves_inherit(struct journal *, uint32_t id, unsigned backup);
@@ -446,9 +452,11 @@ bool extras_tell(struct journal *, unsigned backup, const char *path, struct bod
 void extras_survey(struct journal *, const struct message_survey *);
 uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
 
-/* heirs.c */
-void heirs_tell(struct journal *);
-void heirs_take(struct journal *, struct envelope *const *told, size_t count);
+/* reload.c */
+void on_reconfigure(void *, struct envelope *);
+void on_reconfigured(void *, struct envelope *);
+void reload_committed(struct journal *);           /* after a checkpoint, before away_catch_up() */
+void reload_replan(struct journal *, struct op *); /* the op follows the old configuration */
 
 /* survey.c */
 void on_survey(void *, struct envelope *);

@@ -126,7 +126,7 @@ older_walked(struct journal *self, const struct message_walked *m, struct view p
     struct message message;
 
     if (!older->is_asked || m->ticket != (OLDER_TICKET | (self->epoch * BACKUPS_MAX + backup)))
-        return; /* the request came from an earlier journal */
+        return; /* the request came before a reload */
     older->is_asked = false;
     free(older->after);
     older->after = m->outcome == DONE && m->more ? view_dup(m->next) : NULL;

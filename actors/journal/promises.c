@@ -299,7 +299,9 @@ on_commit(void *arg, struct envelope *envelope)
     enum outcome outcome = DONE;
     struct report report;
 
-    if (m->is_new)
+    if (self->reload.is_router_behind)
+        reload_replan(self, op);
+    else if (m->is_new)
         compare_less(self, op);
     if (self->is_broken)
         outcome =
@@ -406,8 +408,10 @@ note_excluded(struct journal *self, const struct op *op, struct wait *wait)
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (!self->backups[b].receives || (op->targets & (UINT64_C(1) << b)))
             continue;
-        wait->excluded |= UINT64_C(1) << b;
         wait->backup[b].rule = plan_rule(self->conf, b, op->to ? op->to : op->path, op->size);
+        if (!wait->backup[b].rule)
+            continue; /* see reload_replan() */
+        wait->excluded |= UINT64_C(1) << b;
         self->excluded[b]++;
     }
 }

@@ -234,15 +234,16 @@ believe_noted(struct journal *self, const struct noted *noted)
 
 /*
  * The resync gets its own seq. A change with the same seq would count as part of the resync,
- * although the resync may have read the path earlier. One checkpoint saves both the mark (the queue
- * entry) and the catalog number, and fails if either cannot be saved.
+ * although the resync may have read the path earlier. At a reload, the seq must be below the changes
+ * in progress instead. One checkpoint saves both the mark (the queue entry) and the catalog number,
+ * and fails if either cannot be saved.
  */
 static void
 owe_whole(struct journal *self, unsigned b)
 {
     struct report report;
 
-    ledger_resync(self->ledger, b, "/", self->next_seq++);
+    ledger_resync(self->ledger, b, "/", self->redo ? self->next_seq++ : journal_done_seq(self));
     recovery_set_whole(self, b, IS_WHOLE, &report);
 }
 
@@ -261,6 +262,17 @@ owe_whole_or_spare(struct journal *self, unsigned b)
     }
     self->spared |= UINT64_C(1) << b;
     recovery_set_whole(self, b, IS_NOT_WHOLE, &report);
+}
+
+void
+recovery_compare(struct journal *self, unsigned b)
+{
+    const bool forgot = self->redo && self->redo->forgot;
+
+    if (self->backups[b].is_fresh && self->backups[b].refills)
+        owe_whole(self, b);
+    else if ((forgot || (self->returned >> b & 1)) && self->backups[b].receives)
+        owe_whole_or_spare(self, b);
 }
 
 /* Load the stubs in their state before the first repeated change. */
@@ -300,10 +312,7 @@ owe_all_again(struct journal *self, struct report *report)
         again_free(owed);
     }
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->backups[b].is_fresh && self->backups[b].refills)
-            owe_whole(self, b);
-        else if ((redo->forgot || redo->returned[b]) && self->backups[b].receives)
-            owe_whole_or_spare(self, b);
+        recovery_compare(self, b);
     return outcome;
 }
 
@@ -503,8 +512,6 @@ recovery_applied(struct journal *self, const struct message_applied *m)
             tell_serving(self);
         return;
     }
-    if ((m->attempt & OWN_ATTEMPT) && m->attempt < (OWN_ATTEMPT | self->epoch << 32))
-        return; /* an attempt of an earlier journal */
     redo->left--;
     if (!is_settled(m) && !redo->is_stopped) {
         redo->is_stopped = true;
@@ -525,10 +532,6 @@ recovery_applied(struct journal *self, const struct message_applied *m)
 void
 recovery_checkpointed(struct journal *self)
 {
-    if (self->is_successor) {
-        tell_serving(self);
-        return;
-    }
     self->redo->clearing = OWN_ATTEMPT | self->next_own;
     journal_own_change(self, REMOVE_TREE, STAGE_DIRECTORY);
 }

@@ -24,15 +24,14 @@ struct redo {
     uint64_t begin_seq; /* the first change to repeat on the primary */
     uint64_t left;      /* applies not yet answered */
     uint64_t redone;
-    uint64_t clearing;          /* the last attempt, which removes old stages; else 0 */
-    bool returned[BACKUPS_MAX]; /* backups in an unknown state: compare the whole tree */
-    bool forgot;                /* the catalog is new, but the journal is not */
-    bool has_stubs;             /* the stubs are loaded into the primary */
-    bool is_restored;           /* the primary is a copy of a backup: stages are gone */
-    bool is_stopped;            /* a repeated change failed: the program ends */
-    uint64_t last_seq;          /* in the journal; the catalog may be older */
-    uint64_t least_seq;         /* OpenViking has used the lower numbers */
-    uint64_t foretold_seq;      /* from OpenViking's global state; 0: none */
+    uint64_t clearing;     /* the last attempt, which removes old stages; else 0 */
+    bool forgot;           /* the catalog is new, but the journal is not */
+    bool has_stubs;        /* the stubs are loaded into the primary */
+    bool is_restored;      /* the primary is a copy of a backup: stages are gone */
+    bool is_stopped;       /* a repeated change failed: the program ends */
+    uint64_t last_seq;     /* in the journal; the catalog may be older */
+    uint64_t least_seq;    /* OpenViking has used the lower numbers */
+    uint64_t foretold_seq; /* from OpenViking's global state; 0: none */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */
@@ -48,6 +47,13 @@ enum whole {
 };
 enum outcome recovery_set_whole(struct journal *, unsigned backup, enum whole, struct report *);
 enum outcome recovery_doubt_whole(struct journal *, unsigned backup, struct report *);
+/* The steps for the backups, at a start and at a reload.  A backup needs its name first. */
+void recovery_open_ledger(struct journal *);
+enum outcome recovery_name_backup(struct journal *, unsigned backup, struct report *);
+enum outcome recovery_know_backup(struct journal *, unsigned backup, struct report *);
+void recovery_open_queue(struct journal *, unsigned backup);
+enum outcome recovery_retire_others(struct journal *, struct report *);
+void recovery_compare(struct journal *, unsigned backup); /* if necessary */
 /* After all records are read: enqueue pending changes, and repeat changes on the primary. */
 enum outcome recovery_begin(struct journal *, struct report *);
 

@@ -80,14 +80,15 @@ know_whole(struct journal *self, unsigned b, struct report *report)
         return recovery_set_whole(self, b, IS_NOT_WHOLE, report);
     if (backup->is_fresh) /* starts empty anyway; `refill` decides which files come back */
         return whole == IS_NOT_WHOLE ? recovery_set_whole(self, b, MAY_BE_WHOLE, report) : DONE;
-    self->redo->returned[b] = (whole != IS_WHOLE || self->redo->is_restored) && !leaves_older;
-    if (leaves_older && whole != IS_WHOLE && !self->redo->forgot)
+    if (!leaves_older && (whole != IS_WHOLE || (self->redo && self->redo->is_restored)))
+        self->returned |= UINT64_C(1) << b;
+    if (leaves_older && whole != IS_WHOLE && !(self->redo && self->redo->forgot))
         older_know(self, b, whole == LEAVES_OLDER);
     return DONE;
 }
 
-static enum outcome
-name_backup(struct journal *self, unsigned b, struct report *report)
+enum outcome
+recovery_name_backup(struct journal *self, unsigned b, struct report *report)
 {
     struct catalog_backup row = { 0 };
     enum outcome outcome = DONE;
@@ -99,15 +100,6 @@ name_backup(struct journal *self, unsigned b, struct report *report)
     }
     self->ids[b] = row.id;
     return outcome;
-}
-
-unsigned
-backup_at(const struct journal *self, struct view name, struct view place)
-{
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (view_is(name, self->backups[b].name) && view_is(place, self->backups[b].args.place))
-            return b;
-    return self->backup_count;
 }
 
 /*
@@ -129,7 +121,7 @@ on_placed(void *arg, struct envelope *envelope)
 {
     const struct message_placed *m = &envelope_message(envelope)->placed;
     struct journal *self = arg;
-    const unsigned backup = backup_at(self, m->backup, m->at);
+    const unsigned backup = journal_backup_of(self, m->store);
     const char *name = backup < self->backup_count ? self->backups[backup].name : NULL;
     struct catalog_backup row, other;
     struct report report;
@@ -162,22 +154,25 @@ welcome(struct journal *self, unsigned b, struct catalog_backup *row, struct rep
     return outcome == DONE ? catalog_backup_note(self->catalog, row, report) : outcome;
 }
 
-static enum outcome
-know_backup(struct journal *self, unsigned b, struct report *report)
+enum outcome
+recovery_know_backup(struct journal *self, unsigned b, struct report *report)
 {
     struct catalog_backup row = { 0 };
 
     catalog_backup_find(self->catalog, self->backups[b].name, &row);
     if (row.retired && welcome(self, b, &row, report) != DONE)
         return REFUSED;
-    if (know_whole(self, b, report) != DONE)
-        return REFUSED;
+    return know_whole(self, b, report);
+}
+
+void
+recovery_open_queue(struct journal *self, unsigned b)
+{
     if (self->backups[b].is_fresh || !self->backups[b].receives)
-        catalog_lag_delete_all(self->catalog, row.id);
-    ledger_add(self->ledger, row.id, row.name);
+        catalog_lag_delete_all(self->catalog, self->ids[b]);
+    ledger_add(self->ledger, self->ids[b], self->backups[b].name);
     if (!(self->backups[b].kind->traits & KEEPS_OVER_RESTART))
         ledger_is_cache(self->ledger, b);
-    return DONE;
 }
 
 struct leaving {
@@ -200,8 +195,8 @@ find_leaving(void *context, const struct catalog_backup *row)
 }
 
 /* A backup that is no longer configured loses its queue, and gets a full resync if it returns. */
-static enum outcome
-retire_left_out(struct journal *self, struct report *report)
+enum outcome
+recovery_retire_others(struct journal *self, struct report *report)
 {
     struct leaving leaving = { .journal = self };
     enum outcome outcome = DONE;
@@ -249,8 +244,8 @@ in_flight(const struct conf *conf)
                                                                          : most;
 }
 
-static void
-open_ledger(struct journal *self, uint64_t epoch)
+void
+recovery_open_ledger(struct journal *self)
 {
     const struct conf *conf = self->conf;
 
@@ -265,8 +260,8 @@ open_ledger(struct journal *self, uint64_t epoch)
         .quarantine_after = conf->retry_quarantine_after_failures,
         .breaker_max_ms = conf->settings.breaker_max_ms,
         .quarantine_ms = conf->settings.quarantine_ms,
-        .first_attempt = epoch << 32 | 1,
-        .seed = clock_ns() ^ epoch,
+        .first_attempt = self->epoch << 32 | 1,
+        .seed = clock_ns() ^ self->epoch,
     });
 }
 
@@ -350,12 +345,14 @@ open_backups(struct journal *self, const struct sidecar_home *primary, struct re
     enum outcome outcome = DONE;
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = name_backup(self, b, report);
+        outcome = recovery_name_backup(self, b, report);
     if (outcome == DONE && primary->backend)
         outcome = adopt(self, primary, report);
-    for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
-        outcome = know_backup(self, b, report);
-    return outcome == DONE ? retire_left_out(self, report) : outcome;
+    for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++) {
+        outcome = recovery_know_backup(self, b, report);
+        recovery_open_queue(self, b);
+    }
+    return outcome == DONE ? recovery_retire_others(self, report) : outcome;
 }
 
 /* Open the backups, then the journal. The primary is opened only to read OpenViking's state. */
@@ -397,11 +394,12 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     if (outcome != DONE)
         return outcome;
     self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
-    open_ledger(self, epoch);
     self->epoch = epoch;
+    recovery_open_ledger(self);
     self->next_own = epoch << 32;
     outcome = open_known(self, epoch, args, report);
     away_open(self);
+    maps_open(self);
     arrange_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */
         outcome = catalog_set_number(self->catalog, RESTORED, 0, report);

@@ -171,7 +171,7 @@ on_route(void *arg, struct envelope *envelope)
 
 /* The backups with the current version of the path. They are asked if the primary cannot read. */
 size_t
-routes_fresh(struct journal *self, const char *path, char order[BACKUPS_MAX])
+routes_fresh(struct journal *self, const char *path, uint64_t serials[BACKUPS_MAX])
 {
     const uint64_t seq = settled_seq(self, path);
     size_t count = 0;
@@ -180,7 +180,7 @@ routes_fresh(struct journal *self, const char *path, char order[BACKUPS_MAX])
     for (unsigned b = 0; b < self->backup_count && seq == self->next_seq - 1; b++)
         if (self->backups[b].receives && !(self->spared >> b & 1) &&
             !ledger_is_down(self->ledger, b) && !ledger_lacks(self->ledger, b, path, &lack))
-            order[count++] = (char) b;
+            serials[count++] = self->conf->backups[b].serial;
     return count;
 }
 
@@ -190,9 +190,10 @@ on_mend(void *arg, struct envelope *envelope)
 {
     const struct message_mend *m = &envelope_message(envelope)->mend;
     struct journal *self = arg;
+    const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);
 
-    if (m->backup < self->backup_count && self->backups[m->backup].receives)
-        journal_owe(self, (unsigned) m->backup, PUT, path, 0);
+    if (backup < self->backup_count && self->backups[backup].receives)
+        journal_owe(self, backup, PUT, path, 0);
     free(path);
 }

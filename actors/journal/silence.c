@@ -8,7 +8,6 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/store/store.h"
 #include "base/clock.h"
 
 #include <inttypes.h>
@@ -28,11 +27,10 @@ silence_broken(struct journal *self, unsigned backup)
 static void
 ask(struct journal *self, unsigned backup, uint64_t now)
 {
-    char name[STORE_NAME_BYTES];
-
     self->silences[backup] = (struct silence){ .since_ms = now, .ask_ms = now + ASK_MS };
-    store_name(name, backup + 1);
-    host_post(self->host, name, &(struct message){ .tag = REACH, .reach = { backup + 1 } }, NULL);
+    journal_post(self, backup + 1,
+        &(struct message){ .tag = REACH, .reach = { self->conf->backups[backup].serial + 1 } },
+        NULL);
 }
 
 static void

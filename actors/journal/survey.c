@@ -75,8 +75,7 @@ on_reached(void *arg, struct envelope *envelope)
 {
     const struct message_reached *m = &envelope_message(envelope)->reached;
     struct journal *self = arg;
-
-    const unsigned backup = backup_at(self, m->backup, m->at);
+    const unsigned backup = journal_backup_of(self, m->store);
 
     if (backup == self->backup_count)
         return;

@@ -83,12 +83,13 @@ describe(struct journal *self, const struct wait *wait, struct report *report)
 
     for (unsigned b = 0; b < self->backup_count && used < sizeof report->text; b++) {
         struct report paused;
-        const char *reason = reason_of(self, wait, b, &paused);
+        const char *reason;
 
-        if ((wait->targets | wait->excluded) & (UINT64_C(1) << b))
-            used +=
-                (size_t) snprintf(report->text + used, sizeof report->text - used, "; %s: %s%s%s",
-                    self->backups[b].name, copy_state(self, wait, b), *reason ? ": " : "", reason);
+        if (!((wait->targets | wait->excluded) & (UINT64_C(1) << b)))
+            continue;
+        reason = reason_of(self, wait, b, &paused);
+        used += (size_t) snprintf(report->text + used, sizeof report->text - used, "; %s: %s%s%s",
+            self->backups[b].name, copy_state(self, wait, b), *reason ? ": " : "", reason);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "conf/conf.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <uthash.h>
@@ -13,6 +14,7 @@ enum {
     PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
     LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
     OPENING_MS = 3000,        /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
     REST_MS = 20,             /* delay between attempts during that time */
 };
 
@@ -20,7 +22,7 @@ struct errand {
     UT_hash_handle hh; /* by ticket */
     uint64_t ticket;
     struct reading *reading;
-    unsigned char keepers[BACKUPS_MAX]; /* not asked yet */
+    uint64_t keepers[BACKUPS_MAX]; /* serial numbers; not asked yet */
     size_t keeper_count;
     uint64_t due_ms;
     bool is_resting;
@@ -79,18 +81,12 @@ read_elsewhere(struct courier *courier, struct reading *reading, enum outcome ou
 }
 
 void
-couriers_pause(struct couriers *self)
-{
-    self->opening_until_ms = UINT64_MAX;
-}
-
-void
 couriers_renew(struct couriers *self)
 {
     const uint64_t last = self->next_ticket; /* later tickets were already asked again */
     struct errand *errand, *next;
 
-    self->opening_until_ms = clock_ms() + OPENING_MS;
+    self->opening_until_ms = clock_ms() + CLOSING_MS + OPENING_MS;
     HASH_ITER(hh, self->errands, errand, next)
     {
         if (errand->ticket > last)
@@ -170,7 +166,7 @@ ask_next(struct couriers *self, struct errand *errand)
     number(self, errand);
     replica_name(name, errand->keepers[0]);
     errand->keeper_count--;
-    memmove(errand->keepers, errand->keepers + 1, errand->keeper_count);
+    memmove(errand->keepers, errand->keepers + 1, errand->keeper_count * sizeof *errand->keepers);
     errand->due_ms = clock_ms() + (errand->keeper_count ? PATIENCE_MS : LAST_PATIENCE_MS);
     host_wake_at(self->host, errand->due_ms);
     host_post(self->host, name,
@@ -202,8 +198,9 @@ courier_located(struct couriers *self, const struct message_located *m)
 
     if (!errand)
         return;
-    errand->keeper_count = m->keepers.length < BACKUPS_MAX ? m->keepers.length : BACKUPS_MAX;
-    memcpy(errand->keepers, m->keepers.at, errand->keeper_count);
+    assert(m->keepers.length <= sizeof errand->keepers);
+    errand->keeper_count = m->keepers.length / sizeof *errand->keepers;
+    memcpy(errand->keepers, m->keepers.at, m->keepers.length);
     errand->has_hash = m->hash.length == sizeof errand->hash;
     if (errand->has_hash)
         memcpy(errand->hash, m->hash.at, sizeof errand->hash);

@@ -27,10 +27,6 @@ struct courier *courier_of(struct couriers *);
 
 void courier_located(struct couriers *, const struct message_located *);
 void courier_lent(struct couriers *, const struct message_lent *, struct view bytes);
-/*
- * The keepers' actors are stopping or not started yet. Retry failed reads until couriers_renew().
- */
-void couriers_pause(struct couriers *);
 /* The actors that were asked may be gone: restart every read. */
 void couriers_renew(struct couriers *);
 /* Handle timeouts. Call from woken(); the couriers set the timer. */

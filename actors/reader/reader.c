@@ -350,14 +350,7 @@ on_lent(void *state, struct envelope *envelope)
 }
 
 static void
-on_replacing(void *state, struct envelope *envelope)
-{
-    (void) envelope;
-    couriers_pause(((struct reader *) state)->couriers);
-}
-
-static void
-on_replaced(void *state, struct envelope *envelope)
+on_reconfigure(void *state, struct envelope *envelope)
 {
     (void) envelope;
     couriers_renew(((struct reader *) state)->couriers);
@@ -369,8 +362,7 @@ static const struct handler handlers[] = {
     { WALK, on_walk },
     { LOCATED, on_located },
     { LENT, on_lent },
-    { REPLACING, on_replacing },
-    { REPLACED, on_replaced },
+    { RECONFIGURE, on_reconfigure },
 };
 
 const struct actor_kind reader_actor = {

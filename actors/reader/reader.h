@@ -7,7 +7,7 @@
  *     receives  SEEK     from the router: READ, LIST, GLOB, GREP of clients
  *               FETCH    from stores that catch up: bytes of one file
  *               WALK     from the journal: the entries of a tree, to copy them again
- *               REPLACING, REPLACED from the supervisor: a reload replaces the actors to ask
+ *               RECONFIGURE from the journal: a reload may replace the replicas to ask
  *     sends     SOUGHT, CHUNK, WALKED
  *               LOCATE, LEND for content that is on backups instead: see actors/reader/courier.h
  *

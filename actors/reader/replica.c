@@ -5,6 +5,7 @@
 #include "actors/reader/content.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "conf/conf.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,7 +49,8 @@ struct replica {
 void
 replica_name(char name[REPLICA_NAME_BYTES], uint64_t backup)
 {
-    snprintf(name, REPLICA_NAME_BYTES, "replica/%" PRIu64, backup);
+    snprintf(name, REPLICA_NAME_BYTES, "replica/%" PRIu64 "%s%.0" PRIu64, backup % BACKUPS_MAX,
+        backup >= BACKUPS_MAX ? "@" : "", backup / BACKUPS_MAX);
 }
 
 static void

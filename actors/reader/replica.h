@@ -24,7 +24,7 @@
 #include "backends/backend.h"
 
 struct replica_args {
-    uint64_t backup; /* the backup's index; returned in CONSULTED */
+    uint64_t backup; /* the backup's serial number; returned in CONSULTED */
     const struct backend_kind *kind;
     struct backend_args backend;
     const char *place_id; /* as in struct store_args */

@@ -55,7 +55,7 @@ static enum bytes_verdict
 check_piece(struct request *r, const struct copy *copy, const struct found *found,
     struct view bytes)
 {
-    const uint64_t key = key_of(r->path, copy->backup);
+    const uint64_t key = key_of(r->path, (unsigned) copy->serial);
     /* With the hash in the version, a write during the read ends the check. */
     const uint64_t version = XXH3_64bits_withSeed(r->hash, sizeof r->hash, found->version);
     struct checksum **slot = slot_of(r->router, key), *sum = *slot;

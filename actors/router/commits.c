@@ -104,7 +104,7 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
     return outcome;
 }
 
-void
+static void
 change_plan(struct request *r, struct message_commit *m)
 {
     const enum change_kind kind = (enum change_kind)(m->kind & ~KIND_FLAGS);

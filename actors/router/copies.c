@@ -46,6 +46,7 @@ add_copy(struct router *self, unsigned backup)
     const struct conf_backend *conf = &self->conf->backups[backup];
     struct copy copy = {
         .backup = backup,
+        .serial = conf->serial,
         .name = conf->name,
         .is_own = !conf->receives,
         .is_cache = !(place_kind(conf->kind)->traits & KEEPS_OVER_RESTART),
@@ -102,7 +103,7 @@ consult(struct request *r, struct copy *copy)
     r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
     DL_APPEND2(self->consulting, r, consult_prev, consult_next);
     host_wake_at(self->host, self->consulting->due_ms);
-    replica_name(name, copy->backup);
+    replica_name(name, copy->serial);
     host_post(self->host, name,
         &(struct message){
             .tag = CONSULT,
@@ -149,7 +150,6 @@ ask_next(struct request *r)
 void
 copies_ask(struct request *r)
 {
-    r->is_routed = true;
     tell_journal(r->router,
         &(struct message){
             .tag = ROUTE,
@@ -171,7 +171,6 @@ on_routed(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    r->is_routed = false;
     if (r->tag == EXPLAIN) {
         explain_routed(r, m->copies);
         return;
@@ -211,11 +210,11 @@ ask_named(struct request *r, struct view backup, const struct message *question)
         request_answer(r, REFUSED, &report);
         return;
     }
-    r->named = conf->backups[b].name;
+    r->named = &conf->backups[b];
     r->due_ms = clock_ms() + NAMED_MS;
     DL_APPEND2(r->router->naming, r, consult_prev, consult_next);
     host_wake_at(r->router->host, r->router->naming->due_ms);
-    replica_name(name, b);
+    replica_name(name, r->named->serial);
     host_post(r->router->host, name, question, NULL);
 }
 
@@ -299,7 +298,7 @@ answer_named(struct request *r, const struct message_consulted *m, struct found 
     struct report report = { .cause = m->cause };
 
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    found->source = r->router->conf->backups[m->backup].name;
+    found->source = r->named->name;
     if (m->outcome != DONE) {
         request_failed(r, m->outcome, &report);
     } else if (r->version != 0 && r->version != found->version) {
@@ -325,10 +324,10 @@ copies_forget(struct request *r)
 }
 
 static struct copy *
-copy_of(struct router *self, uint64_t backup)
+copy_of(struct router *self, uint64_t serial)
 {
     for (size_t i = 0; i < self->copy_count; i++)
-        if (self->copies[i].backup == backup)
+        if (self->copies[i].serial == serial)
             return &self->copies[i];
     return NULL;
 }
@@ -340,7 +339,7 @@ is_missing(enum cause cause)
         cause == CAUSE_IS_A_DIRECTORY;
 }
 
-/* After a reload, the copy may be gone, or its index may belong to another backup. */
+/* After a reload, the copy may be gone. */
 static void
 note_answer(struct copy *copy)
 {
@@ -442,7 +441,7 @@ give_up_named(struct router *self)
 
     while (self->naming && self->naming->due_ms <= clock_ms()) {
         report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
-            self->naming->named);
+            self->naming->named->name);
         request_failed(self->naming, RETRY, &report);
     }
     if (self->naming)
@@ -467,30 +466,40 @@ copies_woken(struct router *self)
         host_wake_at(self->host, self->consulting->due_ms);
 }
 
+/* A request that names a backup goes on if the backup's replica does. */
+static void
+renew_named(struct request *r)
+{
+    const struct conf *conf = r->router->conf;
+    const unsigned b = conf_index_of(conf, r->named->serial);
+    struct report report;
+
+    if (b < conf->backup_count) {
+        r->named = &conf->backups[b];
+        return;
+    }
+    report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
+    request_failed(r, RETRY, &report);
+}
+
 void
 copies_renew(struct router *self)
 {
-    const uint64_t first = self->next_number; /* requests asked again are numbered from here */
     struct request *r, *next;
-    struct report report;
 
     self->copy_count = 0;
     copies_open(self);
-    HASH_ITER(hh, self->requests, r, next)
-    {
-        if (r->number >= first)
-            break;
+    for (r = self->requests; r; r = r->hh.next)
         r->doubted = NULL;
-        if ((r->tag == READ_COPY || r->tag == LIST_COPY) && r->is_working) {
-            report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
-            request_failed(r, RETRY, &report);
-            continue;
-        }
-        if (!r->is_routed && !r->asked)
-            continue;
+    while (self->consulting) {
+        r = self->consulting;
         copies_forget(r);
         renumber(r);
         copies_ask(r);
+    }
+    DL_FOREACH_SAFE2(self->naming, r, next, consult_next)
+    {
+        renew_named(r);
     }
 }
 

@@ -81,9 +81,10 @@ is_version(const struct request *r, const struct found *found)
 static const char *
 source_of(const struct router *self, const struct found *found)
 {
-    return found->lender > 0 && found->lender <= self->conf->backup_count
-        ? self->conf->backups[found->lender - 1].name
-        : self->conf->primary.name;
+    const struct conf *conf = self->conf;
+    const size_t b = found->lender ? conf_index_of(conf, found->lender - 1) : conf->backup_count;
+
+    return b < conf->backup_count ? conf->backups[b].name : conf->primary.name;
 }
 
 static void

@@ -1,6 +1,7 @@
 /*
  * reload - a client may ask the server to read the configuration again, or to accept the files at a
- * backup's place. The router forwards both requests to the supervisor.
+ * backup's place. The router forwards both requests to the supervisor, and gets the next
+ * configuration from the journal.
  */
 
 #include "actors/router/router_internal.h"
@@ -28,6 +29,20 @@ on_accept(void *arg, struct envelope *envelope)
             &(struct message){ .tag = TAKE_PLACE,
                 .take_place = { r->number, m->backup, m->forced } },
             NULL);
+}
+
+/* The journal has changed already.  Its messages from here on use the new indexes of backups. */
+void
+on_next_conf(void *arg, struct envelope *envelope)
+{
+    struct router *self = arg;
+
+    (void) envelope;
+    self->conf = self->conf->next;
+    self->targets = conf_receivers(self->conf);
+    host_allow(self->host, self->args->connections_max);
+    copies_renew(self);
+    tell_journal(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }
 
 void

@@ -14,6 +14,12 @@
 
 enum { CHECK_MS = 5000 }; /* check for silent uploads and disconnected clients */
 
+void
+tell_journal(struct router *self, const struct message *message, struct body *take_body)
+{
+    host_post(self->host, "journal", message, take_body);
+}
+
 struct request *
 request_new(struct router *self, struct envelope *envelope, uint64_t id)
 {
@@ -202,13 +208,6 @@ on_cancel(void *arg, struct envelope *envelope)
 
 /* ---- the actor -------------------------------------------------------------------- */
 
-void
-router_take_args(struct router *self)
-{
-    self->conf = self->args->conf;
-    self->targets = self->args->targets;
-}
-
 static enum outcome
 router_open(void *arg, struct host *host, const void *args, struct report *report)
 {
@@ -229,7 +228,8 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     }
     self->host = host;
     self->args = a;
-    router_take_args(self);
+    self->conf = a->conf;
+    self->targets = conf_receivers(a->conf);
     self->primary_kind = a->primary_kind;
     self->place = a->primary.place;
     copies_open(self);
@@ -268,7 +268,6 @@ router_close(void *arg)
     sessions_take_leave(self);
     while (self->requests)
         request_free(self->requests);
-    pause_fini(self);
     checksums_forget(self);
     host_post(self->host, "journal",
         &(struct message){ .tag = FINISH, .finish = { .request = self->next_number } }, NULL);
@@ -341,8 +340,7 @@ static const struct handler handlers[] = {
     { OFFLOAD, on_offload },
     { RECALLED, on_recalled },
     { CONFIGURED, on_configured },
-    { PAUSE, on_pause },
-    { RESUME, on_resume },
+    { RECONFIGURE, on_next_conf },
 };
 
 const struct actor_kind router_actor = {

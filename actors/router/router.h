@@ -6,18 +6,18 @@
  *
  *     receives  GREET, changes, reads, STATUS ...    from clients
  *               COMMITTED SURVEYED ROUTED            from the journal
- *               OFFLOAD RECALLED                     from the journal
+ *               OFFLOAD RECALLED RECONFIGURE         from the journal
  *               STAGED STAGE_ROOM                    from the primary's store
  *               SOUGHT                               from the reader
  *               CONSULTED                            from the replicas
- *               PAUSE RESUME CONFIGURED              from the supervisor
+ *               CONFIGURED                           from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE       to clients
  *               COMMIT AWAIT REVIVE SURVEY ROUTE     to the journal
- *               RECALL                               to the journal
+ *               RECALL RECONFIGURED                  to the journal
  *               STAGE STAGE_DATA                     to the primary's store
  *               SEEK                                 to the reader
  *               CONSULT                              to the replicas
- *               RESUMED CONFIGURE TAKE_PLACE         to the supervisor
+ *               CONFIGURE TAKE_PLACE                 to the supervisor
  *
  *     a change   checks ──▶ claim ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
  *                              large: STAGE before or after the claim
@@ -38,14 +38,13 @@ struct router_args {
     const char *endpoint;
     const struct backend_kind *primary_kind;
     struct backend_args primary;
-    uint64_t targets;       /* set of backups that receive changes, by index */
     size_t connections_max; /* includes connections without a GREET */
     uint64_t run;           /* different at every start; part of the names of stages */
 };
 
 /*
- * The arguments must live as long as the router. Between PAUSE and RESUME, the owner may change
- * `conf`, `targets` and `connections_max`. The old configuration may be freed when RESUMED arrives.
+ * The arguments must live as long as the router. RECONFIGURE changes to `conf->next`, and reads
+ * `connections_max` again.
  */
 
 extern const struct actor_kind router_actor;

@@ -20,8 +20,7 @@
  *     copies.c     selects the next backup for a read
  *     tiers.c      redirected files: content that leaves the primary, or comes back
  *     explain.c    the effect of the policies on a path
- *     reload.c     a client asks for a reload of the configuration
- *     pause.c      the replacement of the journal
+ *     reload.c     a reload of the configuration
  */
 
 #include "actors/reader/entry.h"
@@ -126,16 +125,15 @@ struct request {
     bool is_for_primary; /* no backup is asked */
     bool is_damaged;     /* as in OFFLOAD */
     bool shows_damage;   /* as in SEEK */
-    bool is_routed;      /* the journal is asked which backups may answer */
     uint64_t seq;        /* the primary's seq of the path, or 0 */
     bool is_sealed;      /* the body is encrypted, for the journal */
     enum change_kind sealed_for;
-    uint64_t refused;     /* backups that may not answer, by index */
-    size_t turn;          /* index in router.copies of the next backup to ask */
-    struct copy *asked;   /* the backup that is being asked, or NULL */
-    const char *named;    /* the backup that the client names, while being asked; or NULL */
-    struct copy *doubted; /* a backup that did not answer and may have the only copy */
-    uint64_t due_ms;      /* the time to ask the next backup */
+    uint64_t refused;                 /* backups that may not answer, by index */
+    size_t turn;                      /* index in router.copies of the next backup to ask */
+    struct copy *asked;               /* the backup that is being asked, or NULL */
+    const struct conf_backend *named; /* the backup that the client names, while being asked */
+    struct copy *doubted;             /* a backup that did not answer and may have the only copy */
+    uint64_t due_ms;                  /* the time to ask the next backup */
     struct request *consult_prev, *consult_next;
 
     struct ahead *ahead; /* the lookups that the request waits for, or NULL */
@@ -155,6 +153,7 @@ struct request {
 /* A backup that serves reads. */
 struct copy {
     unsigned backup; /* the backup's index */
+    uint64_t serial;
     const char *name;
     bool is_own;         /* receives no changes: the operator manages its files */
     bool is_cache;       /* loses its files at a restart */
@@ -199,10 +198,8 @@ struct router {
     struct durations answer_times[MESSAGE_TAGS];
     uint64_t quorum_missed;
     uint64_t check_ms;
-    struct kept *kept;     /* messages to send to the journal after the pause */
     bool keeps_attributes; /* the primary is known to store attributes */
-    bool is_paused;
-    bool is_closing; /* no new work begins */
+    bool is_closing;       /* no new work begins */
 };
 
 /* sessions.c */
@@ -233,19 +230,14 @@ enum outcome word_path(struct report *, enum cause, const char *path);
 /* Reword a backend's report about the request's path, or about its target, for the client. */
 void word_failure(const struct request *, struct report *, bool of_target);
 
-/* pause.c */
-void tell_journal(struct router *, const struct message *, struct body *take_body);
-void pause_fini(struct router *);
-void on_pause(void *, struct envelope *);
-void on_resume(void *, struct envelope *);
-
 /* reload.c */
 void on_reload(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
+void on_next_conf(void *, struct envelope *);
 void on_configured(void *, struct envelope *);
 
 /* router.c */
-void router_take_args(struct router *); /* use the current values */
+void tell_journal(struct router *, const struct message *, struct body *take_body);
 /* Create a request in the sender's session. NULL: the request was refused and answered. */
 struct request *request_new(struct router *, struct envelope *, uint64_t id);
 struct request *request_find(struct router *, uint64_t number);
@@ -261,8 +253,6 @@ void request_abandon(struct request *);
 void request_free(struct request *);
 
 /* commits.c */
-/* Set the target backups and the time to wait for them, from the current configuration. */
-void change_plan(struct request *, struct message_commit *);
 void change_commit(struct request *, enum change_kind, uint64_t inode);
 /* The request's body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);

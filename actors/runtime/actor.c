@@ -76,15 +76,23 @@ struct actor {
     struct team *own_team; /* or NULL */
 };
 
+/* The outlet to "store/1@7" takes the place of the outlet to "store/1"; see mailbox.h. */
 static struct outlet *
 outlet_to(struct host *host, const char *name)
 {
-    for (size_t i = 0; i < host->outlet_count; i++)
-        if (strcmp(host->outlets[i].name, name) == 0)
-            return &host->outlets[i];
-    assert(host->outlet_count < OUTLETS_MAX);
-    outlet_open(&host->outlets[host->outlet_count], name);
-    return &host->outlets[host->outlet_count++];
+    const size_t slot = strcspn(name, "@");
+    struct outlet *outlet = host->outlets, *end = outlet + host->outlet_count;
+
+    while (outlet < end &&
+        (strncmp(outlet->name, name, slot) != 0 || strcspn(outlet->name, "@") != slot))
+        outlet++;
+    if (outlet < end && strcmp(outlet->name, name) == 0)
+        return outlet;
+    host->outlet_count += outlet == end;
+    assert(host->outlet_count <= OUTLETS_MAX);
+    outlet_close(outlet);
+    outlet_open(outlet, name);
+    return outlet;
 }
 
 /*
@@ -96,8 +104,8 @@ post_by_socket(struct host *host, const char *to, const struct message *message,
     struct body *take_body)
 {
     struct outlet *outlet = outlet_to(host, to);
-    void *socket = zsock_resolve(outlet_socket(outlet));
-    bool was_gone = outlet->is_gone;
+    void *socket = zsock_resolve(outlet->socket);
+    bool was_gone = outlet->is_gone || strchr(to, '/'); /* a reload may stop numbered actors */
     bool sent = message_send(socket, view_of(""), message, take_body);
 
     outlet->is_gone = !sent && errno == EAGAIN;
@@ -389,7 +397,8 @@ static bool
 hears_only_its_own(const struct actor_kind *kind)
 {
     for (size_t i = 0; i < kind->handler_count; i++)
-        if (strcasecmp(message_hearer(kind->handlers[i].tag), kind->name) != 0)
+        if (strcasecmp(message_hearer(kind->handlers[i].tag), kind->name) != 0 &&
+            strcmp(message_hearer(kind->handlers[i].tag), "ANY") != 0)
             return false;
     return true;
 }

@@ -14,7 +14,23 @@
 void
 store_name(char name[STORE_NAME_BYTES], uint64_t number)
 {
-    snprintf(name, STORE_NAME_BYTES, "store/%" PRIu64, number);
+    const uint64_t life = number > 0 ? (number - 1) / BACKUPS_MAX : 0;
+
+    snprintf(name, STORE_NAME_BYTES, "store/%" PRIu64 "%s%.0" PRIu64, number - life * BACKUPS_MAX,
+        life > 0 ? "@" : "", life);
+}
+
+void
+store_args_set_flush(struct store_args *args)
+{
+    const struct conf *conf = args->conf;
+    const bool gathers = conf->sync_type == SYNC_ASYNC && args->number > 0;
+
+    args->flush_delay_ms = gathers ? conf->settings.backup_flush_delay_ms : 0;
+    args->flush_items = conf->settings.backup_flush_items;
+    /* Never wait for more changes than clients may have under way. */
+    if (conf->write_concurrency > 0 && conf->write_concurrency < args->flush_items)
+        args->flush_items = conf->write_concurrency;
 }
 
 bool
@@ -189,6 +205,19 @@ on_reach(void *arg, struct envelope *envelope)
 }
 
 static void
+on_reconfigure(void *arg, struct envelope *envelope)
+{
+    struct store *self = arg;
+    struct store_args args = { .number = self->number, .conf = self->conf->next };
+
+    (void) envelope;
+    store_args_set_flush(&args);
+    self->flush_delay_ms = args.flush_delay_ms;
+    self->flush_items = args.flush_items;
+    conf_follow(&self->conf);
+}
+
+static void
 on_stage(void *arg, struct envelope *envelope)
 {
     struct store *self = arg;
@@ -302,14 +331,16 @@ take_args(struct store *self, const struct store_args *args)
     store_name(self->name, args->number);
     self->flush_delay_ms = args->flush_delay_ms;
     self->flush_items = args->flush_items;
-    self->conf = args->conf;
+    self->conf = args->number > 0 ? conf_hold(args->conf) : NULL;
     self->has_replica = args->has_replica;
     self->flush.ended = on_flush_ended;
     backend_args_keep(&self->opened, &args->backend);
     self->primary_kind = args->primary_kind;
     self->primary = args->primary;
-    if (args->places)
-        self->places = memory_copy(args->places, sizeof *args->places);
+    if (!args->places)
+        return;
+    self->places = memory_copy(args->places, sizeof *args->places);
+    self->place_index = conf_index_of(args->conf, args->number - 1);
 }
 
 static void
@@ -343,6 +374,7 @@ store_close(void *arg)
     prefixes_forget(&self->prefixes, NULL);
     claims_free(&self->turns);
     backend_args_drop(&self->opened);
+    conf_free(&self->conf);
     free(self->places);
     free(self->marker);
     free(self->applied.at);
@@ -390,6 +422,7 @@ static const struct handler handlers[] = {
     { REACH, on_reach },
     { CHUNK, on_chunk },
     { PACE, on_pace },
+    { RECONFIGURE, on_reconfigure },
     { STAGE, on_stage },
     { STAGE_DATA, on_stage_data },
     { UNSTAGE, on_unstage },

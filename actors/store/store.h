@@ -6,6 +6,7 @@
  * remote worker. The actor is the same in all cases.
  *
  *     receives  APPLY FLUSH PACE    from the journal
+ *               RECONFIGURE         from the journal (only the store of a backup)
  *               STAGE STAGE_DATA    from the router (only the primary's store)
  *               CHUNK               from the reader, after a FETCH
  *     sends     APPLIED FLUSHED STAGE_ROOM STAGED FETCH
@@ -38,7 +39,7 @@
  */
 
 struct store_args {
-    uint64_t number; /* 0: the primary; else 1 + the backup's index; returned in APPLIED */
+    uint64_t number; /* 0: the primary; else 1 + the backup's serial number; returned in APPLIED */
     const struct backend_kind *kind;
     struct backend_args backend;
     const struct known_places *places; /* to verify the place; NULL: accept any place */
@@ -52,6 +53,9 @@ struct store_args {
 };
 
 extern const struct actor_kind store_actor;
+
+/* Set flush_delay_ms and flush_items from `conf`. */
+void store_args_set_flush(struct store_args *);
 
 /* Further values of APPLY.kind: see actors/store/prune.h and actors/journal/redirect/offload.c. */
 enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE };

@@ -74,7 +74,7 @@ apply_is_excluded(const struct apply *apply, const char *path, uint64_t size)
     const struct store *self = apply->store;
 
     return self->number > 0 &&
-        plan_rule(self->conf, (unsigned) self->number - 1, path, size) != NULL;
+        plan_rule(self->conf, conf_index_of(self->conf, self->number - 1), path, size) != NULL;
 }
 
 /* ---- paths that the primary does not have ---------------------------------------------- */

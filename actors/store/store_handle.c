@@ -72,22 +72,18 @@ tell_opened(struct store *self, bool is_open, bool is_ahead)
         NULL);
 }
 
-/*
- * If the backup has no pending change, only this message tells the journal about the place. A
- * stopping store leaves the message to its successor.
- */
+/* If the backup has no pending change, only this message tells the journal about the place. */
 void
 handle_tell_reached(struct store *self)
 {
     const char *reason = self->backend ? "" : self->down.text;
 
-    if (self->number == 0 || store_is_dropping(self))
+    if (self->number == 0)
         return;
     host_post(self->host, "journal",
         &(struct message){
             .tag = REACHED,
-            .reached = { view_of(self->opened.name), view_of(self->opened.place), view_of(reason),
-                self->marked_seq },
+            .reached = { self->number, view_of(reason), self->marked_seq },
         },
         NULL);
 }

@@ -89,6 +89,7 @@ struct store {
     struct stagings *stagings;   /* only for the primary, else NULL */
     struct backend_args opened;  /* owns its strings */
     struct known_places *places; /* an owned copy; NULL: accept any place */
+    unsigned place_index;        /* of this backup in `places` */
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups on the primary */
     struct marker *marker;       /* the place's marker, as last written; NULL: not judged yet */
@@ -127,7 +128,7 @@ struct store {
     struct pace pace;
 
     uint64_t flush_delay_ms, flush_items;
-    const struct conf *conf;
+    struct conf *conf; /* held */
     bool has_replica;
 
     struct seqs applied;    /* not yet durable */

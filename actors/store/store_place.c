@@ -95,7 +95,7 @@ tell_placed(const struct store *self, const char *id)
     host_post(self->host, "journal",
         &(struct message){
             .tag = PLACED,
-            .placed = { view_of(self->opened.name), view_of(self->opened.place), view_of(id) },
+            .placed = { self->number, view_of(id) },
         },
         NULL);
 }
@@ -107,7 +107,7 @@ marker_wanted(const struct store *self, const struct marker *found)
     struct marker marker = self->places->primary;
 
     memcpy(marker.id, found->id, sizeof marker.id);
-    memcpy(marker.name, self->places->backups[self->number - 1].name, sizeof marker.name);
+    memcpy(marker.name, self->places->backups[self->place_index].name, sizeof marker.name);
     marker.seq = found->seq;
     marker.used_s = clock_wall_ns() / 1000000000;
     return marker;
@@ -159,7 +159,7 @@ log_name(const struct store *self, const struct marker *found)
 static enum outcome
 judge(struct store *self, struct report *report)
 {
-    struct known_place *known = &self->places->backups[self->number - 1];
+    struct known_place *known = &self->places->backups[self->place_index];
     struct place place;
     bool has_others = false;
     enum verdict verdict;
@@ -169,8 +169,8 @@ judge(struct store *self, struct report *report)
         outcome = find_others(self, &has_others, report);
     if (outcome != DONE)
         return outcome;
-    verdict = judge_backup(self->places, (unsigned) self->number - 1, self->opened.place, &place,
-        has_others, report);
+    verdict = judge_backup(self->places, self->place_index, self->opened.place, &place, has_others,
+        report);
     self->is_ahead = verdict == IS_AHEAD;
     if (verdict == IS_AWAY || verdict == IS_AHEAD)
         return RETRY;

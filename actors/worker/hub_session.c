@@ -159,7 +159,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     visits_begin(self, session, address_of(parcel), m->program);
     answer_hail(self, parcel, session, "");
     handles_serve(self, session);
-    message_send(zsock_resolve(outlet_socket(&self->journal)), view_of(""),
+    message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
 }
 

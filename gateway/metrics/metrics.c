@@ -86,7 +86,7 @@ static const struct {
     { "configured_ns", "knarr_config_reload_success_timestamp_seconds", "", "gauge", 1e-9, NULL,
         "When the server read the configuration in use, since the epoch." },
     { "recovery_ns", "knarr_recovery_seconds", "", "gauge", 1e-9, NULL,
-        "Time that the journal needed for its last start or reload." },
+        "Time that the journal needed for its last start." },
     { "answers_within", "knarr_request_seconds", "_bucket", "histogram", 1, "operation",
         "From the arrival of a request at the server to its answer." },
     { "answer_ns", "knarr_request_seconds", "_sum", "histogram", 1e-9, "operation", NULL },

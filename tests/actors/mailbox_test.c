@@ -1,23 +1,15 @@
-/* An actor is replaced while its senders continue. */
-
-#include "actors/runtime/mailbox.h"
+/* Actors are replaced while their senders continue. */
 
 #include "actors/runtime/actor.h"
-#include "base/clock.h"
 #include "tests/check.h"
 
-#include <czmq.h>
-#include <stdatomic.h>
-
-enum { PATIENCE_MS = 60000 };
-
-static atomic_int heard, closed;
-static atomic_int is_to_hang, may_go_on; /* one actor hangs until may_go_on */
+enum { PATIENCE_MS = 60000, LIVES = 300 }; /* more than an actor has outlets */
 
 static enum outcome
 subject_open(void *state, struct host *host, const void *args, struct report *report)
 {
-    (void) state, (void) host, (void) args, (void) report;
+    (void) args, (void) report;
+    *(struct host **) state = host;
     return DONE;
 }
 
@@ -25,73 +17,68 @@ static void
 subject_close(void *state)
 {
     (void) state;
-    closed++;
 }
 
+/* Passes the message on to the mailbox in `next`, and then tells the test. */
 static void
 on_surveyed(void *state, struct envelope *envelope)
 {
-    (void) state, (void) envelope;
-    heard++;
-    if (atomic_exchange(&is_to_hang, 0))
-        while (!may_go_on)
-            zclock_sleep(1);
+    const struct message *message = envelope_message(envelope);
+    char *to = view_dup(message->surveyed.next);
+
+    host_post(*(struct host **) state, to, message, NULL);
+    host_post(*(struct host **) state, "slot/11", message, NULL);
+    free(to);
 }
 
 static const struct handler handlers[] = { { SURVEYED, on_surveyed } };
 
 static const struct actor_kind subject_kind = {
     .name = "router",
-    .size = 1,
+    .size = sizeof(struct host *),
     .open = subject_open,
     .close = subject_close,
     HANDLERS(handlers),
 };
 
-static void
-say_to(struct outlet *outlet)
-{
-    check(message_send(zsock_resolve(outlet_socket(outlet)), view_of(""),
-        &(struct message){ .tag = SURVEYED }, NULL));
-}
-
 static bool
-is_heard(int times)
+hears(struct inbox *inbox, const char *name)
 {
-    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; heard != times && clock_ms() < end_ms;)
-        zclock_sleep(1);
-    return heard == times;
+    struct envelope *envelope = inbox_wait(inbox, -1, PATIENCE_MS);
+    const bool is_right = envelope && view_is(envelope_message(envelope)->surveyed.next, name);
+
+    envelope_close(&envelope);
+    return is_right;
 }
 
-/* Like a store whose place hangs during a reload. */
+/* Like the stores of many reloads. */
 static void
-one_that_hangs_has_a_successor(void)
+each_actor_of_a_slot_hears_what_came_before_its_start(void)
 {
-    struct outlet outlet;
+    struct inbox *test = inbox_open("slot/11");
     struct report report;
-    struct actor *hanging = actor_start(&subject_kind, "hanging", NULL, &report), *next;
+    struct actor *sender = actor_start(&subject_kind, "sender", NULL, &report);
 
-    check(hanging);
-    outlet_open(&outlet, "hanging");
-    is_to_hang = 1;
-    say_to(&outlet);
-    check(is_heard(1));
-    check(!actor_stop_by(&hanging, clock_ms() + 10) && hanging);
-    mailbox_replace("hanging");
-    next = actor_start(&subject_kind, "hanging", NULL, &report);
-    check(next);
-    say_to(&outlet);
-    check(is_heard(2) && closed == 0);
-    actor_stop(&next);
-    may_go_on = 1;
-    check(actor_stop_by(&hanging, clock_ms() + PATIENCE_MS) && !hanging);
-    check(heard == 2 && closed == 2);
-    outlet_close(&outlet);
+    check(sender);
+    for (int life = 0; life < LIVES; life++) {
+        char name[32];
+        struct inbox *inbox;
+
+        snprintf(name, sizeof name, life > 0 ? "slot/1@%d" : "slot/1", life);
+        inbox_post(test, "sender",
+            &(struct message){ .tag = SURVEYED, .surveyed = { .next = view_of(name) } }, NULL);
+        check(hears(test, name));
+        inbox = inbox_open(name);
+        check(hears(inbox, name));
+        inbox_close(&inbox);
+    }
+    actor_stop(&sender);
+    inbox_close(&test);
 }
 
 static const struct test tests[] = {
-    { "one that hangs has a successor, who hears what is said from then on",
-        one_that_hangs_has_a_successor },
+    { "each actor of a slot hears what came before its start",
+        each_actor_of_a_slot_hears_what_came_before_its_start },
 };
 
 TEST_MAIN(tests)

@@ -14,7 +14,6 @@
 
 #include "actors/journal/journal_internal.h"
 
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -99,7 +98,6 @@ gate_update(struct journal *self, unsigned backup)
     struct gate *gate = &self->gates[backup];
     const bool is_paused = gate_is_paused(self, backup);
     uint64_t rate = gate->numbers[GATE_RATE];
-    char name[STORE_NAME_BYTES];
 
     if (gate->update_ms == UINT64_MAX || clock_ms() < gate->update_ms)
         return;
@@ -115,8 +113,7 @@ gate_update(struct journal *self, unsigned backup)
         return;
     rate_set(&gate->rate, rate);
     gate->is_store_paused = is_paused;
-    store_name(name, backup + 1);
-    host_post(self->host, name, &(struct message){ .tag = PACE, .pace = { rate, is_paused } },
+    journal_post(self, backup + 1, &(struct message){ .tag = PACE, .pace = { rate, is_paused } },
         NULL);
 }
 

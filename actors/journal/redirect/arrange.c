@@ -408,7 +408,7 @@ arrange_walked(struct journal *self, const struct message_walked *m, struct view
     struct message message;
 
     if (!arranging->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
-        return; /* the answer is for a previous journal */
+        return; /* the request came before a reload */
     arranging->is_asked = false;
     if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
         if (arranging->failures == 0)

@@ -43,11 +43,9 @@ away_open(struct journal *self)
 {
     self->moves.are_used |= self->conf->redirects || catalog_has_aways(self->catalog);
     self->moves.due_ms = self->moves.are_used ? 0 : UINT64_MAX;
-    self->moves.tidy_after = self->is_successor ? UINT64_MAX : 0;
     self->moves.doubted = self->next_seq - 1;
     catalog_aways(self->catalog, true, self->moves.doubted, INT32_MAX, away_note_id,
         &self->moves.doubted);
-    maps_open(self);
 }
 
 uint64_t
@@ -370,7 +368,7 @@ away_load(struct journal *self, struct report *report)
     struct loading loading = { .journal = self };
     enum outcome outcome;
 
-    if (!self->moves.are_used || self->is_successor) /* the primary already knows the stubs */
+    if (!self->moves.are_used)
         return DONE;
     assert(self->primary_kind == tiered_kind(args.wraps));
     args.is_reader = true;
@@ -404,7 +402,7 @@ name_absent(void *context, const struct catalog_backup *row)
 
 /* Keepers that are up come first. Within both groups, keep the order of the targets. */
 static size_t
-order_keepers(struct journal *self, struct view keepers, char order[BACKUPS_MAX])
+order_keepers(struct journal *self, struct view keepers, uint64_t order[BACKUPS_MAX])
 {
     size_t count = 0;
 
@@ -414,14 +412,14 @@ order_keepers(struct journal *self, struct view keepers, char order[BACKUPS_MAX]
             unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
 
             if (set && ledger_is_down(self->ledger, b) == down && count < BACKUPS_MAX)
-                order[count++] = (char) b;
+                order[count++] = self->conf->backups[b].serial;
         }
     return count;
 }
 
 /* Find backups with a copy of a damaged file, and have the primary's file rewritten. */
 static size_t
-find_copies(struct journal *self, struct view damaged, char order[BACKUPS_MAX])
+find_copies(struct journal *self, struct view damaged, uint64_t order[BACKUPS_MAX])
 {
     char *path = view_dup(damaged);
     const size_t count = routes_fresh(self, path, order);
@@ -440,7 +438,7 @@ on_locate(void *arg, struct envelope *envelope)
     const struct message_locate *m = &envelope_message(envelope)->locate;
     struct journal *self = arg;
     struct naming naming = { 0 };
-    char order[BACKUPS_MAX];
+    uint64_t order[BACKUPS_MAX];
     struct catalog_away away;
     struct catalog_version version = { .seq = 0 };
     char *path = view_dup(m->path);
@@ -461,7 +459,7 @@ on_locate(void *arg, struct envelope *envelope)
         &(struct message){
             .tag = LOCATED,
             .located = { .ticket = m->ticket,
-                .keepers = { order, count },
+                .keepers = { (const char *) order, count * sizeof *order },
                 .absent = view_of(naming.names),
                 .hash = version_hash(&version) },
         },

@@ -3,7 +3,6 @@
  */
 #include "actors/journal/redirect/offload_internal.h"
 
-#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -49,6 +48,23 @@ moves_free(struct journal *self)
     }
 }
 
+/* Late answers find no errand.  The work is repeated, and a sweep finds unknown keepers. */
+void
+moves_forget_backups(struct journal *self)
+{
+    struct errand *errand, *next;
+
+    HASH_ITER(hh, self->moves.errands, errand, next)
+    {
+        if (errand->kind == KEEPING || errand->kind == CLEANING || errand->kind == SWEEPING ||
+            errand->kind == CHECKING)
+            errand_end(self, errand);
+    }
+    self->moves.swept = 0;
+    memset(self->moves.resting_until_ms, 0, sizeof self->moves.resting_until_ms);
+    memset(self->moves.unfit_until_ms, 0, sizeof self->moves.unfit_until_ms);
+}
+
 bool
 errand_may_go(const struct journal *self, unsigned backup)
 {
@@ -71,13 +87,11 @@ errand_ask(struct journal *self, enum errand_kind kind, uint64_t store, const ch
     const struct message_apply *apply, struct body *take_body)
 {
     struct message message = { .tag = APPLY, .apply = *apply };
-    char name[STORE_NAME_BYTES];
     struct errand *errand = errand_new(self, kind, OWN_ATTEMPT | self->next_own++, path);
 
     message.apply.attempt = errand->number;
     message.apply.path = view_of(errand->path);
-    store_name(name, store);
-    host_post(self->host, name, &message, take_body);
+    journal_post(self, store, &message, take_body);
     return errand;
 }
 

@@ -114,11 +114,7 @@ map_write_later(struct journal *self, const char *directory)
 static void
 remember(void *context, const char *directory)
 {
-    struct journal *self = context;
-    struct map *map = map_of(self, view_of(directory));
-
-    if (self->is_successor) /* after a start, the backups were asked again */
-        map->is_frozen = state_of(self->catalog, directory) == MAP_IS_FROZEN;
+    map_write_later(context, directory);
 }
 
 void

@@ -81,17 +81,11 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
     };
 }
 
-enum outcome
-places_know(const struct conf *conf, const char *directory, struct known_places *places,
-    struct report *report)
+void
+places_read(const struct conf *conf, struct catalog *catalog, struct known_places *places)
 {
-    struct catalog *catalog;
-    enum outcome outcome = catalog_open(&catalog, directory, report);
-
-    if (outcome == DONE)
-        primary_drop_unused_life(catalog, &places->primary);
     places->count = (unsigned) conf->backup_count;
-    for (unsigned b = 0; b < places->count && outcome == DONE; b++) {
+    for (unsigned b = 0; b < places->count; b++) {
         struct known_place *place = &places->backups[b];
         struct catalog_backup row = { .place_id = "" };
 
@@ -100,8 +94,21 @@ places_know(const struct conf *conf, const char *directory, struct known_places 
         memcpy(place->id, row.place_id, sizeof place->id);
         place->may_be_marked = primary_has_older_backup(catalog, place->name);
     }
+}
+
+enum outcome
+places_know(const struct conf *conf, const char *directory, struct known_places *places,
+    struct report *report)
+{
+    struct catalog *catalog;
+    const enum outcome outcome = catalog_open(&catalog, directory, report);
+
+    if (outcome != DONE)
+        return outcome;
+    primary_drop_unused_life(catalog, &places->primary);
+    places_read(conf, catalog, places);
     catalog_close(&catalog);
-    return outcome;
+    return DONE;
 }
 
 static const struct conf_backend *
@@ -278,11 +285,11 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
 }
 
 /*
- * The backup is marked as retired.  The next journal finds it in the configuration, uses it again,
+ * The backup is marked as retired.  A start or a reload finds it in the configuration, uses it again,
  * and compares all files.
  */
-static enum outcome
-note(const struct acceptance *self, struct catalog *catalog, struct report *report)
+enum outcome
+acceptance_note(const struct acceptance *self, struct catalog *catalog, struct report *report)
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
@@ -302,23 +309,12 @@ note(const struct acceptance *self, struct catalog *catalog, struct report *repo
 }
 
 enum outcome
-acceptance_note(const struct acceptance *self, const char *directory, struct report *report)
-{
-    struct catalog *catalog;
-    enum outcome outcome = catalog_open(&catalog, directory, report);
-
-    if (outcome == DONE)
-        outcome = note(self, catalog, report);
-    catalog_close(&catalog);
-    return outcome;
-}
-
-enum outcome
 identity_accept(const struct conf *conf, const char *directory, const char *name, bool is_forced,
     struct report *report)
 {
     struct known_places *places = memory_new(sizeof *places);
     struct acceptance acceptance = { .is_forced = is_forced };
+    struct catalog *catalog = NULL;
     struct place primary;
     enum outcome outcome = place_look_at(conf, &conf->primary, NULL, PATIENCE_MS, &primary, report);
 
@@ -329,7 +325,10 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
     if (outcome == DONE)
         outcome = acceptance_mark(&acceptance, conf, places, report);
     if (outcome == DONE)
-        outcome = acceptance_note(&acceptance, directory, report);
+        outcome = catalog_open(&catalog, directory, report);
+    if (outcome == DONE)
+        outcome = acceptance_note(&acceptance, catalog, report);
+    catalog_close(&catalog);
     free(places);
     return outcome;
 }

@@ -37,6 +37,9 @@ enum outcome place_look_at(const struct conf *, const struct conf_backend *,
 enum outcome places_know(const struct conf *, const char *directory, struct known_places *,
     struct report *);
 
+void places_read(const struct conf *, struct catalog *,
+    struct known_places *); /* only the backups */
+
 /* The operator's command, while no server uses the workspace. */
 enum outcome identity_rename(const struct conf *, const char *directory, const char *from,
     const char *to, struct report *);
@@ -46,7 +49,7 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
  * with the primary, and deletes no file.
  *
  *     acceptance_mark   writes the marker at the place
- *     acceptance_note   updates the catalog, while no journal uses it
+ *     acceptance_note   updates and commits the catalog
  */
 struct acceptance {
     char name[MARKER_NAME_BYTES];
@@ -57,7 +60,7 @@ struct acceptance {
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,
     struct report *);
-enum outcome acceptance_note(const struct acceptance *, const char *directory, struct report *);
+enum outcome acceptance_note(const struct acceptance *, struct catalog *, struct report *);
 /* Both steps, without a server. */
 enum outcome identity_accept(const struct conf *, const char *directory, const char *name,
     bool is_forced, struct report *);

@@ -1,9 +1,10 @@
 /*
  * replication - the journal, and a store and a replica for each backup.
  *
- * A reload replaces these actors, while the router, the reader and the primary's store continue.
- * The new actors get new mailboxes (mailbox.h), so they do not wait for an old actor that hangs.
- * The old actor is left behind, with the lock of its place.
+ * The actors of a backup live in a slot, which is part of the backup's serial number (conf/conf.h).
+ * A reload stops and starts the actors of those serial numbers that end or begin.  New actors have
+ * new mailboxes, so they need not wait for an old actor that hangs.  The old actor is left behind,
+ * with the lock of its place.
  */
 
 #include "actors/journal/journal.h"
@@ -18,56 +19,86 @@
 
 #include <inttypes.h>
 
-/* Starts before the store, because the store tells the replica when the place is open. */
-static enum outcome
-start_replica(struct server *s, size_t backup, struct report *report)
-{
-    const struct conf_backend *backend = &s->conf->backups[backup];
-    struct replica_args args = {
-        .backup = backup,
-        .kind = backend_kind_of(s->conf, backend),
-        .place_id = s->places.backups[backup].id,
-    };
-    char name[REPLICA_NAME_BYTES];
+enum { HANG_MS = 1500 }; /* for the stop of all backups of a reload together */
 
+/* The replica starts first, because the store tells the replica when the place is open. */
+static enum outcome
+start_backup(struct server *s, size_t b, struct report *report)
+{
+    const struct conf_backend *backend = &s->conf->backups[b];
+    const size_t slot = backend->serial % BACKUPS_MAX;
+    struct store_args args = {
+        .number = 1 + backend->serial,
+        .kind = backend_kind_of(s->conf, backend),
+        .places = backend->receives ? &s->places : NULL, /* no check without writes */
+        .primary_kind = tiered_kind(s->primary.wraps),
+        .primary = s->primary,
+        .conf = s->conf,
+        .has_replica = true,
+    };
+    char name[MAILBOX_NAME_BYTES];
+
+    store_args_set_flush(&args);
     backend_args_of(s->conf, backend, &args.backend);
     args.backend.keep_days = backend->keep_days;
-    replica_name(name, backup);
-    s->replicas[backup] = actor_start(&replica_actor, name, &args, report);
-    return s->replicas[backup] ? DONE : REFUSED;
+    replica_name(name, backend->serial);
+    s->replicas[slot] = actor_start(&replica_actor, name,
+        &(struct replica_args){ backend->serial, args.kind, args.backend, s->places.backups[b].id },
+        report);
+    store_name(name, args.number);
+    if (s->replicas[slot])
+        s->stores[1 + slot] = actor_start(&store_actor, name, &args, report);
+    return s->stores[1 + slot] ? DONE : REFUSED;
 }
 
+/* Fills the empty slots. */
 static enum outcome
 start_backups(struct server *s, struct report *report)
 {
     enum outcome outcome = DONE;
 
-    for (size_t i = 0; i < s->conf->backup_count && outcome == DONE; i++) {
-        outcome = start_replica(s, i, report);
-        if (outcome == DONE)
-            outcome = server_start_store(s, i + 1, &s->conf->backups[i], report);
-    }
+    for (size_t b = 0; b < s->conf->backup_count && outcome == DONE; b++)
+        if (!s->replicas[s->conf->backups[b].serial % BACKUPS_MAX])
+            outcome = start_backup(s, b, report);
     return outcome;
 }
 
 static void
-describe_backup(const struct server *s, size_t b, struct journal_backup *backup)
+describe_backups(const struct server *s, const struct conf *conf, struct journal_backup *backups)
 {
-    const struct conf_backend *backend = &s->conf->backups[b];
-    const struct backend_kind *kind = backend_kind_of(s->conf, backend);
-    bool forgets = !(kind->traits & KEEPS_OVER_RESTART) && !caches_has(&s->caches, backend);
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *backend = &conf->backups[b];
+        const struct known_place *place = &s->places.backups[b];
+        const struct backend_kind *kind = backend_kind_of(conf, backend);
+        const bool forgets = !(kind->traits & KEEPS_OVER_RESTART);
 
-    backup->name = backend->name;
-    backup->kind = kind;
-    backup->place_id = s->places.backups[b].id;
-    backup->is_marked = (kind->traits & KEEPS_OVER_RESTART) &&
-        (backup->place_id[0] || s->places.backups[b].may_be_marked);
-    backup->receives = backend->receives;
-    backup->serves_reads = backend->serves_reads;
-    backup->has_history = backend->has_history;
-    backup->is_fresh = forgets;
-    backup->refills = forgets && backend->receives && backend->refill == REFILL_BACKGROUND;
-    backend_args_of(s->conf, backend, &backup->args);
+        backups[b] = (struct journal_backup){
+            .name = backend->name,
+            .kind = kind,
+            .place_id = place->id,
+            .is_marked = !forgets && (place->id[0] || place->may_be_marked),
+            .receives = backend->receives,
+            .serves_reads = backend->serves_reads,
+            .has_history = backend->has_history,
+            .is_fresh = forgets,
+            .refills = forgets && backend->receives && backend->refill == REFILL_BACKGROUND,
+        };
+        backend_args_of(conf, backend, &backups[b].args);
+    }
+}
+
+/* Runs in the journal's thread.  The supervisor leaves these fields alone until RECONFIGURED. */
+static enum outcome
+describe_next(void *context, struct catalog *catalog, struct journal_backup *backups,
+    struct report *report)
+{
+    struct server *s = context;
+
+    if (s->accepted.name[0] && acceptance_note(&s->accepted, catalog, report) != DONE)
+        return REFUSED;
+    places_read(s->conf->next, catalog, &s->places);
+    describe_backups(s, s->conf->next, backups);
+    return DONE;
 }
 
 static enum outcome
@@ -82,12 +113,10 @@ start_journal(struct server *s, struct report *report)
     args->is_marked = s->places.primary.id[0];
     args->backup_count = (unsigned) s->conf->backup_count;
     args->hands_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
-    args->is_successor = s->was_replaced;
     args->since = s->since;
-    args->told = s->told;
-    args->told_count = s->told_count;
-    for (size_t b = 0; b < s->conf->backup_count; b++)
-        describe_backup(s, b, &args->backups[b]);
+    args->describe = describe_next;
+    args->context = s;
+    describe_backups(s, s->conf, args->backups);
     s->journal = actor_start_in(s->team, &journal_actor, "journal", args, report);
     free(args);
     return s->journal ? DONE : REFUSED;
@@ -127,12 +156,11 @@ replication_start(struct server *s, struct report *report)
     return outcome == DONE ? await_recovery(s, report) : outcome;
 }
 
-/* ---- the end ---------------------------------------------------------------------------- */
+/* ---- a reload --------------------------------------------------------------------------- */
 
 static void
 stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_ms)
 {
-    mailbox_replace(name);
     if (actor_stop_by(actor, by_ms))
         return;
     LOG(WARN, "left_behind", "actor=%s reason=%s", name,
@@ -142,24 +170,37 @@ stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_m
     *actor = NULL;
 }
 
-void
-replication_stop(struct server *s, uint64_t by_ms)
+static void
+stop_backup(struct server *s, uint64_t serial, uint64_t by_ms)
 {
     char name[MAILBOX_NAME_BYTES];
 
-    actor_stop(&s->journal);
-    mailbox_replace("journal");
-    for (size_t b = 0; b < s->conf->backup_count; b++) { /* stop all actors before the first wait */
-        actor_stop_by(&s->stores[b + 1], 0);
-        actor_stop_by(&s->replicas[b], 0);
+    store_name(name, 1 + serial);
+    stop_one(s, &s->stores[1 + serial % BACKUPS_MAX], name, by_ms);
+    replica_name(name, serial);
+    stop_one(s, &s->replicas[serial % BACKUPS_MAX], name, by_ms);
+}
+
+enum outcome
+replication_follow(struct server *s, struct report *report)
+{
+    const struct conf *old = s->conf, *next = old->next;
+    const uint64_t by_ms = clock_ms() + HANG_MS;
+    uint64_t ending[BACKUPS_MAX];
+    size_t count = 0;
+
+    for (size_t b = 0; b < old->backup_count; b++)
+        if (conf_index_of(next, old->backups[b].serial) == next->backup_count)
+            ending[count++] = old->backups[b].serial;
+    for (size_t i = 0; i < count; i++) { /* stop all actors before the first wait */
+        actor_stop_by(&s->stores[1 + ending[i] % BACKUPS_MAX], 0);
+        actor_stop_by(&s->replicas[ending[i] % BACKUPS_MAX], 0);
     }
-    for (size_t b = 0; b < s->conf->backup_count; b++) {
-        store_name(name, b + 1);
-        stop_one(s, &s->stores[b + 1], name, by_ms);
-        replica_name(name, b);
-        stop_one(s, &s->replicas[b], name, by_ms);
-    }
-    s->was_replaced = true;
+    for (size_t i = 0; i < count; i++)
+        stop_backup(s, ending[i], by_ms);
+    replication_await_late(s, 0);
+    conf_follow(&s->conf);
+    return start_backups(s, report);
 }
 
 bool

@@ -37,38 +37,18 @@ enum { DESCRIPTORS_PER_S3_CONNECTION = 3 }; /* the socket, and libcurl's pair fo
 /* Handles with their own connections: the store and the reader; for the primary also the router. */
 enum { BACKUP_HANDLES = 2, PRIMARY_HANDLES = 3 };
 
-enum outcome
-server_start_store(struct server *s, size_t number, const struct conf_backend *backend,
-    struct report *report)
+static enum outcome
+start_primary_store(struct server *s, struct report *report)
 {
-    const struct conf *conf = s->conf;
-    bool gathers = conf->sync_type == SYNC_ASYNC && number > 0;
     struct store_args args = {
-        .number = number,
-        .kind = backend_kind_of(conf, backend),
-        .flush_delay_ms = gathers ? conf->settings.backup_flush_delay_ms : 0,
-        .flush_items = conf->settings.backup_flush_items,
+        .kind = tiered_kind(s->primary.wraps),
+        .backend = s->primary,
+        .conf = s->conf,
     };
-    char name[STORE_NAME_BYTES];
 
-    /* Never wait for more changes than clients may have under way. */
-    if (conf->write_concurrency > 0 && conf->write_concurrency < args.flush_items)
-        args.flush_items = conf->write_concurrency;
-    if (number > 0) {
-        args.places = backend->receives ? &s->places : NULL; /* no check without writes */
-        args.primary_kind = tiered_kind(s->primary.wraps);
-        args.primary = s->primary;
-        args.has_replica = true;
-        args.conf = conf;
-        backend_args_of(conf, backend, &args.backend);
-        args.backend.keep_days = backend->keep_days;
-    } else {
-        args.kind = tiered_kind(s->primary.wraps);
-        args.backend = s->primary;
-    }
-    store_name(name, number);
-    s->stores[number] = actor_start_in(s->team, &store_actor, name, &args, report);
-    return s->stores[number] ? DONE : REFUSED;
+    store_args_set_flush(&args);
+    s->stores[0] = actor_start_in(s->team, &store_actor, "store/0", &args, report);
+    return s->stores[0] ? DONE : REFUSED;
 }
 
 /* A write passes these actors one after the other, so one thread can take all their turns. */
@@ -112,8 +92,8 @@ server_descriptors_needed(const struct conf *conf)
  * Clients, and the same number of connections without a greeting.  Half of the remaining
  * descriptors stays free, because clients may connect faster than the server can refuse them.
  */
-static size_t
-connections_max(const struct conf *conf)
+size_t
+server_connections_max(const struct conf *conf)
 {
     uint64_t needed = server_descriptors_needed(conf), most = 2 * conf->settings.clients_max;
     struct rlimit limit;
@@ -121,19 +101,6 @@ connections_max(const struct conf *conf)
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < needed + 2 * most)
         most = limit.rlim_cur > needed ? (limit.rlim_cur - needed) / 2 : 0;
     return most > CONNECTIONS_LEAST ? most : CONNECTIONS_LEAST;
-}
-
-void
-server_set_router_args(struct server *s)
-{
-    struct router_args *args = &s->router_args;
-
-    args->conf = s->conf;
-    args->connections_max = connections_max(s->conf);
-    args->targets = 0;
-    for (size_t b = 0; b < s->conf->backup_count; b++)
-        if (s->conf->backups[b].receives)
-            args->targets |= UINT64_C(1) << b;
 }
 
 static enum outcome
@@ -150,12 +117,13 @@ static enum outcome
 start_router(struct server *s, struct report *report)
 {
     s->router_args = (struct router_args){
+        .conf = s->conf,
         .endpoint = s->conf->endpoint,
         .primary_kind = tiered_kind(s->primary.wraps),
         .primary = s->primary,
+        .connections_max = server_connections_max(s->conf),
         .run = s->workspace.run,
     };
-    server_set_router_args(s);
     s->router = actor_start_in(s->team, &router_actor, "router", &s->router_args, report);
     return s->router ? DONE : REFUSED;
 }
@@ -218,17 +186,11 @@ run(struct server *s, struct report *report)
     while (outcome == DONE && !s->is_stopping) {
         struct envelope *envelope = NULL;
 
-        if (s->wants_reload || s->asked_count > 0) {
-            s->wants_reload = false;
-            outcome = reload(s, s->asked_count > 0 ? s->asked[--s->asked_count] : 0, report);
-            continue;
-        }
+        reload_work(s);
         outcome = server_hear(s, schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)),
             &envelope, report);
-        if (envelope && envelope_message(envelope)->tag == CONFIGURE)
-            outcome = reload(s, envelope_message(envelope)->configure.request, report);
-        else if (envelope && envelope_message(envelope)->tag == TAKE_PLACE)
-            outcome = reload_accepting(s, &envelope_message(envelope)->take_place, report);
+        if (envelope)
+            outcome = reload_hear(s, &envelope, report);
         envelope_close(&envelope);
     }
     return outcome;
@@ -308,7 +270,7 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = start_team(s, report);
     if (outcome == DONE)
-        outcome = server_start_store(s, 0, &s->conf->primary, report);
+        outcome = start_primary_store(s, report);
     if (outcome == DONE)
         outcome = start_reader(s, report);
     if (outcome == DONE)
@@ -356,9 +318,9 @@ stop(struct server *s)
         await_finish(s);
     actor_stop(&s->journal);
     actor_stop(&s->reader);
-    for (size_t i = 1 + s->conf->backup_count; i-- > 0;)
+    for (size_t i = 1 + BACKUPS_MAX; i-- > 0;)
         actor_stop(&s->stores[i]);
-    for (size_t i = s->conf->backup_count; i-- > 0;)
+    for (size_t i = BACKUPS_MAX; i-- > 0;)
         actor_stop(&s->replicas[i]);
     actor_stop(&s->renewer);
     team_free(&s->team);
@@ -395,7 +357,7 @@ server_free(struct server *s)
     free((char *) (uintptr_t) s->primary.name);
     free((char *) (uintptr_t) s->primary.place);
     keys_free(&s->primary.sealed.keys);
-    free(s->asked);
+    reload_fini(s);
     free(s->late);
     free(s);
 }

@@ -5,21 +5,15 @@
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"
 
-enum { WAITS = 4, HOLDS_MAX = 16 };
+enum { WAITS = 4 };
 
 static struct ledger *ledger;
 static struct wait *waits[WAITS];
 
-static struct hold {
-    uint64_t request;
-    char path[32];
-} holds[HOLDS_MAX];
-static size_t hold_count;
-
-static void
-begin_ledger(uint64_t window_items)
+static struct ledger *
+make_ledger(uint64_t window_items)
 {
-    ledger = ledger_new(&(struct ledger_args){
+    return ledger_new(&(struct ledger_args){
         .catalog = catalog,
         .window_items = window_items,
         .window_bytes = 1 << 20,
@@ -27,20 +21,15 @@ begin_ledger(uint64_t window_items)
         .first_attempt = 1,
         .seed = 1,
     });
-    ledger_add(ledger, 7, "backup");
-    for (uint64_t i = 0; i < WAITS; i++)
-        waits[i] = wait_new(1, i, 0, 1);
 }
 
 static void
-on_hold(void *context, struct wait *wait, const char *path)
+begin_ledger(uint64_t window_items)
 {
-    struct hold *hold = &holds[hold_count++];
-
-    (void) context;
-    check(hold_count < HOLDS_MAX);
-    hold->request = wait->request;
-    snprintf(hold->path, sizeof hold->path, "%s", path);
+    ledger = make_ledger(window_items);
+    ledger_add(ledger, 7, "backup");
+    for (uint64_t i = 0; i < WAITS; i++)
+        waits[i] = wait_new(1, i, 0, 1);
 }
 
 static void
@@ -51,19 +40,16 @@ end_ledger(void)
         wait_free(waits[i]);
 }
 
-/* The next ledger knows the catalog's content, and keeps up to `window_items` paths in memory. */
+/* A reload with a new store.  The next ledger keeps up to `window_items` paths in memory. */
 static void
 follow(uint64_t window_items)
 {
-    struct report report;
+    struct ledger *old = ledger;
 
-    hold_count = 0;
-    ledger_each_hold(ledger, 0, on_hold, NULL);
-    check(ledger_save(ledger, SIZE_MAX, &report) == DONE);
-    end_ledger();
-    begin_ledger(window_items);
-    for (size_t i = 0; i < hold_count; i++)
-        ledger_hold_again(ledger, 0, waits[holds[i].request], holds[i].path);
+    ledger = make_ledger(window_items);
+    ledger_take(ledger, old, 0);
+    ledger_free(&old);
+    ledger_restart(ledger, 0);
 }
 
 static void
@@ -115,6 +101,7 @@ who_waits_for_a_rename_waits_for_both_ends(void)
     begin_catalog();
     begin_ledger(100);
     promise(1, RENAME, "/c", "/d", waits[0]);
+    check(ledger_next(ledger, 0, &order));
     follow(100);
     while (ledger_next(ledger, 0, &order)) {
         check(wait_acked(waits[0]) == 0);
@@ -126,22 +113,44 @@ who_waits_for_a_rename_waits_for_both_ends(void)
     end_catalog();
 }
 
-/* A cache that has lost its content is refilled completely. */
+/* Only the catalog has the awaited change. */
 static void
-what_is_compared_as_a_whole_holds_who_waits_for_a_part(void)
+who_waits_for_a_row_waits_on(void)
 {
-    struct report report;
+    struct order order;
+
+    begin_catalog();
+    begin_ledger(1);
+    promise(1, PUT, "/a", NULL, NULL);
+    promise(2, PUT, "/b", NULL, waits[0]);
+    follow(100);
+    ledger_primary_is_at(ledger, 2, 2);
+    check(wait_acked(waits[0]) == 0);
+    for (int i = 0; i < 2; i++) {
+        while (ledger_next(ledger, 0, &order))
+            ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        ledger_primary_is_at(ledger, 2, 2);
+    }
+    check(wait_acked(waits[0]) == 1);
+    end_ledger();
+    end_catalog();
+}
+
+/* Otherwise, the prune could keep an old file that the walk skips under new policies. */
+static void
+the_removal_of_a_tree_begins_again(void)
+{
+    struct order order;
 
     begin_catalog();
     begin_ledger(100);
-    ledger_resync(ledger, 0, "/", 9);
-    ledger_hold_again(ledger, 0, waits[0], "/d/f");
-    check(wait_acked(waits[0]) == 0);
-    check(ledger_save(ledger, SIZE_MAX, &report) == DONE);
-    end_ledger();
-    begin_ledger(0); /* only the catalog has the resync */
-    ledger_hold_again(ledger, 0, waits[0], "/d/f");
-    check(wait_acked(waits[0]) == 0);
+    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = "/d" },
+        NULL);
+    for (int i = 0; i < 2; i++) {
+        check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
+        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        follow(100);
+    }
     end_ledger();
     end_catalog();
 }
@@ -320,8 +329,8 @@ static const struct test tests[] = {
         the_next_ledger_holds_whom_the_last_one_held },
     { "who waits for a rename waits for both its ends",
         who_waits_for_a_rename_waits_for_both_ends },
-    { "what is compared as a whole holds who waits for a part of it",
-        what_is_compared_as_a_whole_holds_who_waits_for_a_part },
+    { "who waits for a row in the catalog waits on", who_waits_for_a_row_waits_on },
+    { "the removal of a tree begins again", the_removal_of_a_tree_begins_again },
     { "the removal of a directory holds who waits for what was in it",
         the_removal_of_a_directory_holds_who_waits_for_what_was_in_it },
 };

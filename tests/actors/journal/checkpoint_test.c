@@ -15,7 +15,7 @@ one_follows_a_flush_that_failed(void)
         .flushed = { .outcome = RETRY,
             .cause = CAUSE_IO,
             .reason = view_of("as the test wants") } });
-    journal_say((struct message){ .tag = SETTLE, .settle = { .pause = 1 } });
+    journal_say((struct message){ .tag = FINISH });
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_end();
 }

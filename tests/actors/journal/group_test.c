@@ -140,46 +140,10 @@ what_the_primary_refused_is_told_when_that_is_durable(void)
     journal_end();
 }
 
-/* A checkpoint that began before the FINISH may not be the last checkpoint. */
-static void
-flush_until_finished(void)
-{
-    struct envelope *heard;
-
-    while (!(heard = inbox_wait(to_supervisor, -1, 1))) {
-        heard = inbox_wait(to_primary, -1, 1);
-        if (heard)
-            journal_flushed(envelope_message(heard)->flush.ticket);
-        envelope_close(&heard);
-    }
-    check(envelope_message(heard)->tag == FINISHED);
-    envelope_close(&heard);
-}
-
-/* Otherwise, the path would stay locked forever: the next journal does not know the change. */
-static void
-a_reload_waits_until_what_was_refused_is_told(void)
-{
-    begin_with_an_untold_refusal();
-    journal_say((struct message){ .tag = FINISH, .finish = { .pause = 1 } });
-    if (!kept_flush)
-        check(journal_hear(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(kept_flush ? kept_flush : journal_heard)->flush.ticket);
-    envelope_close(&kept_flush);
-    make_room();
-    flush_until_finished();
-    envelope_close(&journal_heard);
-    journal_heard = inbox_wait(to_router, -1, 0);
-    check(journal_heard && envelope_message(journal_heard)->committed.request == 1);
-    journal_end();
-}
-
 static const struct test tests[] = {
     { "writes go on when there is space again", writes_go_on_when_there_is_space_again },
     { "what the primary refused is told when that is durable",
         what_the_primary_refused_is_told_when_that_is_durable },
-    { "a reload waits until what was refused is told",
-        a_reload_waits_until_what_was_refused_is_told },
 };
 
 TEST_MAIN(tests)

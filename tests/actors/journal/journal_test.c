@@ -78,7 +78,7 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
     check(journal_hear(to_primary)->tag == APPLY);
     check(journal_hear(to_primary)->tag == FLUSH);
     check(envelope_message(journal_heard)->flush.ticket == ticket); /* the second rename waits */
-    journal_say((struct message){ .tag = SETTLE, .settle = { .pause = 1 } });
+    journal_say((struct message){ .tag = FINISH });
     check(journal_hear(to_primary)->tag == FLUSH);
     check(envelope_message(journal_heard)->flush.ticket != ticket);
     journal_end();
@@ -175,7 +175,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
     applied(0);
-    journal_say((struct message){ .tag = FINISH, .finish = { .pause = 1 } });
+    journal_say((struct message){ .tag = FINISH });
     check(!inbox_wait(to_primary, -1, SOON_MS));
     journal_flushed(ticket);
     check(journal_hear(to_primary)->tag == FLUSH);
@@ -274,10 +274,9 @@ is_down(void)
 }
 
 static void
-report_place(const char *name, const char *at, const char *reason)
+report_place(uint64_t store, const char *reason)
 {
-    journal_say((struct message){ .tag = REACHED,
-        .reached = { view_of(name), view_of(at), view_of(reason) } });
+    journal_say((struct message){ .tag = REACHED, .reached = { store, view_of(reason) } });
 }
 
 /* A hung store may remain after a reload, although its backup was removed or has a new place. */
@@ -285,12 +284,12 @@ static void
 a_backup_is_down_by_its_own_place_only(void)
 {
     journal_begin();
-    report_place("gone", "here", "not mounted");
-    report_place("b1", "there", "not mounted");
+    report_place(2, "not mounted");
+    report_place(1 + BACKUPS_MAX, "not mounted");
     check(!is_down());
-    report_place("b1", "here", "not mounted");
+    report_place(1, "not mounted");
     check(is_down());
-    report_place("b1", "here", "");
+    report_place(1, "");
     check(!is_down());
     journal_end();
 }
@@ -342,7 +341,7 @@ static void
 a_file_that_was_away_and_came_back_stays(void)
 {
     begin_with_redirected_file();
-    journal_say((struct message){ .tag = SETTLE, .settle = { .pause = 1 } });
+    journal_say((struct message){ .tag = FINISH });
     check(journal_hear(to_primary)->tag == FLUSH);
     done_on_the_primary(RENAME, "/default/resources/a.bin", "/default/resources/b.bin");
     done_on_the_primary(RENAME, "/default/resources/b.bin", "/default/resources/a.bin");
@@ -399,7 +398,7 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     begin_with_redirected_file();
     commit_file(STUB, "/default/resources/a.bin", "", 1);
     attempt = attempt_at(0);
-    journal_say((struct message){ .tag = SETTLE, .settle = { .pause = 1 } });
+    journal_say((struct message){ .tag = FINISH });
     check(journal_hear(to_primary)->tag == FLUSH);
     say_applied(0, attempt);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);

@@ -21,10 +21,9 @@ called(const char *name)
 }
 
 static void
-say_placed(const char *name, const char *id)
+say_placed(const char *id)
 {
-    journal_say((struct message){ .tag = PLACED,
-        .placed = { view_of(name), view_of("here"), view_of(id) } });
+    journal_say((struct message){ .tag = PLACED, .placed = { 1, view_of(id) } });
 }
 
 static bool
@@ -43,14 +42,14 @@ static void
 a_place_that_had_another_name_gets_all(void)
 {
     journal_begin_with(called("old"), 1, JOURNAL_CONCURRENCY);
-    say_placed("old", PLACE);
+    say_placed(PLACE);
     journal_say((struct message){ .tag = FINISH });
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
     check(journal_hear(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_start_with(called("new"), 1, JOURNAL_CONCURRENCY);
-    say_placed("new", PLACE);
+    say_placed(PLACE);
     check(is_owed_all());
     journal_end();
 }
@@ -59,7 +58,7 @@ static void
 a_new_place_gets_what_is_written_from_then_on(void)
 {
     journal_begin_with(called("b1"), 1, JOURNAL_CONCURRENCY);
-    say_placed("b1", OTHER);
+    say_placed(OTHER);
     check(!journal_hear_soon(to_backup));
     journal_end();
 }

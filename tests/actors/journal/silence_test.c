@@ -66,8 +66,7 @@ await_state(const char *state)
 static void
 answer(void)
 {
-    journal_say((struct message){ .tag = REACHED,
-        .reached = { view_of("b1"), view_of("here"), view_of("") } });
+    journal_say((struct message){ .tag = REACHED, .reached = { 1, view_of("") } });
 }
 
 static void

@@ -95,7 +95,6 @@ scene_begin(void)
         .connections_max = 8,
         .primary_kind = backend_kind_find("local"),
         .primary = { .name = "primary" },
-        .targets = 1 << LAST | 1 << FIRST,
         .run = 1,
     };
     struct report report = { CAUSE_NONE, "" };

@@ -6,15 +6,13 @@
 
 #include <czmq.h>
 
-enum { PATIENCE_MS = 60000, SOON_MS = 100, TOLD_MAX = 16 };
+enum { PATIENCE_MS = 60000, SOON_MS = 100 };
 
 char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
 struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
 static struct actor *journal;
-static struct envelope *told[TOLD_MAX]; /* from the previous journal */
-static size_t told_count;
 static zsock_t *mouth; /* sends to the journal */
 struct envelope *journal_heard;
 
@@ -54,7 +52,8 @@ journal_say(struct message message)
 }
 
 static void
-configure(const struct journal_backup *backups, unsigned count, unsigned concurrency)
+configure(struct conf **into, const struct journal_backup *backups, unsigned count,
+    unsigned concurrency)
 {
     struct conf_problems problems = { 0 };
     char *text = memory_print("{\"storage\": {\"workspace\": \"%s\", \"agfs\": {\"backend\": "
@@ -66,14 +65,14 @@ configure(const struct journal_backup *backups, unsigned count, unsigned concurr
     for (unsigned b = 0; b < count; b++) {
         char *more =
             memory_print("%s%s{\"name\": \"%s\", \"backend\": \"local\", "
-                         "\"excludes\": [%s], \"local\": {\"local_dir\": \"/nowhere/%u\"}}%s",
-                text, b > 0 ? ", " : "", backups[b].name, journal_excludes, b,
-                b + 1 == count ? "]}}}}" : "");
+                         "\"excludes\": [%s], \"local\": {\"local_dir\": \"/nowhere/%s/%s\"}}%s",
+                text, b > 0 ? ", " : "", backups[b].name, journal_excludes, backups[b].name,
+                backups[b].args.place ? backups[b].args.place : "", b + 1 == count ? "]}}}}" : "");
 
         free(text);
         text = more;
     }
-    check(conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE);
+    check(conf_parse(into, text, strlen(text), "ov.conf", &problems) == DONE);
     conf_problems_free(&problems);
     free(text);
 }
@@ -82,6 +81,17 @@ void
 journal_flushed(uint64_t ticket)
 {
     journal_say((struct message){ .tag = FLUSHED, .flushed = { .ticket = ticket } });
+}
+
+static struct journal_backup next_backups[BACKUPS_MAX];
+
+static enum outcome
+describe(void *context, struct catalog *catalog, struct journal_backup *backups,
+    struct report *report)
+{
+    (void) context, (void) catalog, (void) report;
+    memcpy(backups, next_backups, sizeof next_backups);
+    return DONE;
 }
 
 static void
@@ -93,13 +103,11 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
             .place = journal_place,
             .wraps = backend_kind_find("local") },
         .backup_count = count,
-        .is_successor = told_count > 0,
-        .told = told,
-        .told_count = told_count };
+        .describe = describe };
     struct report report = { CAUSE_NONE, "" };
 
     memcpy(args.backups, backups, count * sizeof *backups);
-    configure(backups, count, concurrency);
+    configure(&conf, backups, count, concurrency);
     args.conf = conf;
     to_supervisor = inbox_open("supervisor");
     to_router = inbox_open("router");
@@ -141,24 +149,24 @@ journal_start(void)
     await_serving();
 }
 
-void
-journal_succeed(void)
+uint64_t
+journal_reload(const struct journal_backup *backups, unsigned count)
 {
-    journal_say((struct message){ .tag = FINISH, .finish = { .pause = 1 } });
+    memcpy(next_backups, backups, count * sizeof *backups);
+    configure(&conf->next, backups, count, JOURNAL_CONCURRENCY);
+    journal_say((struct message){ .tag = RECONFIGURE });
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_supervisor)->tag == FINISHED);
-    actor_stop(&journal);
-    while (told_count < TOLD_MAX && (told[told_count] = inbox_wait(to_supervisor, -1, 0)))
-        told_count++;
-    check(told_count > 0 && told_count < TOLD_MAX);
-    journal_stop();
-    journal_open();
-    while (told_count > 0)
-        envelope_close(&told[--told_count]);
-    check(journal_hear(to_primary)->tag == FLUSH);
-    journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_supervisor)->tag == SERVING);
+    check(journal_hear(to_router)->tag == RECONFIGURE);
+    conf_follow(&conf);
+    return conf->backups[0].serial;
+}
+
+void
+journal_reloaded(void)
+{
+    journal_say((struct message){ .tag = RECONFIGURED });
+    check(journal_hear(to_supervisor)->tag == RECONFIGURED);
 }
 
 void

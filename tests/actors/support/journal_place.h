@@ -20,8 +20,10 @@ void journal_begin(void);
 void journal_begin_with(const struct journal_backup *, unsigned count, unsigned concurrency);
 void journal_start(void); /* start again on the existing files */
 void journal_start_with(const struct journal_backup *, unsigned count, unsigned concurrency);
-void journal_open(void);    /* likewise, but return during recovery */
-void journal_succeed(void); /* a new journal takes over, as at a reload */
+void journal_open(void); /* likewise, but return during recovery */
+/* A reload, until the router is told.  Returns the serial number of the first backup. */
+uint64_t journal_reload(const struct journal_backup *, unsigned count);
+void journal_reloaded(void); /* the router answers */
 void journal_stop(void);
 void journal_end(void);                /* also removes the directory */
 void journal_run(const char *command); /* in the journal's directory */

@@ -3,7 +3,6 @@
 #include "actors/journal/journal.h"
 #include "actors/reader/reader.h"
 #include "actors/router/router.h"
-#include "actors/runtime/mailbox.h"
 #include "actors/store/store.h"
 #include "base/memory.h"
 #include "tests/check.h"
@@ -73,7 +72,7 @@ await(enum message_tag tag)
 }
 
 static void
-start_journal(bool is_successor)
+start_journal(void)
 {
     char directory[96];
 
@@ -82,8 +81,7 @@ start_journal(bool is_successor)
         &(struct journal_args){ .conf = conf,
             .directory = directory,
             .primary_kind = backend_kind_find("local"),
-            .primary = primary,
-            .is_successor = is_successor });
+            .primary = primary });
     await(SERVING);
 }
 
@@ -106,7 +104,7 @@ server_begin(const char *settings)
     primary.is_reader = true;
     reader =
         start(&reader_actor, "reader", &(struct reader_args){ .kind = kind, .backend = primary });
-    start_journal(false);
+    start_journal();
     router_args = (struct router_args){ .conf = conf,
         .connections_max = 64,
         .endpoint = conf->endpoint,
@@ -116,28 +114,6 @@ server_begin(const char *settings)
     router = start(&router_actor, "router", &router_args);
     context = zmq_ctx_new();
     check(context);
-}
-
-void
-server_pause(void)
-{
-    inbox_post(inbox, "router", &(struct message){ .tag = PAUSE, .pause = { 1 } }, NULL);
-    await(FINISHED);
-    actor_stop(&journal);
-    mailbox_replace("journal");
-}
-
-void
-server_resume(const char *settings)
-{
-    struct conf *old = conf;
-
-    configure(settings);
-    start_journal(true);
-    router_args.conf = conf;
-    inbox_post(inbox, "router", &(struct message){ .tag = RESUME, .resume = { 1 } }, NULL);
-    await(RESUMED);
-    conf_free(&old);
 }
 
 void

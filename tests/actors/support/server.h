@@ -22,9 +22,6 @@ extern char server_place[64]; /* the directory; the primary is viking/ inside */
 void server_begin(const char *settings); /* keys of storage.agfs.knarr, or "" */
 void server_leave(void);                 /* ask the router to stop */
 void server_end(void);                   /* also closes the clients */
-/* Stop the journal. server_resume starts a new journal with `settings`. */
-void server_pause(void);
-void server_resume(const char *settings);
 
 /* A DEALER; closed by server_end. */
 void *client_dial(void);

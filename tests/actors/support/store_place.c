@@ -16,7 +16,7 @@ struct envelope *last_heard;
 struct report store_report;
 
 static struct conf_backend backups[8];
-static const struct conf conf = { .backups = backups, .backup_count = 8 };
+static struct conf conf = { .backups = backups, .backup_count = 8 };
 static char directory[64], flaky_place[256], control[96];
 static struct inbox *journal, *reader;
 static zsock_t *mouth;
@@ -63,7 +63,7 @@ start(uint64_t number, const char *kind, uint64_t flush_delay_ms, uint64_t flush
     char name[STORE_NAME_BYTES];
 
     for (size_t b = 0; b < conf.backup_count; b++)
-        backups[b].excludes = store_excludes;
+        backups[b] = (struct conf_backend){ .excludes = store_excludes, .serial = b };
     store_name(name, number);
     the_store = actor_start(&store_actor, name, &args, &store_report);
     if (!the_store)

@@ -1,6 +1,5 @@
 #include "tests/sim/runtime/mail.h"
 
-#include "actors/runtime/mailbox.h"
 #include "base/memory.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/runtime/clock.h"
@@ -30,21 +29,12 @@ struct lane {
 struct sim_mailbox {
     struct sim_mailbox *next;
     char name[SIM_NAME_BYTES];
-    unsigned successor;
     bool is_open, is_closed;
     struct lane *lanes;
     size_t count;
 };
 
-/* A name whose actor was replaced. */
-struct replaced {
-    struct replaced *next;
-    unsigned times;
-    char name[SIM_NAME_BYTES];
-};
-
 static struct sim_mailbox *mailboxes;
-static struct replaced *replaced;
 static struct random *chance;
 static struct sim_delay delay;
 static size_t most;
@@ -64,47 +54,18 @@ sim_mail_hurry(void)
 
 /* ---- names ----------------------------------------------------------------------------- */
 
-static struct replaced *
-find_replaced(const char *name)
-{
-    struct replaced *found;
-
-    LL_FOREACH(replaced, found)
-    {
-        if (strcmp(found->name, name) == 0)
-            return found;
-    }
-    return NULL;
-}
-
-void
-mailbox_replace(const char *name)
-{
-    struct replaced *found = find_replaced(name);
-
-    if (!found) {
-        found = memory_new(sizeof *found);
-        snprintf(found->name, sizeof found->name, "%s", name);
-        LL_PREPEND(replaced, found);
-    }
-    found->times++;
-}
-
 struct sim_mailbox *
 sim_mailbox(const char *name)
 {
-    const struct replaced *before = find_replaced(name);
-    const unsigned successor = before ? before->times : 0;
     struct sim_mailbox *found;
 
     LL_FOREACH(mailboxes, found)
     {
-        if (found->successor == successor && strcmp(found->name, name) == 0)
+        if (strcmp(found->name, name) == 0)
             return found;
     }
     found = memory_new(sizeof *found);
     snprintf(found->name, sizeof found->name, "%s", name);
-    found->successor = successor;
     LL_APPEND(mailboxes, found);
     return found;
 }

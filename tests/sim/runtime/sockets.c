@@ -392,12 +392,6 @@ outlet_open(struct outlet *outlet, const char *name)
     snprintf(of(outlet->socket)->mailbox, SIM_NAME_BYTES, "%s", name);
 }
 
-zsock_t *
-outlet_socket(struct outlet *outlet)
-{
-    return outlet->socket;
-}
-
 void
 outlet_close(struct outlet *outlet)
 {

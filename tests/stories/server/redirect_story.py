@@ -26,10 +26,10 @@ def over_size(mib):
     return {"type": "FileOverSizePolicy", "max_size_mb": mib}
 
 
-def configure(place, *rules, one=None, two=None, **more):
+def configure(place, *rules, one=None, two=None, control="control", **more):
     """Backups "one" and "two" can be steered; "rest" is no target."""
-    place.configure([flaky("one", place.path("one"), place.say("one.control", one or "")),
-                     flaky("two", place.path("two"), place.say("two.control", two or "")),
+    place.configure([flaky("one", place.path("one"), place.say("one." + control, one or "")),
+                     flaky("two", place.path("two"), place.say("two." + control, two or "")),
                      backup("rest", place.path("rest"))],
                     agfs={"redirects": list(rules)}, **more)
 
@@ -439,7 +439,7 @@ def read_over_a_reload(place):
     away(place, "a.zip")
     kept_by_both(place, 1)
     time.sleep(3.5)  # they are waited for after a start, too
-    configure(place, ZIP, one="open slow 1000", two="open slow 1000", knarr={"clients_max": 999})
+    configure(place, ZIP, one="open slow 1000", two="open slow 1000", control="other")
     clients = [place.begin("reload")]
     while clients[0].poll() is None:
         clients.append(place.begin("read", ROOT + "a.zip"))

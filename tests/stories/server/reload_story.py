@@ -39,17 +39,18 @@ def names(place, name):
 
 
 def nobody_notices(place):
-    """Backups come and go, serve reads or not, and get large files or not."""
+    """Backups come and go, serve reads or not, and get large files or not. The journal's segments change their size."""
     sync = {"sync_type": "sync", "write_ack_count": 1}
     choices = [[local(place, "b1")],
-               [local(place, "b2", **SMALL_ONLY), local(place, "b1")],
+               [local(place, "b2", **SMALL_ONLY), local(place, "b1", keep_days=1)],
                [local(place, "b1", **WITH_READS), local(place, "b2")]]
     place.configure(choices[0], **sync)
     place.start()
     clients = place.workload("--acks", "1", "--threads", "8")
     for number in range(RELOADS):
         time.sleep(0.1)
-        same(reload(place, *choices[(number + 1) % 3], **sync)["status"], "done")
+        settings = {"journal_segment_bytes": (1 + number % 2) << 20}
+        same(reload(place, *choices[(number + 1) % 3], knarr=settings, **sync)["status"], "done")
     place.judge(clients)
 
 
@@ -141,6 +142,29 @@ def backups_come_and_go(place):
     same(names(place, "b1"), ["first", "second", "third"])
 
 
+def others_are_not_disturbed(place):
+    """The place could not be opened again."""
+    kept = flaky("kept", place.path("kept"), place.say("control", ""))
+    place.configure([kept])
+    place.start()
+    place.write(ROOT + "a", "x", "--wait")
+    place.say("control", "open fail retry io")
+    reload(place, local(place, "b2"), dict(kept, **SMALL_ONLY), sync_type="sync")
+    place.write(ROOT + "b", "x", "--wait")
+    same(names(place, "kept"), ["a", "b"])
+
+
+def the_first_backup(place):
+    """The journal has no change yet."""
+    os.makedirs(place.path("data/viking/default/resources"))
+    place.say("data/viking/default/resources/old", "x")
+    place.configure([])
+    place.start()
+    reload(place, local(place, "b1"))
+    place.in_sync()
+    same(names(place, "b1"), ["old"])
+
+
 def one_receives_again(place):
     """What it lacked before it only served reads was promised to it, and so is what was written meanwhile."""
     one = flaky("one", place.path("one"), place.say("control", "all down"))
@@ -164,10 +188,11 @@ def caches_keep_what_they_have(place):
     place.start()
     place.write(ROOT + "a", "x", "--wait")
     place.in_sync()
+    promised = place.status("cache")["promised"]
     same(reload(place, cache, local(place, "b1"), local(place, "b2"))["status"], "done")
     same(place.knarr("read", ROOT + "a"), "x")
     status = place.status("cache")
-    same((status["reads"]["hits"], status["promised"]), (1, 0))
+    same((status["reads"]["hits"], status["promised"]), (1, promised))
 
 
 def lazy_caches_begin_anew(place):
@@ -192,13 +217,14 @@ def a_hanging_one_goes(place):
     place.write(ROOT + "a", "x", "--wait")
     place.say("control", "all slow 60000")
     place.write(ROOT + "b", "x", "--acks", "1")
-    for items in ([local(place, "b1"), local(place, "b2"), stuck], [local(place, "b1")]):
+    for items in ([local(place, "b1"), local(place, "b2"), stuck], [dict(stuck, keep_days=1), local(place, "b1")],
+                  [local(place, "b1")]):
         began = time.monotonic()
         reload(place, *items)
         place.write(ROOT + "c%d" % len(items), "x", "--acks", "1")
         assert time.monotonic() - began < HANG_SECONDS
     place.write(ROOT + "d", "x", "--wait")
-    same(names(place, "b1"), ["a", "b", "c1", "c3", "d"])
+    same(names(place, "b1"), ["a", "b", "c1", "c2", "c3", "d"])
     same(place.stop(), 0)
 
 
@@ -223,7 +249,7 @@ def removed_files_stay_removed(place):
     place.configure([slow])
     place.start()
     place.write(ROOT + "tree/a.tmp", "old", "--wait")
-    place.say("control", "open slow 60000")
+    place.say("control", "all down")
     reload(place, dict(slow, excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}]))
     place.knarr("rm", "-r", ROOT + "tree")
     place.write(ROOT + "tree/b", "x")
@@ -363,6 +389,8 @@ stories = [
     ("nobody waits for a backup that was removed", waits_end),
     ("nobody waits for a backup that gets it no more", waits_for_no_removal),
     ("backups come and go", backups_come_and_go),
+    ("a backup with the same place stays open", others_are_not_disturbed),
+    ("the first backup gets the files that were taken over", the_first_backup),
     ("a backup that did not receive for a while gets all that it lacks", one_receives_again),
     ("a cache keeps what it has over a reload", caches_keep_what_they_have),
     ("a cache that is to be filled lazily begins anew", lazy_caches_begin_anew),

@@ -1,0 +1,159 @@
+/* The journal changes its configuration while changes and waiting clients are under way. */
+
+#include "actors/store/store.h"
+#include "tests/actors/support/journal_place.h"
+#include "tests/check.h"
+
+static struct journal_backup
+backup(const char *name, const char *place)
+{
+    return (struct journal_backup){ .name = name,
+        .kind = backend_kind_find("local"),
+        .args = { .place = place },
+        .place_id = "",
+        .receives = true };
+}
+
+static void
+say_applied(uint64_t store, uint64_t attempt)
+{
+    journal_say(
+        (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
+}
+
+/* The next APPLY of this path. */
+static uint64_t
+attempt_at(struct inbox *store, const char *path)
+{
+    const struct message *m = journal_hear(store);
+
+    while (m->tag != APPLY || !view_is(m->apply.path, path))
+        m = journal_hear(store);
+    return m->apply.attempt;
+}
+
+/* For the first backup of the router's configuration. */
+static uint64_t
+commit(uint64_t request, const char *path)
+{
+    journal_say((struct message){ .tag = COMMIT,
+        .commit = { .request = request,
+            .kind = PUT,
+            .path = view_of(path),
+            .mode = 0644,
+            .targets = 1,
+            .acks = 1 } });
+    return attempt_at(to_primary, path);
+}
+
+static void
+begin_wait(uint64_t attempt)
+{
+    say_applied(0, attempt);
+    check(journal_hear(to_router)->tag == COMMITTED &&
+        !envelope_message(journal_heard)->committed.is_final);
+}
+
+static bool
+ends(uint64_t request, uint64_t acked)
+{
+    const struct message *m = journal_hear(to_router);
+
+    return m->tag == COMMITTED && m->committed.request == request && m->committed.is_final &&
+        m->committed.cause == (acked ? CAUSE_NONE : CAUSE_QUORUM) && m->committed.acked == acked;
+}
+
+static struct inbox *
+open_store(uint64_t serial)
+{
+    char name[STORE_NAME_BYTES];
+
+    store_name(name, 1 + serial);
+    return inbox_open(name);
+}
+
+static void
+begin(void)
+{
+    const struct journal_backup one = backup("b1", "here");
+
+    journal_begin_with(&one, 1, JOURNAL_CONCURRENCY);
+}
+
+/* The second write has replaced the first write's queue entry, and the stored version. */
+static void
+a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be(void)
+{
+    const struct journal_backup same = backup("b1", "here");
+
+    begin();
+    begin_wait(commit(1, "/f.x"));
+    begin_wait(commit(2, "/f.x"));
+    journal_excludes = "{\"type\": \"FileExtensionPolicy\", \"extensions\": [\"x\"]}";
+    journal_reload(&same, 1);
+    check(ends(1, 0));
+    check(ends(2, 0));
+    journal_excludes = "";
+    journal_end();
+}
+
+/* One change is at the backup, one at the primary, and one still comes from the router. */
+static void
+changes_follow_their_backup_to_another_index_and_reach_a_new_backup(void)
+{
+    const struct journal_backup next[] = { backup("new", "there"), backup("b1", "here") };
+    static const char *const paths[] = { "/sent", "/logged", "/planned" };
+    uint64_t sent, logged;
+    struct inbox *to_new;
+
+    begin();
+    begin_wait(commit(1, paths[0]));
+    sent = attempt_at(to_backup, paths[0]);
+    logged = commit(2, paths[1]);
+    to_new = open_store(journal_reload(next, 2));
+    check(journal_hear(to_backup)->tag == RECONFIGURE);
+    say_applied(1, sent);
+    check(ends(1, 1));
+    for (uint64_t i = 1; i < 3; i++) {
+        begin_wait(i == 1 ? logged : commit(3, paths[i]));
+        attempt_at(to_new, paths[i]);
+        say_applied(1, attempt_at(to_backup, paths[i]));
+        check(ends(1 + i, 1));
+    }
+    journal_reloaded();
+    inbox_close(&to_new);
+    journal_end();
+}
+
+/* The backup also has another index. */
+static void
+only_the_new_store_acknowledges(void)
+{
+    const struct journal_backup next[] = { backup("new", "far"), backup("b1", "there") };
+    uint64_t serial, attempt, again;
+    struct inbox *to_new;
+
+    begin();
+    begin_wait(commit(1, "/f"));
+    attempt = attempt_at(to_backup, "/f");
+    serial = journal_reload(next, 2) + 1; /* the next slot */
+    to_new = open_store(serial);
+    again = attempt_at(to_new, "/f");
+    say_applied(1, attempt);
+    say_applied(1, again);
+    check(!journal_hear_soon(to_router));
+    say_applied(1 + serial, again);
+    check(ends(1, 1));
+    inbox_close(&to_new);
+    journal_end();
+}
+
+static const struct test tests[] = {
+    { "a file that was written again is waited for no longer where it may not be",
+        a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be },
+    { "changes follow their backup to another index, and reach a new backup",
+        changes_follow_their_backup_to_another_index_and_reach_a_new_backup },
+    { "only the new store of a backup acknowledges", only_the_new_store_acknowledges },
+};
+
+TEST_MAIN(tests)
