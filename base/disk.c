@@ -345,6 +345,20 @@ disk_read_all(int fd, void *into, size_t bytes, off_t offset)
     return (ssize_t) have;
 }
 
+/* The kernel demands write permission in the mode, even for a file that is open for writing. */
+int
+disk_write_xattr(int fd, const char *name, const void *from, size_t bytes)
+{
+    int error = disk->setxattr(fd, name, from, bytes) == 0 ? 0 : errno;
+    struct stat found;
+
+    if (error != EACCES || disk->stat(fd, &found) != 0 || (found.st_mode & S_IWUSR) ||
+        disk->chmod(fd, (found.st_mode & ALLPERMS) | S_IWUSR) != 0)
+        return error;
+    error = disk->setxattr(fd, name, from, bytes) == 0 ? 0 : errno;
+    return disk->chmod(fd, found.st_mode & ALLPERMS) == 0 ? error : -1;
+}
+
 int
 disk_rename(int from_dir, const char *from, int to_dir, const char *to)
 {

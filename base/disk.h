@@ -99,4 +99,23 @@ int disk_append_sparse(int fd, const void *from, size_t bytes, off_t offset);
 /* short only at the end of the file */
 ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
 
+/*
+ * Set an extended attribute, also of a file without write permission. Returns 0, or the error of the
+ * attribute, or -1 with errno if the file has lost its mode.
+ */
+int disk_write_xattr(int fd, const char *name, const void *from, size_t bytes);
+
+/* A time of a file in ns since 1970, and back. */
+static inline uint64_t
+disk_ns(const struct timespec *time)
+{
+    return (uint64_t) time->tv_sec * 1000000000 + (uint64_t) time->tv_nsec;
+}
+
+static inline struct timespec
+disk_time(uint64_t ns)
+{
+    return (struct timespec){ (time_t) (ns / 1000000000), (long) (ns % 1000000000) };
+}
+
 #endif

@@ -32,7 +32,6 @@
 #define ATTRIBUTE_FILE INTERNAL_PREFIX "-attributes-"
 
 enum {
-    NS_PER_S = 1000000000,
     TO_READ = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
     CHECK_BYTES = 17, /* with the newline */
     CHECKED_BYTES = 4096,
@@ -61,21 +60,16 @@ attributes_read(int fd, struct attributes *into)
     return length >= 0 || into->are_unsupported || errno == ENODATA || errno == ERANGE ? 0 : -1;
 }
 
-/* The kernel demands write permission in the mode, even for a file that is open for writing. */
 int
-attributes_write(const struct backend *self, int fd, struct view text, uint32_t mode)
+attributes_write(const struct backend *self, int fd, struct view text)
 {
-    const bool lends = !(mode & S_IWUSR) && !self->keeps.has_no_modes;
-    int result, error;
+    const int error =
+        disk_write_xattr(fd, ATTRIBUTES_XATTR, text.length > 0 ? text.at : "", text.length);
 
-    if (lends && disk->chmod(fd, (mode & MODE_MASK) | S_IWUSR) != 0)
-        return -1;
-    result = disk->setxattr(fd, ATTRIBUTES_XATTR, text.length > 0 ? text.at : "", text.length);
-    error = errno;
-    if (lends && disk->chmod(fd, mode & MODE_MASK) != 0)
-        return -1;
+    if (error <= 0)
+        return error;
     errno = error;
-    return !self->is_primary && (is_unsupported(error) || error == E2BIG) ? 0 : result;
+    return !self->is_primary && (is_unsupported(error) || error == E2BIG) ? 0 : -1;
 }
 
 /* ---- attribute files ------------------------------------------------------------------------- */
@@ -266,17 +260,17 @@ attributes_follow(struct backend *self, const struct change *change, struct repo
 static int
 write_over(const struct backend *self, int fd, const struct change *change)
 {
-    if (attributes_write(self, fd, change->attributes, change->mode) == 0)
+    if (attributes_write(self, fd, change->attributes) == 0)
         return 0;
     if (errno != ENOSPC)
         return -1;
     sums_drop(fd);
-    return attributes_write(self, fd, change->attributes, change->mode);
+    return attributes_write(self, fd, change->attributes);
 }
 
 /* The checksums are valid only with the file's time. */
 static int
-set_time(int fd, const struct timespec *time)
+set_time(int fd, struct timespec time)
 {
     struct stat found;
     struct sums sums;
@@ -291,8 +285,6 @@ enum outcome
 attributes_replace(struct backend *self, int dir, const struct change *change,
     struct report *report)
 {
-    const struct timespec time = { (time_t) (change->mtime_ns / NS_PER_S),
-        (long) (change->mtime_ns % NS_PER_S) };
     enum outcome outcome = attributes_forget(self, change->path, report);
     int fd;
 
@@ -301,7 +293,7 @@ attributes_replace(struct backend *self, int dir, const struct change *change,
     fd = disk->openat(dir, name_of(change->path), TO_READ, 0);
     /* The time comes last: a reader that sees the new time also sees the new attributes. */
     if (fd < 0 || write_over(self, fd, change) != 0 ||
-        (change->kind == CHMOD && set_time(fd, &time) != 0))
+        (change->kind == CHMOD && set_time(fd, disk_time(change->mtime_ns)) != 0))
         outcome = local_failed(self, errno, "set the attributes of", change->path, report);
     if (fd >= 0)
         disk->close(fd);

@@ -143,9 +143,7 @@ date_directory(int dir, const struct change *change)
 
     if (fd < 0)
         return;
-    local_set_time(fd,
-        &(struct timespec){ (time_t) (change->mtime_ns / 1000000000),
-            (long) (change->mtime_ns % 1000000000) });
+    local_set_time(fd, disk_time(change->mtime_ns));
     disk->close(fd);
 }
 

@@ -27,7 +27,7 @@
 #include <stdatomic.h>
 #include <utlist.h>
 
-enum { NS_PER_S = 1000000000, COPY_BYTES = 16 << 20 };
+enum { COPY_BYTES = 16 << 20 };
 
 struct extension {
     struct extension *next;
@@ -129,7 +129,7 @@ write_tail(const struct extension *e, int fd)
     if (copy_to(e->tail, e->tail_bytes, fd, e->head_bytes) != 0 ||
         (e->old.st_size > size && disk->truncate(fd, size) != 0))
         return -1;
-    return local_set_time(fd, &e->mtime) == 0 ? sums_store(&e->summing.sums, fd) : -1;
+    return local_set_time(fd, e->mtime) == 0 ? sums_store(&e->summing.sums, fd) : -1;
 }
 
 static bool
@@ -140,7 +140,7 @@ take_back(const struct extension *e, int fd)
     if (disk->stat(fd, &found) == 0 && found.st_size == e->old.st_size &&
         memcmp(&found.st_mtim, &e->old.st_mtim, sizeof found.st_mtim) == 0)
         return true;
-    return disk->truncate(fd, e->old.st_size) == 0 && local_set_time(fd, &e->old.st_mtim) == 0 &&
+    return disk->truncate(fd, e->old.st_size) == 0 && local_set_time(fd, e->old.st_mtim) == 0 &&
         disk->sync(fd) == 0;
 }
 
@@ -216,7 +216,7 @@ open_in_place(struct backend *self, const struct extension *e, int dir)
     fd = disk->openat(dir, name_of(e->path), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0 ||
         (disk->stat(fd, &found) == 0 && is_same_file(&found, &e->old) &&
-            local_set_time(fd, &e->old.st_mtim) == 0))
+            local_set_time(fd, e->old.st_mtim) == 0))
         return fd;
     disk->close(fd);
     return -1;
@@ -279,7 +279,7 @@ local_extend(struct backend *self, int dir, const char *name, const struct chang
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
     struct extension e = { .change = change,
         .path = change->to ? change->to : change->path,
-        .mtime = { (time_t) (change->mtime_ns / NS_PER_S), (long) (change->mtime_ns % NS_PER_S) } };
+        .mtime = disk_time(change->mtime_ns) };
     struct parent *parent;
     enum outcome outcome = parent_open(self, e.path, false, &parent, report);
     int head;

@@ -68,7 +68,7 @@ struct keeps {
 };
 
 /* Sets atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
-int local_set_time(int fd, const struct timespec *mtime);
+int local_set_time(int fd, struct timespec mtime);
 void keeps_find(struct keeps *, int root, const struct backend_args *);
 /* Record in the entry how exact the time and the mode are. */
 void keeps_widen(const struct keeps *, struct entry *);
@@ -216,9 +216,9 @@ void local_begin(struct backend *, struct change *);
 enum outcome local_rename(struct backend *, struct change *, struct report *);
 enum outcome local_link(struct backend *, struct change *, struct report *);
 
-/* Both return 0, or -1 with errno. `into` may be NULL. `mode` is the mode of the file. */
+/* Both return 0, or -1 with errno. `into` may be NULL. */
 int attributes_read(int fd, struct attributes *into);
-int attributes_write(const struct backend *, int fd, struct view, uint32_t mode);
+int attributes_write(const struct backend *, int fd, struct view);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
 enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
 /* Like attributes_read, for the open file at `path`; also looks for an attribute file. */

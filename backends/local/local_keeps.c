@@ -47,15 +47,15 @@ static const struct {
 };
 
 static uint64_t
-nanoseconds(const struct timespec *time)
+ns_or_zero(const struct timespec *time)
 {
-    return time->tv_sec < 0 ? 0 : (uint64_t) time->tv_sec * NS_PER_S + (uint64_t) time->tv_nsec;
+    return time->tv_sec < 0 ? 0 : disk_ns(time);
 }
 
 static bool
 is_answer(enum question question, const struct stat *found)
 {
-    const uint64_t mtime_ns = nanoseconds(&found->st_mtim);
+    const uint64_t mtime_ns = ns_or_zero(&found->st_mtim);
 
     return mtime_ns >= questions[question].after_ns && mtime_ns <= questions[question].before_ns;
 }
@@ -77,8 +77,7 @@ ask(int dir, enum question question)
         return;
     disk->chmod(fd, MODE_ASKED);
     if (disk->stat(fd, &found) == 0 && !is_answer(question, &found))
-        local_set_time(fd,
-            &(struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) });
+        local_set_time(fd, disk_time(mtime_ns));
     disk->close(fd);
 }
 
@@ -86,7 +85,7 @@ static void
 hear_time(struct keeps *keeps, enum question question, const struct stat *found)
 {
     const uint64_t asked_ns = questions[question].mtime_ns;
-    const uint64_t got_ns = nanoseconds(&found->st_mtim);
+    const uint64_t got_ns = ns_or_zero(&found->st_mtim);
 
     if (question == STEP) {
         keeps->step_ns = got_ns <= asked_ns ? asked_ns - got_ns + 1 : COARSEST_NS;
@@ -117,9 +116,9 @@ hear(struct keeps *keeps, int dir, enum question question)
 }
 
 int
-local_set_time(int fd, const struct timespec *mtime)
+local_set_time(int fd, struct timespec mtime)
 {
-    return disk->utimens(fd, (const struct timespec[2]){ *mtime, *mtime });
+    return disk->utimens(fd, (const struct timespec[2]){ mtime, mtime });
 }
 
 static void

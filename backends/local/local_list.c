@@ -146,16 +146,10 @@ take_all(struct snapshot *self, int dir)
     return more;
 }
 
-static uint64_t
-nanoseconds(const struct timespec *time)
-{
-    return (uint64_t) time->tv_sec * UINT64_C(1000000000) + (uint64_t) time->tv_nsec;
-}
-
 static bool
 is_old(const struct keeps *keeps, const struct timespec *time)
 {
-    return clock_wall_ns() > nanoseconds(time) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
+    return clock_wall_ns() > disk_ns(time) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
 }
 
 /* Returns NULL with errno on failure. */
@@ -189,8 +183,8 @@ snapshot_serves(const struct snapshot *self, const struct stat *directory, const
         return false;
     if (self->upto[0] && (self->count == 0 || strcmp(after, name_at(self, self->count - 1)) >= 0))
         return false;
-    if (self->is_settled && nanoseconds(&self->mtime) == nanoseconds(&directory->st_mtim) &&
-        nanoseconds(&self->ctime) == nanoseconds(&directory->st_ctim))
+    if (self->is_settled && disk_ns(&self->mtime) == disk_ns(&directory->st_mtim) &&
+        disk_ns(&self->ctime) == disk_ns(&directory->st_ctim))
         return true;
     return after[0] && self->count >= LARGE_MIN &&
         clock_ns() - self->read_ns < STALE_FACTOR * self->cost_ns;

@@ -18,7 +18,6 @@
 #include <fcntl.h>
 
 enum {
-    NS_PER_S = 1000000000,
     /*
      * A stage, and a file that is read in pieces, need a unique time. The kernel's clock for files is so coarse
      * that two versions of equal size could get the same time and the same inode.
@@ -71,8 +70,7 @@ set_time(const struct upload *upload, const struct change *change)
         return 0;
     if (mtime_ns == 0)
         mtime_ns = clock_wall_ns();
-    return local_set_time(upload->temporary.fd,
-        &(struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) });
+    return local_set_time(upload->temporary.fd, disk_time(mtime_ns));
 }
 
 static void
@@ -91,8 +89,7 @@ complete(struct backend *self, struct change *change)
         return;
     }
     summing_fini(&upload->summing);
-    if ((has_attributes &&
-            attributes_write(self, upload->temporary.fd, change->attributes, change->mode) != 0) ||
+    if ((has_attributes && attributes_write(self, upload->temporary.fd, change->attributes) != 0) ||
         set_time(upload, change) != 0 ||
         sums_store(&upload->summing.sums, upload->temporary.fd) != 0 ||
         temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
@@ -258,7 +255,7 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
             path_excerpt(path).text);
     if (outcome == DONE &&
         (drop_sums(fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
-            local_set_time(fd, &found.st_mtim) != 0))
+            local_set_time(fd, found.st_mtim) != 0))
         outcome = local_failed(self, errno, "write", path, report);
     self->is_dirty = true;
     disk->close(fd);

@@ -16,23 +16,16 @@
 #include <xxhash.h>
 
 enum {
-    NS_PER_S = 1000000000,
     TO_LOOK = O_PATH | O_NOFOLLOW | O_CLOEXEC,
     TO_READ = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
 };
-
-static uint64_t
-nanoseconds(const struct timespec *time)
-{
-    return (uint64_t) time->tv_sec * NS_PER_S + (uint64_t) time->tv_nsec;
-}
 
 struct entry
 entry_of(const struct backend *self, const struct stat *found)
 {
     /* Without ctime: a new mode or the rename of a stage must not change the version. */
     const uint64_t identity[] = { found->st_ino, (uint64_t) found->st_size,
-        nanoseconds(&found->st_mtim) };
+        disk_ns(&found->st_mtim) };
     /* A directory keeps its version when the content changes or the directory moves. */
     const size_t bytes = S_ISDIR(found->st_mode) ? sizeof *identity : sizeof identity;
     const uint64_t version = XXH3_64bits(identity, bytes);
@@ -40,7 +33,7 @@ entry_of(const struct backend *self, const struct stat *found)
         .is_directory = S_ISDIR(found->st_mode),
         .mode = mode_of(found),
         .size = S_ISDIR(found->st_mode) ? 0 : (uint64_t) found->st_size,
-        .mtime_ns = nanoseconds(&found->st_mtim),
+        .mtime_ns = disk_ns(&found->st_mtim),
         .version = version ? version : 1,
     };
 

@@ -252,7 +252,7 @@ copy_all(int from, int to)
 }
 
 static int
-copy_attributes(const struct backend *self, int from, int to, uint32_t mode)
+copy_attributes(const struct backend *self, int from, int to)
 {
     struct attributes attributes;
 
@@ -260,8 +260,7 @@ copy_attributes(const struct backend *self, int from, int to, uint32_t mode)
         return -1;
     if (attributes.length == 0)
         return 0;
-    return attributes_write(self, to, attributes_view(&attributes), mode) == 0 ? disk->sync(to)
-                                                                               : -1;
+    return attributes_write(self, to, attributes_view(&attributes)) == 0 ? disk->sync(to) : -1;
 }
 
 /* A damaged file stays damaged in the copy. */
@@ -285,8 +284,8 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
         return outcome;
     if (disk->stat(from, &source) == 0 && copy_all(from, temporary.fd) == 0) {
         /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
-        if (local_set_time(temporary.fd, &source.st_mtim) == 0 &&
-            copy_attributes(self, from, temporary.fd, mode) == 0 &&
+        if (local_set_time(temporary.fd, source.st_mtim) == 0 &&
+            copy_attributes(self, from, temporary.fd) == 0 &&
             copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0)
             return temporary_place(self, &temporary, path, report);
     }

@@ -40,12 +40,6 @@ range_count(uint64_t size, unsigned shift)
 
 /* ---- the record -------------------------------------------------------------------------- */
 
-static uint64_t
-mtime_of(const struct stat *found)
-{
-    return (uint64_t) found->st_mtim.tv_sec * 1000000000 + (uint64_t) found->st_mtim.tv_nsec;
-}
-
 static void
 put_number(uint8_t *at, uint64_t number, size_t bytes)
 {
@@ -98,26 +92,15 @@ is_cut(const struct sums *sums, int fd, const struct stat *found)
 bool
 sums_load(struct sums *sums, int fd, const struct stat *found)
 {
-    const uint64_t identity[] = { found->st_dev, found->st_ino, mtime_of(found) };
+    const uint64_t identity[] = { found->st_dev, found->st_ino, disk_ns(&found->st_mtim) };
 
-    if (!read_record(sums, fd, mtime_of(found)) ||
+    if (!read_record(sums, fd, disk_ns(&found->st_mtim)) ||
         (sums->size != (uint64_t) found->st_size && !is_cut(sums, fd, found))) {
         sums->shift = 0;
         return false;
     }
     sums->identity = XXH3_64bits(identity, sizeof identity);
     return true;
-}
-
-/* The kernel demands write permission in the mode, even for a file that is open for writing. */
-static int
-write_record(int fd, mode_t mode, const void *record, size_t length)
-{
-    if (disk->setxattr(fd, SUMS_XATTR, record, length) == 0 || errno != EACCES ||
-        (mode & S_IWUSR) || disk->chmod(fd, mode | S_IWUSR) != 0)
-        return 0;
-    disk->setxattr(fd, SUMS_XATTR, record, length);
-    return disk->chmod(fd, mode);
 }
 
 int
@@ -132,21 +115,20 @@ sums_store(const struct sums *sums, int fd)
     count = (size_t) range_count(sums->size, sums->shift);
     put_number(record, FORMAT | sums->shift << 8, 4);
     put_number(record + 4, sums->size, 8);
-    put_number(record + 12, mtime_of(&found), 8);
+    put_number(record + 12, disk_ns(&found.st_mtim), 8);
     for (size_t i = 0; i < count; i++)
         put_number(record + HEADER_BYTES + 4 * i, sums->of[i], 4);
-    return write_record(fd, found.st_mode & ALLPERMS, record, HEADER_BYTES + 4 * count);
+    return disk_write_xattr(fd, SUMS_XATTR, record, HEADER_BYTES + 4 * count) < 0 ? -1 : 0;
 }
 
 int
 sums_drop(int fd)
 {
     uint8_t record[RECORD_BYTES];
-    struct stat found;
 
     if (disk->getxattr(fd, SUMS_XATTR, record, sizeof record) <= 0)
         return 0;
-    if (disk->stat(fd, &found) != 0 || write_record(fd, found.st_mode & ALLPERMS, "", 0) != 0)
+    if (disk_write_xattr(fd, SUMS_XATTR, "", 0) < 0)
         return -1;
     return disk->getxattr(fd, SUMS_XATTR, record, sizeof record) == 0 ? 1 : -1;
 }
@@ -454,7 +436,7 @@ summing_init_after(struct summing *self, int fd, const struct stat *found, uint6
     struct sums *sums = &self->sums;
 
     summing_init(self);
-    if (!read_record(sums, fd, mtime_of(found)) || sums->size < head)
+    if (!read_record(sums, fd, disk_ns(&found->st_mtim)) || sums->size < head)
         summing_init(self);
     if (head > 0 && !make_room(self, head - 1))
         return;
