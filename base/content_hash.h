@@ -15,6 +15,11 @@
 #include <string.h>
 #include <xxhash.h>
 
+/* Replaces the XXH3 functions with faster ones for this processor. The hashes stay the same. */
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>
+#endif
+
 enum { CONTENT_HASH_BYTES = 16 };
 
 static inline XXH3_state_t *
