@@ -4,6 +4,7 @@
 #include "base/view.h"
 
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,6 +57,18 @@ memory_large(size_t bytes)
     made = must(aligned_alloc(HUGE_PAGE_BYTES, pages * HUGE_PAGE_BYTES), bytes);
     madvise(made, pages * HUGE_PAGE_BYTES, MADV_HUGEPAGE); /* only an optimisation */
     return made;
+}
+
+/* glibc keeps twice the size of the largest block that was freed: see mallopt(3). */
+void
+memory_keep_freed(uint64_t passed_bytes)
+{
+    static atomic_flag is_done = ATOMIC_FLAG_INIT;
+    void *volatile block = NULL;
+
+    if (passed_bytes >= 32 << 20 && !atomic_flag_test_and_set(&is_done))
+        block = malloc(8 << 20);
+    free(block);
 }
 
 void *

@@ -9,6 +9,7 @@
  */
 
 #include <stddef.h>
+#include <stdint.h>
 #include <stdnoreturn.h>
 
 noreturn void memory_exhausted(void); /* for failed allocations in libraries */
@@ -20,6 +21,11 @@ void *memory_resize(void *, size_t bytes); /* not zeroed */
  * has them: a page fault for every 4 KiB can cost more than the data.
  */
 void *memory_large(size_t bytes);
+/*
+ * Call during a transfer in large buffers, with the bytes so far. After 32 MiB, the process keeps up
+ * to 16 MiB of freed memory in each heap, and the next buffers cost no page faults.
+ */
+void memory_keep_freed(uint64_t passed_bytes);
 void *memory_copy(const void *, size_t bytes); /* adds a NUL */
 char *memory_print(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

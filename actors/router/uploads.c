@@ -177,6 +177,7 @@ on_data(void *arg, struct envelope *envelope)
         return;
     if (body_view(body).length == 0 && !m->last)
         return;
+    memory_keep_freed(r->heard);
     r->is_upload = !m->last && r->heard + body_view(body).length != r->size;
     upload_piece(r, body, !r->is_upload);
 }
