@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -124,10 +126,28 @@ real_setxattr(int fd, const char *name, const void *from, size_t bytes)
     return fsetxattr(fd, name, from, bytes, 0);
 }
 
+/* Before Linux 6.10, AT_EMPTY_PATH needs a capability. */
 static int
 real_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
-    return linkat(from_dir, from, to_dir, to, 0);
+    const int failed = linkat(from_dir, from, to_dir, to, *from ? 0 : AT_EMPTY_PATH);
+    char path[32];
+
+    if (!failed || *from || errno != ENOENT)
+        return failed;
+    snprintf(path, sizeof path, "/proc/self/fd/%d", from_dir);
+    return linkat(AT_FDCWD, path, to_dir, to, AT_SYMLINK_FOLLOW);
+}
+
+/* Not ZFS, where such a link waits for the disk, and no file system whose close() can fail. */
+static bool
+real_has_unnamed(int dir)
+{
+    struct statfs found;
+
+    return fstatfs(dir, &found) == 0 &&
+        (found.f_type == EXT4_SUPER_MAGIC || found.f_type == XFS_SUPER_MAGIC ||
+            found.f_type == TMPFS_MAGIC);
 }
 
 static int
@@ -217,6 +237,7 @@ const struct disk disk_real = {
     .mkdirat = mkdirat,
     .renameat = renameat,
     .linkat = real_linkat,
+    .has_unnamed = real_has_unnamed,
     .unlinkat = unlinkat,
     .chmod = real_chmod,
     .utimens = futimens,

@@ -41,7 +41,10 @@ struct disk {
     int (*statat)(int dir, const char *name, struct stat *); /* does not follow a symbolic link */
     int (*mkdirat)(int dir, const char *name, mode_t mode);
     int (*renameat)(int from_dir, const char *from, int to_dir, const char *to);
+    /* If `from` is "", from_dir is the file itself. */
     int (*linkat)(int from_dir, const char *from, int to_dir, const char *to);
+    /* Is O_TMPFILE with linkat() known to work well on this file system? NULL: never. */
+    bool (*has_unnamed)(int dir);
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);

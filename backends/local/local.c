@@ -1,8 +1,8 @@
 /*
  * local - files in a directory of this machine.
  *
- * A file is written under a temporary name beside the target and then renamed over the target. So
- * the file appears complete or not at all. Changes are not synced individually: flush() is one
+ * A file is written as a temporary file beside the target, and gets its name at the end. So the
+ * file appears complete or not at all. Changes are not synced individually: flush() is one
  * syncfs for all changes since the last flush. A syncfs covers only one file system, so a change in
  * another file system mounted below the root is refused with an explanation.
  *
@@ -135,6 +135,7 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
             self->name, self->place);
     }
     self->device = found.st_dev;
+    self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);
     keeps_find(&self->keeps, self->root, args);
     self->has_attribute_files = attributes_need_files(self);
     return DONE;

@@ -163,7 +163,7 @@ extend_in_place(struct backend *self, struct extension *e, int fd, struct report
 static enum outcome
 extend_by_copy(struct backend *self, const struct extension *e, int head, struct report *report)
 {
-    struct temporary temporary;
+    struct temporary temporary = { .is_unnamed = false };
     enum outcome outcome =
         temporary_create(self, &temporary, e->path, e->change->seq, e->change->mode, report);
 

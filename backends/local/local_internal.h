@@ -80,6 +80,7 @@ struct backend {
     dev_t device;
     bool is_careless, is_primary;
     bool keeps_flushed;
+    bool has_unnamed;             /* see local_temporary.c */
     bool has_attribute_files;     /* see local_attributes.c */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
     uint64_t damaged_version;     /* of the last damaged file in the log */
@@ -147,10 +148,11 @@ void parent_release(struct parent **);
 bool parent_is_current(const struct backend *, const struct parent *);
 void parents_forget(struct backend *); /* before a directory is moved or removed */
 
-/* A file under a temporary name, in the directory of the target. */
+/* A file under a temporary name or without a name, in the directory of the target. */
 struct temporary {
     struct parent *parent;
-    int fd; /* open for writing, or -1 */
+    int fd;          /* open for writing, or -1 */
+    bool is_unnamed; /* before temporary_create: the caller needs no name */
     char name[32];
 };
 
@@ -159,6 +161,9 @@ enum outcome temporary_create(struct backend *, struct temporary *, const char *
 /* Create the temporary as a hard link to the file `name` in `from`. */
 enum outcome temporary_link(struct backend *, struct temporary *, const char *path, uint64_t seq,
     struct parent *from, const char *name, struct report *);
+/* Like temporary_place, for an unnamed temporary. */
+enum outcome temporary_name(struct backend *, struct temporary *, const struct change *,
+    struct report *);
 /*
  * Rename the temporary over anything at `path`. The temporary is gone afterwards, also on failure.
  */

@@ -155,7 +155,7 @@ static enum outcome
 link_to(struct backend *self, struct parent *from, const struct stat *source,
     const struct change *change, struct report *report)
 {
-    struct temporary temporary;
+    struct temporary temporary = { .is_unnamed = false };
     struct parent *to;
     bool is_done;
 

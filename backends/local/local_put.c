@@ -1,7 +1,7 @@
 /*
- * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file is
- * renamed to the target. A small file in a cached directory costs openat, pwrite, close, renameat,
- * and fstat and fsetxattr for its checksums. Long runs of zeros become holes.
+ * PUT: bytes are written to a temporary file as they arrive. After the last byte, the file gets the
+ * target's name. A small new file in a cached directory costs fstatat, openat, pwrite, linkat and
+ * close, and fstat and fsetxattr for its checksums. Long runs of zeros become holes.
  *
  * A flush may happen between any two pieces, and covers only the earlier pieces. So every piece,
  * and the end, marks the place dirty again.
@@ -23,8 +23,9 @@ enum {
      * that two versions of equal size could get the same time and the same inode.
      */
     OWN_TIME_MIN = 64 << 10,
-    STEP_BYTES = 8 << 20,   /* of a large file, sent to the disk at once */
-    AHEAD_BYTES = 32 << 20, /* that may be on the way to the disk */
+    UNNAMED_MAX = 256 << 10, /* bytes; a failed link costs a copy */
+    STEP_BYTES = 8 << 20,    /* of a large file, sent to the disk at once */
+    AHEAD_BYTES = 32 << 20,  /* that may be on the way to the disk */
 };
 
 struct upload {
@@ -92,8 +93,9 @@ complete(struct backend *self, struct change *change)
     if ((has_attributes && attributes_write(self, upload->temporary.fd, change->attributes) != 0) ||
         set_time(upload, change) != 0 ||
         sums_store(&upload->summing.sums, upload->temporary.fd) != 0 ||
-        temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
-            name_of(change->path), has_attributes) != 0) {
+        (!upload->temporary.is_unnamed &&
+            temporary_settle(self, upload->temporary.fd, upload->temporary.parent->fd,
+                name_of(change->path), has_attributes) != 0)) {
         outcome = local_failed(self, errno, "finish", change->path, &report);
         abandon(self, change, outcome, &report);
         return;
@@ -105,7 +107,9 @@ complete(struct backend *self, struct change *change)
         abandon(self, change, outcome, &report);
         return;
     }
-    outcome = temporary_place(self, &upload->temporary, change->path, &report);
+    outcome = upload->temporary.is_unnamed
+        ? temporary_name(self, &upload->temporary, change, &report)
+        : temporary_place(self, &upload->temporary, change->path, &report);
     if (outcome == DONE)
         outcome = attributes_save(self, change, &report);
     end(self, change, outcome, &report);
@@ -146,6 +150,9 @@ put_begin(struct backend *self, struct change *change)
     change->of_backend = upload;
     if (needs_sums(self, change))
         summing_init(&upload->summing);
+    /* A tail is opened by its name, and a copy must be able to read the attributes. */
+    upload->temporary.is_unnamed = self->has_unnamed && change->size <= UNNAMED_MAX &&
+        change->whole == 0 && (change->mode & S_IRUSR);
     outcome = temporary_create(self, &upload->temporary, change->path, change->seq, change->mode,
         &report);
     if (outcome != DONE) {

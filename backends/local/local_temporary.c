@@ -4,6 +4,9 @@
  *     create ──▶ written by the owner ──▶ place     renamed over anything at the target
  *                                 └─────▶ drop      removed
  *
+ * A small file for a free path needs no temporary name: the file is created unnamed (O_TMPFILE),
+ * and linked to the target. So the directory changes once instead of three times.
+ *
  * The name contains the change's seq. An existing file with this name is the leftover of a crashed
  * attempt, and is removed.
  *
@@ -72,30 +75,45 @@ create(struct backend *self, struct temporary *temporary, const char *path, uint
     return disturbed(self, path, report);
 }
 
+struct target {
+    const char *name;
+    mode_t mode;
+};
+
 static int
-make_file(struct temporary *temporary, void *mode)
+make_file(struct temporary *temporary, void *context)
 {
-    temporary->fd = disk->openat(temporary->parent->fd, temporary->name,
-        O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, *(mode_t *) mode);
+    const struct target *target = context;
+    const int dir = temporary->parent->fd;
+    struct stat old;
+
+    temporary->fd = -1;
+    if (temporary->is_unnamed && disk->statat(dir, target->name, &old) != 0 && errno == ENOENT)
+        temporary->fd = disk->openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, target->mode);
+    temporary->is_unnamed = temporary->fd >= 0;
+    if (!temporary->is_unnamed)
+        temporary->fd = disk->openat(dir, temporary->name,
+            O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, target->mode);
     return temporary->fd < 0 ? -1 : 0;
 }
 
 /*
  * The umask or a default ACL may have removed bits. The effect on a mode is checked once and cached
- * with the open directory.
+ * with the open directory. Old kernels may ignore the umask for an unnamed file.
  */
 static int
 correct_mode(const struct backend *self, struct temporary *temporary, mode_t mode)
 {
+    const mode_t asked = temporary->is_unnamed ? mode | S_IFREG : mode;
     struct parent *parent = temporary->parent;
     struct stat found;
 
     if (self->keeps.has_no_modes)
         return 0;
-    if (parent->mode_asked != mode) {
+    if (parent->mode_asked != asked) {
         if (disk->stat(temporary->fd, &found) != 0)
             return -1;
-        parent->mode_asked = mode;
+        parent->mode_asked = asked;
         parent->mode_got = found.st_mode & MODE_MASK;
     }
     return parent->mode_got == mode ? 0 : disk->chmod(temporary->fd, mode);
@@ -105,10 +123,10 @@ enum outcome
 temporary_create(struct backend *self, struct temporary *temporary, const char *path, uint64_t seq,
     uint32_t asked, struct report *report)
 {
-    mode_t mode = asked & MODE_MASK;
-    enum outcome outcome = create(self, temporary, path, seq, make_file, &mode, report);
+    struct target target = { name_of(path), asked & MODE_MASK };
+    enum outcome outcome = create(self, temporary, path, seq, make_file, &target, report);
 
-    if (outcome != DONE || correct_mode(self, temporary, mode) == 0)
+    if (outcome != DONE || correct_mode(self, temporary, target.mode) == 0)
         return outcome;
     outcome = local_failed(self, errno, "set the mode of", path, report);
     temporary_drop(temporary);
@@ -144,7 +162,8 @@ temporary_drop(struct temporary *temporary)
     if (temporary->fd >= 0)
         disk->close(temporary->fd);
     temporary->fd = -1;
-    if (disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 && errno == EACCES) {
+    if (!temporary->is_unnamed && disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 &&
+        errno == EACCES) {
         directory_lend(temporary->parent->fd); /* the mode has changed meanwhile */
         disk->unlinkat(temporary->parent->fd, temporary->name, 0);
         temporary->parent->is_lent = true;
@@ -276,7 +295,7 @@ enum outcome
 temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, uint32_t mode,
     struct report *report)
 {
-    struct temporary temporary;
+    struct temporary temporary = { .is_unnamed = false };
     struct stat source;
     enum outcome outcome = temporary_create(self, &temporary, path, seq, mode, report);
 
@@ -291,5 +310,35 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
     }
     outcome = local_failed(self, errno, "copy to", path, report);
     temporary_drop(&temporary);
+    return outcome;
+}
+
+/* A link may succeed in spite of an error, like a rename (disk_rename). */
+static int
+link_unnamed(int fd, int dir, const char *name)
+{
+    const int error = disk->linkat(fd, "", dir, name) == 0 ? 0 : errno;
+    struct stat found;
+
+    return error != 0 && disk->stat(fd, &found) == 0 && found.st_nlink > 0 ? 0 : error;
+}
+
+/* If the link fails, a copy takes the usual way, which removes obstacles and explains failures. */
+enum outcome
+temporary_name(struct backend *self, struct temporary *temporary, const struct change *change,
+    struct report *report)
+{
+    struct parent *target = NULL;
+    enum outcome outcome = parent_open(self, change->path, true, &target, report);
+    const int error =
+        outcome == DONE ? link_unnamed(temporary->fd, target->fd, name_of(change->path)) : 0;
+
+    parent_release(&target);
+    if (error != 0)
+        outcome =
+            temporary_copy(self, temporary->fd, change->path, change->seq, change->mode, report);
+    if (error != 0 && error != EEXIST && outcome == DONE)
+        self->has_unnamed = false; /* for example, a sandbox forbids links */
+    temporary_drop(temporary);
     return outcome;
 }

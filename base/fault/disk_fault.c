@@ -55,7 +55,8 @@ part_of(const struct fault *fault, size_t bytes)
 static int
 fault_openat(int dir, const char *path, int flags, mode_t mode)
 {
-    const struct fault fault = fault_meet(flags & O_CREAT ? FAULT_CREATE : FAULT_OPEN, dir, path);
+    const bool creates = (flags & O_CREAT) || (flags & O_TMPFILE) == O_TMPFILE;
+    const struct fault fault = fault_meet(creates ? FAULT_CREATE : FAULT_OPEN, dir, path);
     int fd;
 
     if (is_stopped(&fault))
@@ -203,12 +204,19 @@ fault_renameat(int from_dir, const char *from, int to_dir, const char *to)
     return is_stopped(&fault) ? -1 : ended(&fault, below->renameat(from_dir, from, to_dir, to));
 }
 
+/* The first name of an unnamed file counts as a rename: both put a new file in place. */
 static int
 fault_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
-    const struct fault fault = fault_meet(FAULT_LINK, to_dir, to);
+    const struct fault fault = fault_meet(*from ? FAULT_LINK : FAULT_RENAME, to_dir, to);
 
     return is_stopped(&fault) ? -1 : ended(&fault, below->linkat(from_dir, from, to_dir, to));
+}
+
+static bool
+fault_has_unnamed(int dir)
+{
+    return below->has_unnamed && below->has_unnamed(dir);
 }
 
 static int
@@ -299,6 +307,7 @@ static const struct disk disk_fault = {
     .mkdirat = fault_mkdirat,
     .renameat = fault_renameat,
     .linkat = fault_linkat,
+    .has_unnamed = fault_has_unnamed,
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,
     .utimens = fault_utimens,

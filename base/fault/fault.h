@@ -17,7 +17,8 @@
  *
  *     call=KIND[,KIND...]  kinds of base/fault/fault_kinds.def, or point:NAME. Default: every kind
  *                          with `changes` in that file, and every point
- *     path=TEXT            only if the path contains TEXT; for a rename, the new path
+ *     path=TEXT            only if the path contains TEXT; for a rename, the new path. The link of
+ *                          an unnamed file counts as a rename
  *     site=FUNCTION        only syncs by this function
  *     when=N | N+          the N-th matching step, or all steps from N on. Default: every step
  *     do=kill              SIGKILL to the process instead of the step

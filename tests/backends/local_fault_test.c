@@ -344,7 +344,7 @@ a_large_file_goes_to_the_disk_as_it_comes(void)
     scene_end(&scene);
 }
 
-/* Count the calls beyond the six expected calls. */
+/* Count the calls beyond the seven expected calls. */
 static uint64_t
 calls_of_a_small_put(struct scene *scene, const char *path)
 {
@@ -358,8 +358,8 @@ calls_of_a_small_put(struct scene *scene, const char *path)
     check(put_bytes(scene, path, kib, sizeof kib, 0644) == DONE);
     check(fault_count("create") == 1 && fault_count("write") == 1);
     check(fault_count("rename") == 1 && fault_count("close") == 1);
-    check(fault_count("setxattr") == 1 && fault_count("stat") > 0);
-    calls = fault_count("stat") - 1;
+    check(fault_count("setxattr") == 1 && fault_count("stat") > 1);
+    calls = fault_count("stat") - 2;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         calls += fault_count(others[i]);
     fault_plan(NULL);
@@ -368,7 +368,7 @@ calls_of_a_small_put(struct scene *scene, const char *path)
 
 /* Requires a recent check of the directory. A busy machine may need several tries. */
 static void
-small_put_is_six_calls(void)
+small_put_is_seven_calls(void)
 {
     struct scene scene;
     unsigned tries = 0;
@@ -376,7 +376,49 @@ small_put_is_six_calls(void)
     scene_begin(&scene, &subject);
     check(put_bytes(&scene, "/a/b/first", "x", 1, 0644) == DONE);
     while (calls_of_a_small_put(&scene, "/a/b/second") > 0)
-        check(++tries < 20);
+        check(++tries < 20 && drop(&scene, "/a/b/second") == DONE);
+    scene_end(&scene);
+}
+
+/* Returns the number of temporary names in the middle of the put. */
+static int
+put_in_halves(struct scene *scene, const char *path, const char *meanwhile)
+{
+    struct act act;
+    int names;
+
+    act_begin(&act, scene,
+        (struct change){ .kind = PUT,
+            .path = path,
+            .size = 4,
+            .mode = 0606,
+            .mtime_ns = 5000000000 });
+    act_write(&act, "te", 2);
+    names = folder_temporaries(scene->place);
+    check(!meanwhile || put(scene, meanwhile, "other") == DONE);
+    act_write(&act, "xt", 2);
+    check(act_wait(&act) == DONE && is_file(scene, path, "text"));
+    check(lookup(scene, path) == DONE && scene->entry.mode == 0606);
+    check(scene->entry.mtime_ns == 5000000000 && folder_temporaries(scene->place) == 0);
+    return names;
+}
+
+static void
+a_new_file_needs_no_temporary_name(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, &subject);
+    check(put_in_halves(&scene, "/new", NULL) == 0);
+    check(put_in_halves(&scene, "/new", NULL) == 1);
+    check(put_in_halves(&scene, "/taken", "/taken") == 0);
+    check(put_in_halves(&scene, "/directory", "/directory/f") == 0);
+    fault_plan("call=rename do=EIO-after;call=copy do=EIO");
+    check(put_in_halves(&scene, "/linked", NULL) == 0);
+    fault_plan("call=rename when=1 do=EPERM");
+    check(put_in_halves(&scene, "/refused", NULL) == 0);
+    check(put_in_halves(&scene, "/next", NULL) == 1);
+    fault_plan(NULL);
     scene_end(&scene);
 }
 
@@ -435,8 +477,10 @@ what_was_renamed_counts_whatever_was_said(void)
 static const struct test tests[] = {
     { "what was renamed counts, whatever was said", what_was_renamed_counts_whatever_was_said },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },
-    { "a put of 1 KiB into a known directory is open, write, stat, setxattr, close, rename",
-        small_put_is_six_calls },
+    { "a put of 1 KiB into a known directory is stat, open, write, stat, setxattr, link, close",
+        small_put_is_seven_calls },
+    { "a new file needs no temporary name, and arrives even if the link fails",
+        a_new_file_needs_no_temporary_name },
     { "a flush syncs once after changes and not at all without", flush_syncs_only_changes },
     { "a put that outlives another change's flush is synced by its own",
         long_puts_outlive_a_flush },

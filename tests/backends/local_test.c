@@ -107,8 +107,9 @@ left_temporaries_are_replaced(void)
     char *file, *directory;
 
     scene_begin(&scene, &subject);
-    file = in_place(&scene, ".knarr~1");
-    directory = in_place(&scene, ".knarr~2");
+    check(put(&scene, "/f", "new") == DONE); /* only a replacing put needs a temporary name */
+    file = in_place(&scene, ".knarr~2");
+    directory = in_place(&scene, ".knarr~3");
     close(open(file, O_CREAT | O_WRONLY, 0444));
     check(mkdir(directory, 0755) == 0);
     check(put(&scene, "/f", "one") == DONE && put(&scene, "/f", "two") == DONE);

@@ -274,6 +274,25 @@ a_link_is_looked_at_not_through(void)
     end();
 }
 
+/* With other credentials than at the open, every kernel refuses AT_EMPTY_PATH. */
+static void
+an_unnamed_file_gets_a_name_without_a_capability(void)
+{
+    const uid_t own = geteuid();
+    int fd;
+
+    begin();
+    check(disk->chmod(dir, 0777) == 0);
+    if (disk->has_unnamed(dir)) {
+        fd = disk->openat(dir, ".", O_RDWR | O_TMPFILE, 0600);
+        check(disk->chmod(fd, 0666) == 0 && (own != 0 || seteuid(65534) == 0 || geteuid() == 0));
+        check(disk->linkat(fd, "", dir, "named") == 0);
+        check(seteuid(own) == 0 && faccessat(dir, "named", F_OK, 0) == 0);
+        disk->close(fd);
+    }
+    end();
+}
+
 static const struct test tests[] = {
     { "nothing leads out of a directory", nothing_leads_out_of_a_directory },
     { "no link is followed, wherever it leads", no_link_is_followed },
@@ -286,6 +305,8 @@ static const struct test tests[] = {
     { "a shared lock keeps out who wants to be alone",
         a_shared_lock_keeps_out_who_wants_to_be_alone },
     { "a link is looked at, not through", a_link_is_looked_at_not_through },
+    { "an unnamed file gets a name without a capability",
+        an_unnamed_file_gets_a_name_without_a_capability },
 };
 
 TEST_MAIN(tests)

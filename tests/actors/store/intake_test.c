@@ -258,7 +258,7 @@ what_cannot_be_redone_now_stays(void)
 {
     set_up();
     log_put("/f", "x");
-    fault_plan("call=create path=/.knarr~ do=ENOSPC");
+    fault_plan("call=create do=ENOSPC");
     check(reopen() == RETRY && report.cause == CAUSE_NO_SPACE);
     fault_plan("call=syncfs do=EIO");
     check(reopen() == RETRY && report.cause == CAUSE_IO);

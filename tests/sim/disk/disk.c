@@ -11,6 +11,13 @@
 #include <string.h>
 #include <utlist.h>
 
+/* As on ext4 and XFS. The other devices test the way with a temporary name. */
+static bool
+sim_has_unnamed(int fd)
+{
+    return disks->devices[disk_node(fd)->device].is_ordered;
+}
+
 const struct disk sim_disk = {
     .openat = sim_openat,
     .close = sim_close,
@@ -29,6 +36,7 @@ const struct disk sim_disk = {
     .mkdirat = sim_mkdirat,
     .renameat = sim_renameat,
     .linkat = sim_linkat,
+    .has_unnamed = sim_has_unnamed,
     .unlinkat = sim_unlinkat,
     .chmod = sim_chmod,
     .utimens = sim_utimens,

@@ -76,6 +76,7 @@ struct disks {
 
 extern struct disks *disks;
 
+/* A file with the name "" is in no directory yet. */
 struct node *disk_node_new(struct node *parent, const char *name, mode_t mode);
 bool node_is_directory(const struct node *);
 struct name *names_find(struct name *first, const char *text);

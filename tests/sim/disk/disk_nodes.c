@@ -301,8 +301,9 @@ disk_node_new(struct node *parent, const char *name, mode_t mode)
 
         node->path = arena_new(length);
         snprintf(node->path, length, "%s/%s", parent->path, name);
-        names_change(node, (struct slot){ NULL, NULL }, (struct slot){ parent, arena_text(name) });
     }
+    if (parent && *name)
+        names_change(node, (struct slot){ NULL, NULL }, (struct slot){ parent, arena_text(name) });
     return node;
 }
 

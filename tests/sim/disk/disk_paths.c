@@ -169,6 +169,10 @@ sim_openat(int fd, const char *path, int flags, mode_t mode)
     char last[NAME_BYTES];
     struct node *directory, *node = disk_look(fd, path, &directory, last);
 
+    if (node && (flags & O_TMPFILE) == O_TMPFILE)
+        return disk_refuses(node, "create", "") || !disk_has_room(node, 0)
+            ? -1
+            : open_node(disk_node_new(node, "", S_IFREG | mode));
     if (!node && (errno != ENOENT || !directory || !(flags & O_CREAT)))
         return -1;
     if (node && (flags & O_CREAT) && (flags & O_EXCL))
