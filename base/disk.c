@@ -93,11 +93,14 @@ real_allocate(int fd, off_t offset, off_t bytes)
 }
 
 static int
-real_writeout(int fd, off_t offset, off_t bytes, bool waits)
+real_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    const unsigned wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER;
-    int failed = sync_file_range(fd, offset, bytes, SYNC_FILE_RANGE_WRITE | (waits ? wait : 0));
+    const unsigned flags =
+        how == WRITEOUT_START ? SYNC_FILE_RANGE_WRITE : SYNC_FILE_RANGE_WRITE_AND_WAIT;
+    const int failed = sync_file_range(fd, offset, bytes, flags);
 
+    if (!failed && how == WRITEOUT_DROP)
+        posix_fadvise(fd, offset, bytes, POSIX_FADV_DONTNEED);
     return failed && errno == ENOSYS ? 0 : failed; /* only a hint: a later sync writes the data */
 }
 

@@ -23,6 +23,9 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+/* Start to write bytes to the disk; also wait for the end; also drop the bytes from the cache. */
+enum writeout { WRITEOUT_START, WRITEOUT_WAIT, WRITEOUT_DROP };
+
 struct disk {
     int (*openat)(int dir, const char *path, int flags, mode_t mode);
     int (*close)(int fd);
@@ -31,9 +34,8 @@ struct disk {
     ssize_t (*pwritev)(int fd, const struct iovec *from, int count, off_t offset);
     ssize_t (*copy)(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
     int (*truncate)(int fd, off_t bytes);
-    int (*allocate)(int fd, off_t offset, off_t bytes); /* fallocate, mode 0 */
-    /* Start to write these bytes to the disk, or wait for the end. Nothing becomes durable. */
-    int (*writeout)(int fd, off_t offset, off_t bytes, bool waits);
+    int (*allocate)(int fd, off_t offset, off_t bytes);                /* fallocate, mode 0 */
+    int (*writeout)(int fd, off_t offset, off_t bytes, enum writeout); /* makes nothing durable */
     int (*datasync)(int fd);
     int (*sync)(int fd);
     int (*syncfs)(int fd);

@@ -170,13 +170,15 @@ put_begin(struct backend *self, struct change *change)
 
 /*
  * A flush waits for all unwritten data and blocks the place meanwhile. So a large file goes to the
- * disk as the bytes arrive, and the flush has little left to do.
+ * disk as the bytes arrive, and the flush has little left to do. A backup then frees the cache for
+ * the next bytes. The primary keeps the cache, because the backups read the file next.
  */
 static int
 write_on(const struct backend *self, struct upload *upload, const void *bytes, size_t length)
 {
     const off_t begin = (off_t) (upload->written / STEP_BYTES * STEP_BYTES);
     const int fd = upload->temporary.fd;
+    const enum writeout last = self->is_primary ? WRITEOUT_WAIT : WRITEOUT_DROP;
     off_t full;
 
     if (disk_append_sparse(fd, bytes, length, (off_t) upload->written) != 0)
@@ -186,9 +188,9 @@ write_on(const struct backend *self, struct upload *upload, const void *bytes, s
     full = (off_t) (upload->written / STEP_BYTES * STEP_BYTES) - begin;
     if (full == 0 || self->is_careless)
         return 0;
-    if (disk->writeout(fd, begin, full, false) != 0)
+    if (disk->writeout(fd, begin, full, WRITEOUT_START) != 0)
         return -1;
-    return begin < AHEAD_BYTES ? 0 : disk->writeout(fd, begin - AHEAD_BYTES, full, true);
+    return begin < AHEAD_BYTES ? 0 : disk->writeout(fd, begin - AHEAD_BYTES, full, last);
 }
 
 void

@@ -140,11 +140,11 @@ fault_allocate(int fd, off_t offset, off_t bytes)
 }
 
 static int
-fault_writeout(int fd, off_t offset, off_t bytes, bool waits)
+fault_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
     const struct fault fault = fault_meet(FAULT_WRITEOUT, fd, NULL);
 
-    return is_stopped(&fault) ? -1 : ended(&fault, below->writeout(fd, offset, bytes, waits));
+    return is_stopped(&fault) ? -1 : ended(&fault, below->writeout(fd, offset, bytes, how));
 }
 
 static int

@@ -1,3 +1,4 @@
+#include "base/disk.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
@@ -344,6 +345,47 @@ a_large_file_goes_to_the_disk_as_it_comes(void)
     scene_end(&scene);
 }
 
+static int drops;
+
+static int
+count_drops(int fd, off_t offset, off_t bytes, enum writeout how)
+{
+    drops += how == WRITEOUT_DROP;
+    return disk_real.writeout(fd, offset, bytes, how);
+}
+
+static void
+only_a_backup_drops_a_large_file_from_the_cache(void)
+{
+    enum { BYTES = 41 << 20, PIECE_BYTES = 1 << 20 };
+    char *piece = memory_new(PIECE_BYTES);
+    const struct disk *before = disk;
+    struct disk watched = *disk;
+    struct scene scene;
+    struct act act;
+
+    scene_begin(&scene, &subject);
+    watched.writeout = count_drops;
+    disk = &watched;
+    for (int is_primary = 0; is_primary <= 1; is_primary++) {
+        const struct backend_args args = { .name = "c",
+            .place = scene.place,
+            .is_primary = is_primary };
+
+        scene.kind->close(&scene.backend);
+        check(scene.kind->open(&scene.backend, &args, &scene.report) == DONE);
+        drops = 0;
+        act_begin(&act, &scene,
+            (struct change){ .kind = PUT, .path = "/f", .size = BYTES, .mode = 0644 });
+        for (int at = 0; at < BYTES; at += PIECE_BYTES)
+            act_write(&act, piece, PIECE_BYTES);
+        check(act_wait(&act) == DONE && drops == !is_primary);
+    }
+    disk = before;
+    free(piece);
+    scene_end(&scene);
+}
+
 /* Count the calls beyond the seven expected calls. */
 static uint64_t
 calls_of_a_small_put(struct scene *scene, const char *path)
@@ -477,6 +519,8 @@ what_was_renamed_counts_whatever_was_said(void)
 static const struct test tests[] = {
     { "what was renamed counts, whatever was said", what_was_renamed_counts_whatever_was_said },
     { "a large file goes to the disk as it comes", a_large_file_goes_to_the_disk_as_it_comes },
+    { "only a backup drops a large file from the cache",
+        only_a_backup_drops_a_large_file_from_the_cache },
     { "a put of 1 KiB into a known directory is stat, open, write, stat, setxattr, link, close",
         small_put_is_seven_calls },
     { "a new file needs no temporary name, and arrives even if the link fails",

@@ -228,9 +228,9 @@ power_allocate(int fd, off_t offset, off_t bytes)
 
 /* The power cut decides which blocks were already written. */
 static int
-power_writeout(int fd, off_t offset, off_t bytes, bool waits)
+power_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    (void) fd, (void) offset, (void) bytes, (void) waits;
+    (void) fd, (void) offset, (void) bytes, (void) how;
     return is_cut() ? fail(EIO) : 0;
 }
 

@@ -220,9 +220,9 @@ sim_allocate(int fd, off_t offset, off_t bytes)
 
 /* The subsets of unsynced changes cover both results: written and not written. */
 static int
-sim_writeout(int fd, off_t offset, off_t bytes, bool waits)
+sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    (void) fd, (void) offset, (void) bytes, (void) waits;
+    (void) fd, (void) offset, (void) bytes, (void) how;
     return 0;
 }
 

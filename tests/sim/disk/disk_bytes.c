@@ -98,9 +98,9 @@ sim_allocate(int fd, off_t offset, off_t bytes)
 
 /* Makes no data durable. Pages are written back at random anyway. */
 int
-sim_writeout(int fd, off_t offset, off_t bytes, bool waits)
+sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
 {
-    (void) offset, (void) bytes, (void) waits;
+    (void) offset, (void) bytes, (void) how;
     disk_take_time(disk_node(fd), CALL_NS);
     return 0;
 }

@@ -118,7 +118,7 @@ ssize_t sim_pwritev(int fd, const struct iovec *from, int count, off_t offset);
 ssize_t sim_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
 int sim_truncate(int fd, off_t bytes);
 int sim_allocate(int fd, off_t offset, off_t bytes);
-int sim_writeout(int fd, off_t offset, off_t bytes, bool waits);
+int sim_writeout(int fd, off_t offset, off_t bytes, enum writeout how);
 int sim_datasync(int fd);
 int sim_sync(int fd);
 int sim_syncfs(int fd);
