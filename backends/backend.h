@@ -77,6 +77,7 @@
 
 struct backend; /* an open handle; each kind defines its own */
 struct backend_kind;
+struct fiber;
 
 enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, STUB, CHANGE_KINDS };
 
@@ -312,9 +313,11 @@ struct backend_kind {
         size_t length, struct report *);
     /*
      * Give an odd file (entry.is_odd) the encryption of a file written now. `owner` is as in a PUT.
-     * REFUSED if more than the first bytes must change. NULL means always REFUSED.
+     * REFUSED if more than the first bytes must change. NULL means always REFUSED. Blocks as in
+     * blocking.h.
      */
-    enum outcome (*renew)(struct backend *, const char *path, const char *owner, struct report *);
+    enum outcome (*renew)(struct backend *, struct fiber *, const char *path, const char *owner,
+        struct report *);
 
     /* Another process may have changed the place: drop cached directories.  NULL: there is no cache. */
     void (*forget)(struct backend *);
@@ -329,13 +332,9 @@ void backend_turn(const struct backend_kind *, struct backend *);
 /* Wait until a callback of the handle sets *has_ended. Other requests may end meanwhile. */
 void backend_await(const struct backend_kind *, struct backend *, const bool *has_ended);
 
-/* ---- Blocking calls for any kind. If the outcome is not DONE, the report says why. ---- */
+/* ---- Blocking calls for any kind; see also blocking.h. Unless DONE, the report says why. ---- */
 
 enum outcome backend_look(const struct backend_kind *, struct backend *, const char *path,
-    struct entry *, struct report *);
-
-/* Like backend_look, and also determine entry.is_odd, even if expensive. */
-enum outcome backend_look_closely(const struct backend_kind *, struct backend *, const char *path,
     struct entry *, struct report *);
 
 /* Like backend_look, and also read the attributes. */

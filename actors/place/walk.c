@@ -9,21 +9,12 @@
 /* The page size doubles: most directories are small, and a large directory needs few reads. */
 enum { PAGE_LEAST = 256, PAGE_MOST = 8192 };
 
-struct item {
-    struct entry entry;
-    size_t name; /* in `names` */
-};
-
 /* A directory that is partly walked. */
 struct walk_level {
     size_t path_bytes; /* of the directory; 0 for "/" */
     size_t limit;
-    char after[NAME_BYTES_MAX + 1]; /* the last name of the previous page */
-    struct item *items;
-    size_t at, count, item_room;
-    char *names; /* each with its NUL */
-    size_t name_bytes, name_room;
-    bool has_more; /* after this page */
+    struct names page;
+    size_t at; /* in the page */
 };
 
 static struct walk_level *
@@ -46,17 +37,14 @@ push(struct walk *self, size_t path_bytes, struct view after)
     *level = (struct walk_level){
         .path_bytes = path_bytes,
         .limit = PAGE_LEAST,
-        .has_more = true,
+        .page = { .has_more = true, .last = view_dup(after) },
     };
-    if (after.length > 0)
-        memcpy(level->after, after.at, after.length);
 }
 
 static void
 pop(struct walk *self)
 {
-    free(top(self)->items);
-    free(top(self)->names);
+    names_free(&top(self)->page);
     self->level_count--;
 }
 
@@ -124,33 +112,6 @@ walk_relative(const struct walk *self)
 
 /* ---- listing ---------------------------------------------------------------------- */
 
-static struct walk *
-walk_of(struct listing *listing)
-{
-    return (struct walk *) ((char *) listing - offsetof(struct walk, listing));
-}
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    struct walk_level *level = top(walk_of(listing));
-    size_t bytes = strlen(name) + 1;
-
-    if (level->count == level->limit)
-        return; /* more entries than requested */
-    if (level->count == level->item_room) {
-        level->item_room = level->item_room ? 2 * level->item_room : 16;
-        level->items = memory_resize(level->items, level->item_room * sizeof *level->items);
-    }
-    if (level->name_room - level->name_bytes < bytes) {
-        level->name_room = 2 * level->name_room + NAME_BYTES_MAX + 1;
-        level->names = memory_resize(level->names, level->name_room);
-    }
-    memcpy(level->names + level->name_bytes, name, bytes);
-    level->items[level->count++] = (struct item){ *entry, level->name_bytes };
-    level->name_bytes += bytes;
-}
-
 /* A directory that is gone, or was replaced by a file or a link, counts as empty. */
 static bool
 has_vanished(const struct report *report)
@@ -159,53 +120,30 @@ has_vanished(const struct report *report)
         report->cause == CAUSE_INVALID_PATH;
 }
 
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    struct walk *self = walk_of(listing);
-    struct walk_level *level = top(self);
-
-    self->is_listing = false;
-    level->has_more = outcome == DONE && listing->has_more && level->count > 0;
-    self->is_closed =
-        outcome != DONE && self->tells_closed && report->cause == CAUSE_PERMISSION_DENIED;
-    if (self->is_closed) {
-        self->report = *report;
-    } else if (outcome != DONE && (self->level_count == 1 || !has_vanished(report))) {
-        self->outcome = outcome;
-        self->report = *report;
-    }
-    if (!self->is_waited_for)
-        return;
-    self->is_waited_for = false;
-    self->ready(self);
-}
-
-static void
+/* Read the next page of the deepest level. False: the directory may not be listed, and is skipped. */
+static bool
 list(struct walk *self)
 {
     struct walk_level *level = top(self);
+    enum outcome outcome;
 
-    if (level->count > 0) {
-        strcpy(level->after, level->names + level->items[level->count - 1].name);
+    if (level->page.count > 0)
         level->limit = 2 * level->limit < PAGE_MOST ? 2 * level->limit : PAGE_MOST;
-    }
-    level->at = level->count = level->name_bytes = 0;
+    level->at = 0;
     if (level->path_bytes == 0)
         strcpy(self->path, "/");
     self->path[level->path_bytes ? level->path_bytes : 1] = '\0';
-    self->listing = (struct listing){
-        .path = self->path,
-        .after = level->after,
-        .limit = level->limit,
-        .wants_odd = self->wants_odd,
-        .found = on_found,
-        .ended = on_listed,
-    };
-    self->is_listing = true;
-    self->kind->list(self->backend, &self->listing);
-    while (self->is_listing && !self->ready)
-        backend_turn(self->kind, self->backend);
+    outcome = blocking_list((struct blocking){ self->kind, self->backend, self->fiber },
+        &(struct listing){ .path = self->path,
+            .limit = level->limit,
+            .wants_odd = self->wants_odd },
+        &level->page, &self->report);
+    level->page.has_more &= level->page.count > 0;
+    if (outcome != DONE && self->tells_closed && self->report.cause == CAUSE_PERMISSION_DENIED)
+        return false;
+    if (outcome != DONE && (self->level_count == 1 || !has_vanished(&self->report)))
+        self->outcome = outcome;
+    return true;
 }
 
 /* ---- stepping ----------------------------------------------------------------------- */
@@ -215,10 +153,10 @@ static bool
 take_item(struct walk *self)
 {
     struct walk_level *level = top(self);
-    const struct item *item = &level->items[level->at++];
+    const struct name *item = &level->page.at[level->at++];
 
     self->path[level->path_bytes] = '/';
-    strcpy(self->path + level->path_bytes + 1, level->names + item->name);
+    strcpy(self->path + level->path_bytes + 1, item->name);
     self->entry = item->entry;
     return !path_flaw(view_of(self->path)) && !path_is_internal(view_of(self->path)) &&
         (strchr(self->path + 1, '/') || !place_is_own_name(self->path + 1));
@@ -239,24 +177,16 @@ walk_next(struct walk *self)
     while (self->level_count > 0 && self->outcome == DONE) {
         struct walk_level *level = top(self);
 
-        if (self->is_listing) {
-            self->is_waited_for = true;
-            return WALK_WAITING;
-        }
-        if (self->is_closed) {
-            self->is_closed = false;
-            return WALK_CLOSED;
-        }
-        if (level->at < level->count) {
+        if (level->at < level->page.count) {
             if (!take_item(self))
                 continue;
             self->descends = may_descend(self);
             return WALK_ENTRY;
         }
-        if (level->has_more && (self->depth == 0 || self->level_count <= self->depth))
-            list(self);
-        else
+        if (!level->page.has_more || (self->depth > 0 && self->level_count > self->depth))
             pop(self);
+        else if (!list(self))
+            return WALK_CLOSED;
     }
     return self->outcome == DONE ? WALK_OVER : WALK_FAILED;
 }

@@ -19,12 +19,11 @@
  * A walk needs memory for one page of names per level of the path.
  */
 
-#include "backends/backend.h"
+#include "backends/blocking.h"
 
 enum walk_step {
-    WALK_ENTRY,   /* walk->path and walk->entry are the next entry */
-    WALK_CLOSED,  /* skipped: walk->path may not be listed; see walk->report */
-    WALK_WAITING, /* for the backend; ready() will be called */
+    WALK_ENTRY,  /* walk->path and walk->entry are the next entry */
+    WALK_CLOSED, /* skipped: walk->path may not be listed; see walk->report */
     WALK_OVER,
     WALK_FAILED, /* see walk->outcome and walk->report */
 };
@@ -36,7 +35,7 @@ struct walk {
     uint64_t depth; /* levels below the start; 0: all */
     bool wants_odd; /* as in a lookup */
     bool tells_closed;
-    void (*ready)(struct walk *); /* NULL: walk_next() waits for the backend */
+    struct fiber *fiber; /* waits for the backend, as in backends/blocking.h */
 
     /* Valid after WALK_ENTRY, until the next call. */
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
@@ -51,16 +50,13 @@ struct walk {
     size_t start_bytes;
     struct walk_level *levels;
     size_t level_count, level_room;
-    struct listing listing;
-    bool is_listing, is_waited_for;
-    bool is_closed; /* the last listing was not permitted */
-    bool descends;  /* the next step enters the last returned entry */
+    bool descends; /* the next step enters the last returned entry */
 };
 
 /* `after` is empty, or walk_relative() of the entry to continue after. false: an invalid path. */
 bool walk_init(struct walk *, const struct backend_kind *, struct backend *, const char *start,
     struct view after);
-void walk_fini(struct walk *); /* not while the backend lists for the walk */
+void walk_fini(struct walk *);
 
 enum walk_step walk_next(struct walk *);
 void walk_prune(struct walk *); /* do not enter the directory just returned */

@@ -1,7 +1,7 @@
 /*
  * reader - does two kinds of work: transfers (READ, FETCH: see transfers.h) and searches.
  *
- * A search (LIST, GLOB, GREP, WALK) may take long. Searches therefore run in time slices, round
+ * A search (LIST, GLOB, GREP, WALK) may take long. Each search is therefore a job, and the jobs run in time slices, round
  * robin, and the reader drains its mailbox between two turns. A large tree then delays no other
  * request. A search that has used its share of time ends its page early and returns the position to
  * continue from.
@@ -14,7 +14,6 @@
 #include "actors/reader/search.h"
 #include "actors/reader/transfers.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/memory.h"
 
 #include <assert.h>
@@ -27,16 +26,16 @@ enum {
     SHARE_NS = 250 * 1000000, /* total time of one search, before its page ends */
 };
 
-struct reader;
-
 /* One search, from its arrival to its answer. */
 struct errand {
     struct reader *reader;
     uint64_t number; /* the number of the SEEK or WALK */
-    struct errand *prev, *next;
-    struct search search;
-    uint64_t used_ns;
-    struct errand *ready_prev, *ready_next;
+    struct search_args args;
+    char *texts; /* the bytes of the views in `args` */
+    struct fiber *fiber;
+    uint64_t slice_ns, used_ns; /* the start of the current slice; the time of all slices */
+    bool has_turn;
+    struct errand *prev, *next; /* in `ready` */
 };
 
 struct reader {
@@ -46,32 +45,9 @@ struct reader {
     struct couriers *couriers;
     struct transfers *transfers;
     struct browse *browses;
-    struct errand *errands; /* all searches */
-    struct errand *ready;   /* searches that can continue, the next one first */
-    size_t count;
+    struct fibers searches;
+    struct errand *ready; /* searches that can continue, the next one first */
 };
-
-static struct errand *
-errand_new(struct reader *self, uint64_t number)
-{
-    struct errand *errand = memory_new(sizeof *errand);
-
-    errand->reader = self;
-    errand->number = number;
-    DL_APPEND(self->errands, errand);
-    self->count++;
-    return errand;
-}
-
-static void
-errand_free(struct errand *errand)
-{
-    struct reader *self = errand->reader;
-
-    DL_DELETE(self->errands, errand);
-    self->count--;
-    free(errand);
-}
 
 static void
 keep_awake(struct reader *self)
@@ -83,101 +59,89 @@ keep_awake(struct reader *self)
 /* ---- searches --------------------------------------------------------------------------- */
 
 static void
-refuse_seek(struct reader *self, uint64_t request, enum outcome outcome,
-    const struct report *report)
+tell_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outcome,
+    const struct report *report, struct page *take)
 {
-    const struct message message = { .tag = SOUGHT,
-        .sought = { .request = request,
-            .outcome = outcome,
-            .cause = report->cause,
-            .reason = view_of(report->text) } };
-
-    host_post(self->host, "router", &message, NULL);
-}
-
-static void
-refuse_walk(struct reader *self, uint64_t ticket, enum outcome outcome, const struct report *report)
-{
-    const struct message message = { .tag = WALKED,
-        .walked = { .ticket = ticket,
-            .outcome = outcome,
-            .cause = report->cause,
-            .reason = view_of(report->text) } };
-
-    host_post(self->host, "journal", &message, NULL);
-}
-
-static void
-tell_page(struct errand *errand)
-{
-    struct search *search = &errand->search;
-    struct view next = view_of(search->next ? search->next : "");
+    const enum cause cause = outcome == DONE ? CAUSE_NONE : report->cause;
+    const struct view reason = view_of(outcome == DONE ? "" : report->text);
+    const struct view next = view_of(take->next ? take->next : "");
     struct message message = { .tag = SOUGHT,
-        .sought = { .request = errand->number,
-            .count = search->page.count,
-            .more = search->has_more,
+        .sought = { .request = number,
+            .outcome = outcome,
+            .cause = cause,
+            .reason = reason,
+            .count = take->count,
+            .more = take->next != NULL,
             .next = next } };
-    bool is_walk = search->kind == SEARCH_WALK;
     struct body body;
 
     if (is_walk)
         message = (struct message){ .tag = WALKED,
-            .walked = { .ticket = errand->number,
-                .count = search->page.count,
-                .more = search->has_more,
+            .walked = { .ticket = number,
+                .outcome = outcome,
+                .cause = cause,
+                .reason = reason,
+                .count = take->count,
+                .more = take->next != NULL,
                 .next = next } };
     body_init(&body);
-    if (search->page.length > 0) {
-        body_wrap(&body, search->page.bytes, search->page.length);
-        search->page.bytes = NULL;
-    }
-    host_post(errand->reader->host, is_walk ? "journal" : "router", &message, &body);
+    if (take->bytes)
+        body_wrap(&body, take->bytes, take->length);
+    host_post(self->host, is_walk ? "journal" : "router", &message, &body);
+    free(take->next);
 }
 
-static void
-end_search(struct errand *errand)
+/* Go to the end of the list. False: the reader ends. */
+static bool
+await_turn(struct errand *errand)
 {
-    struct search *search = &errand->search;
-
-    if (search->outcome == DONE)
-        tell_page(errand);
-    else if (search->kind == SEARCH_WALK)
-        refuse_walk(errand->reader, errand->number, search->outcome, &search->report);
-    else
-        refuse_seek(errand->reader, errand->number, search->outcome, &search->report);
-    search_close(search);
-    errand_free(errand);
-}
-
-static void
-on_ready(struct search *search)
-{
-    struct errand *errand = (struct errand *) ((char *) search - offsetof(struct errand, search));
     struct reader *self = errand->reader;
+    bool goes_on;
 
-    DL_APPEND2(self->ready, errand, ready_prev, ready_next);
+    errand->has_turn = false;
+    DL_APPEND(self->ready, errand);
     keep_awake(self);
+    goes_on = fiber_wait(errand->fiber, &errand->has_turn);
+    DL_DELETE(self->ready, errand);
+    errand->slice_ns = clock_ns();
+    return goes_on;
 }
 
-/* Run the first ready search for one slice, then move the search to the end of the list. */
-static void
-run_slice(struct reader *self)
+/* A wait for an object store counts only as one slice: the next page would list the store again. */
+static bool
+has_time(void *context)
 {
-    struct errand *errand = self->ready;
-    struct search *search = &errand->search;
-    uint64_t begun = clock_ns(), now = begun;
-    enum search_step step = SEARCH_GOES_ON;
+    struct errand *errand = context;
+    const uint64_t ns = clock_ns() - errand->slice_ns;
 
-    DL_DELETE2(self->ready, errand, ready_prev, ready_next);
-    for (; step == SEARCH_GOES_ON && now - begun < SLICE_NS; now = clock_ns())
-        step = search_run(search);
-    errand->used_ns += now - begun;
-    if (step == SEARCH_GOES_ON && errand->used_ns > SHARE_NS && search_cut(search))
-        step = SEARCH_OVER;
-    if (step == SEARCH_OVER)
-        end_search(errand);
-    else if (step == SEARCH_GOES_ON)
-        DL_APPEND2(self->ready, errand, ready_prev, ready_next);
+    if (ns < SLICE_NS)
+        return true;
+    errand->used_ns += errand->reader->kind->traits & ENDS_AT_ONCE ? ns : SLICE_NS;
+    return errand->used_ns <= SHARE_NS && await_turn(errand);
+}
+
+static enum outcome
+search(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct reader *self = owner;
+    struct errand *errand = arg;
+    struct page page;
+    enum outcome outcome;
+
+    errand->fiber = fiber;
+    await_turn(errand);
+    outcome = search_run((struct blocking){ self->kind, self->backend, fiber }, &errand->args,
+        &page, report);
+    if (outcome != DONE || fiber_is_cancelled(fiber)) {
+        free(page.bytes);
+        free(page.next);
+        page = (struct page){ 0 };
+    }
+    if (!fiber_is_cancelled(fiber))
+        tell_page(self, errand->args.kind == SEARCH_WALK, errand->number, outcome, report, &page);
+    free(errand->texts);
+    free(errand);
+    return outcome;
 }
 
 static void
@@ -187,31 +151,44 @@ woken(void *state)
     uint64_t begun = clock_ns();
 
     couriers_woken(self->couriers);
-    while (self->ready && clock_ns() - begun < TURN_NS)
-        run_slice(self);
+    while (self->ready && clock_ns() - begun < TURN_NS) {
+        self->ready->has_turn = true;
+        fiber_wake(self->ready->fiber);
+    }
     keep_awake(self);
+}
+
+/* The job outlives the message, so the views get bytes of their own. */
+static char *
+keep_texts(struct search_args *args)
+{
+    struct view *const views[] = { &args->path, &args->pattern, &args->after };
+    char *texts = memory_new(args->path.length + args->pattern.length + args->after.length);
+    size_t used = 0;
+
+    for (size_t i = 0; i < sizeof views / sizeof *views; used += views[i++]->length)
+        if (views[i]->length > 0)
+            views[i]->at = memcpy(texts + used, views[i]->at, views[i]->length);
+    return texts;
 }
 
 static enum outcome
 begin_search(struct reader *self, uint64_t number, const struct search_args *args,
     struct report *report)
 {
-    enum outcome outcome = readable_path(args->path, report);
     struct errand *errand;
 
-    if (outcome == DONE && self->count == SEARCHES_MAX)
-        outcome = report_set(report, RETRY, CAUSE_BUSY, "%d searches are under way already",
+    if (readable_path(args->path, report) != DONE)
+        return REFUSED;
+    if (self->searches.running_count == SEARCHES_MAX)
+        return report_set(report, RETRY, CAUSE_BUSY, "%d searches are under way already",
             SEARCHES_MAX);
-    if (outcome != DONE)
-        return outcome;
-    errand = errand_new(self, number);
-    outcome = search_open(&errand->search, self->kind, self->backend, args, report);
-    if (outcome != DONE) {
-        errand_free(errand);
-        return outcome;
-    }
-    errand->search.ready = on_ready;
-    on_ready(&errand->search);
+    errand = memory_new(sizeof *errand);
+    *errand = (struct errand){ .reader = self, .number = number, .args = *args };
+    errand->args.has_time = has_time;
+    errand->args.context = errand;
+    errand->texts = keep_texts(&errand->args);
+    fiber_start(&self->searches, search, NULL, errand);
     return DONE;
 }
 
@@ -261,7 +238,7 @@ on_seek(void *state, struct envelope *envelope)
     outcome = seek->kind == SEEK_DETAILED ? begin_browse(self, seek, &report)
                                           : begin_search(self, seek->request, &args, &report);
     if (outcome != DONE)
-        refuse_seek(self, seek->request, outcome, &report);
+        tell_page(self, false, seek->request, outcome, &report, &(struct page){ 0 });
 }
 
 static void
@@ -278,7 +255,7 @@ on_walk(void *state, struct envelope *envelope)
     enum outcome outcome = begin_search(self, walk->ticket, &args, &report);
 
     if (outcome != DONE)
-        refuse_walk(self, walk->ticket, outcome, &report);
+        tell_page(self, true, walk->ticket, outcome, &report, &(struct page){ 0 });
 }
 
 /* ---- the actor ------------------------------------------------------------------------------ */
@@ -293,6 +270,7 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
 
     self->host = host;
     self->kind = args->kind;
+    self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
     host_drive(host, self->kind, &self->backend);
     self->transfers = transfers_new(host, self->kind, &self->backend);
     self->couriers = couriers_new(host);
@@ -311,17 +289,12 @@ static void
 reader_close(void *state)
 {
     struct reader *self = state;
-    struct errand *errand, *next;
 
     self->kind->close(&self->backend);
     browses_end(&self->browses, NULL);
     couriers_free(&self->couriers);
     transfers_free(&self->transfers);
-    DL_FOREACH_SAFE(self->errands, errand, next)
-    {
-        search_close(&errand->search);
-        errand_free(errand);
-    }
+    fibers_cancel(&self->searches);
 }
 
 static void

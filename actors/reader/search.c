@@ -1,6 +1,9 @@
 #include "actors/reader/search.h"
 
+#include "actors/place/walk.h"
 #include "actors/reader/entry.h"
+#include "actors/reader/glob.h"
+#include "actors/reader/grep.h"
 #include "actors/reader/reader.h"
 #include "base/memory.h"
 #include "base/names/object.h"
@@ -11,65 +14,45 @@
 
 enum { PAGE_LEAST = 4 << 10, BEHIND = '>' };
 
-static enum search_step on_entry(struct search *);
+struct search {
+    const struct search_args *args;
+    struct blocking place;
+    struct page *page;
+    struct report *report;
+    char *path;
+    struct walk walk;
+    struct glob *glob;
+    struct grep *grep;
+    char last[PATH_BYTES_MAX + 1]; /* the last processed path, relative */
+};
 
-/* ---- the end of a search -------------------------------------------------------------- */
-
-static enum search_step
-over(struct search *self)
-{
-    self->outcome = DONE;
-    return SEARCH_OVER;
-}
-
-/* A scope without files is an empty directory for clients. */
-static enum search_step
-fail(struct search *self, enum outcome outcome, const struct report *report)
-{
-    if (self->kind != SEARCH_WALK && report->cause == CAUSE_NOT_FOUND &&
-        path_is_scope(view_of(self->path)))
-        return over(self);
-    self->outcome = outcome;
-    self->report = *report;
-    return SEARCH_OVER;
-}
-
-static enum search_step
+static enum outcome
 give_up(struct search *self)
 {
-    self->outcome = report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
+    return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "the pattern takes too long on what is below; a simpler one may not");
-    return SEARCH_OVER;
 }
 
-/* End the page. The next page begins after the last processed entry. */
-static enum search_step
+static bool
+has_time(const struct search *self)
+{
+    return self->args->has_time(self->args->context);
+}
+
+/* The next page begins after the last processed entry. */
+static enum outcome
 end_page_behind(struct search *self)
 {
-    self->has_more = true;
-    self->next = memory_print("%c%s", BEHIND, self->last);
-    return over(self);
+    self->page->next = memory_print("%c%s", BEHIND, self->last);
+    return DONE;
 }
 
-static enum search_step
+static enum outcome
 end_page_within(struct search *self, const struct position *position)
 {
-    self->has_more = true;
-    self->next = memory_print("%" PRIu64 " %" PRIu64 " %d %s", position->offset, position->line,
-        position->is_skipping, self->last);
-    return over(self);
-}
-
-bool
-search_cut(struct search *self)
-{
-    if (!self->has_progress || self->is_asking)
-        return false;
-    if (self->scan.bytes)
-        end_page_within(self, &self->scan.position);
-    else
-        end_page_behind(self);
-    return true;
+    self->page->next = memory_print("%" PRIu64 " %" PRIu64 " %d %s", position->offset,
+        position->line, position->is_skipping, self->last);
+    return DONE;
 }
 
 /* ---- pages ------------------------------------------------------------------------------ */
@@ -77,11 +60,11 @@ search_cut(struct search *self)
 static bool
 page_add(struct search *self, const struct message *message)
 {
-    struct page *page = &self->page;
+    struct page *page = self->page;
     const bool is_counted = message->tag != UNLISTED;
     size_t length;
 
-    if (self->limit > 0 && page->count == self->limit && is_counted)
+    if (self->args->limit > 0 && page->count == self->args->limit && is_counted)
         return false;
     if (!page->bytes) {
         page->room = PAGE_LEAST;
@@ -131,151 +114,64 @@ add_closed(struct search *self)
 }
 
 static bool
-add_match(struct search *self)
+add_match(struct search *self, const char *path, const struct scan *scan)
 {
     char uri[URI_BYTES_MAX + 1];
     struct message message = { .tag = MATCH,
-        .match = { .line = self->scan.match.line + 1, .text = self->scan.text } };
+        .match = { .line = scan->match.line + 1, .text = scan->text } };
 
-    if (!path_to_uri(view_of(self->file), uri))
+    if (!path_to_uri(view_of(path), uri))
         return true; /* hidden from clients */
     message.match.uri = view_of(uri);
     return page_add(self, &message);
 }
 
-/* ---- waiting ------------------------------------------------------------------------------ */
-
-static void
-answered(struct search *self)
-{
-    self->is_asking = false;
-    if (!self->is_waited_for)
-        return;
-    self->is_waited_for = false;
-    self->ready(self);
-}
-
-static void
-on_walk_ready(struct walk *walk)
-{
-    struct search *self = (struct search *) ((char *) walk - offsetof(struct search, walk));
-
-    self->ready(self);
-}
-
-enum search_step
-search_run(struct search *self)
-{
-    if (self->is_asking) {
-        self->is_waited_for = true;
-        return SEARCH_WAITING;
-    }
-    return self->step(self);
-}
-
-static void
-on_looked_up(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    struct search *self = (struct search *) ((char *) lookup - offsetof(struct search, lookup));
-
-    self->outcome = outcome;
-    if (outcome != DONE)
-        self->report = *report;
-    answered(self);
-}
-
-static enum search_step
-look_up(struct search *self, const char *path, enum search_step (*step)(struct search *))
-{
-    self->lookup = (struct lookup){ .path = path, .ended = on_looked_up };
-    self->step = step;
-    self->is_asking = true;
-    self->backend_kind->lookup(self->backend, &self->lookup);
-    return SEARCH_GOES_ON;
-}
-
 /* ---- lines of a file ------------------------------------------------------------------------ */
 
-static void
-deal_with(struct search *self, struct view relative)
+static enum outcome
+feed(struct search *self, const char *path, struct scan *scan)
 {
-    memcpy(self->last, relative.at, relative.length);
-    self->last[relative.length] = '\0';
-    self->has_progress = true;
-}
+    struct reading reading = { .path = path, .offset = scan_offset(scan) };
+    enum outcome outcome;
 
-/* Continue the walk after the file. */
-static enum search_step
-leave_file(struct search *self)
-{
-    scan_fini(&self->scan);
-    self->step = on_entry;
-    self->has_progress = true;
-    return self->is_file ? over(self) : SEARCH_GOES_ON;
-}
-
-static bool
-is_no_file(const struct report *report)
-{
-    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_IS_A_DIRECTORY ||
-        report->cause == CAUSE_NOT_A_DIRECTORY;
-}
-
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
-{
-    struct search *self = (struct search *) ((char *) reading - offsetof(struct search, reading));
-
-    self->outcome = outcome;
+    reading.into = scan_room(scan, &reading.length);
+    outcome = blocking_read(self->place, &reading, self->report);
     if (outcome == DONE)
-        scan_feed(&self->scan, reading->got, reading->got < reading->length);
-    else
-        self->report = *report;
-    answered(self);
+        scan_feed(scan, reading.got, reading.got < reading.length);
+    return outcome;
 }
 
-static void
-read_on(struct search *self)
+static enum outcome
+scan_file(struct search *self, const char *path, const struct position *position)
 {
-    struct reading *reading = &self->reading;
+    enum outcome outcome = DONE;
+    enum scan_step step;
+    struct scan scan;
 
-    *reading = (struct reading){ .path = self->file, .ended = on_read };
-    reading->offset = scan_offset(&self->scan);
-    reading->into = scan_room(&self->scan, &reading->length);
-    self->is_asking = true;
-    self->backend_kind->read(self->backend, reading);
-}
-
-static enum search_step
-on_line(struct search *self)
-{
-    if (self->outcome != DONE && (self->is_file || !is_no_file(&self->report)))
-        return SEARCH_OVER;
-    if (self->outcome != DONE) { /* the file was removed: no lines */
-        self->outcome = DONE;
-        return leave_file(self);
+    scan_init(&scan, self->grep, position);
+    while (outcome == DONE && !self->page->next && (step = scan_next(&scan)) != SCAN_OVER) {
+        if (step == SCAN_GAVE_UP)
+            outcome = give_up(self);
+        else if (step == SCAN_HUNGRY)
+            outcome = feed(self, path, &scan);
+        else if (step == SCAN_MATCH && !add_match(self, path, &scan))
+            end_page_within(self, &scan.match);
+        if (outcome == DONE && !self->page->next && scan.position.offset != position->offset &&
+            !has_time(self))
+            end_page_within(self, &scan.position);
     }
-    switch (scan_next(&self->scan)) {
-    case SCAN_MATCH:
-        if (!add_match(self))
-            return end_page_within(self, &self->scan.match);
-        self->has_progress = true;
-        break;
-    case SCAN_HUNGRY: read_on(self); break;
-    case SCAN_PAUSE: self->has_progress = true; break;
-    case SCAN_OVER: return leave_file(self);
-    case SCAN_GAVE_UP: return give_up(self);
-    }
-    return SEARCH_GOES_ON;
+    scan_fini(&scan);
+    return outcome;
 }
 
-static enum search_step
-enter_file(struct search *self, const char *path, const struct position *position)
+/* A file of the tree may be gone since the listing. */
+static enum outcome
+unless_gone(const struct search *self, enum outcome outcome)
 {
-    memcpy(self->file, path, strlen(path) + 1);
-    scan_init(&self->scan, self->grep, position);
-    self->step = on_line;
-    return SEARCH_GOES_ON;
+    const bool is_gone = is_absent(outcome, self->report) ||
+        (outcome != DONE && self->report->cause == CAUSE_IS_A_DIRECTORY);
+
+    return is_gone ? DONE : outcome;
 }
 
 /* ---- entries of the tree --------------------------------------------------------------------- */
@@ -283,7 +179,7 @@ enter_file(struct search *self, const char *path, const struct position *positio
 static bool
 is_hidden(const struct search *self)
 {
-    return !self->hidden && !self->walk.entry.is_directory &&
+    return !self->args->hidden && !self->walk.entry.is_directory &&
         path_name(view_of(self->walk.path)).at[0] == '.';
 }
 
@@ -292,7 +188,7 @@ is_wanted(struct search *self)
 {
     struct view relative = walk_relative(&self->walk);
 
-    if (self->kind == SEARCH_LIST)
+    if (self->args->kind == SEARCH_LIST)
         return !is_hidden(self);
     if (self->walk.entry.is_directory && !glob_reaches(self->glob, relative))
         walk_prune(&self->walk);
@@ -305,94 +201,105 @@ take_entry(struct search *self)
 {
     char uri[URI_BYTES_MAX + 1];
 
-    if (self->kind == SEARCH_WALK)
+    if (self->args->kind == SEARCH_WALK)
         return add_place(self, self->walk.path, &self->walk.entry);
     if (!path_to_uri(view_of(self->walk.path), uri) ||
-        (!self->hidden && path_is_in_uploads(view_of(self->walk.path)) &&
+        (!self->args->hidden && path_is_in_uploads(view_of(self->walk.path)) &&
             !path_is_in_uploads(view_of(self->path))) ||
         /* The buckets are not a part of viking://. */
         path_is_in_buckets(view_of(self->walk.path)) != path_is_in_buckets(view_of(self->path))) {
         walk_prune(&self->walk);
         return true;
     }
-    if (self->kind == SEARCH_GREP)
+    if (self->args->kind == SEARCH_GREP)
         return true;
     return !is_wanted(self) || add_entry(self, uri);
 }
 
-static enum search_step
-pass_on(struct search *self)
+static void
+deal_with(struct search *self, struct view relative)
 {
-    static const struct position start = { 0 };
+    memcpy(self->last, relative.at, relative.length);
+    self->last[relative.length] = '\0';
+}
 
-    self->step = on_entry;
+static enum outcome
+visit(struct search *self)
+{
+    struct walk *walk = &self->walk;
+
+    if (self->args->is_exact && walk->entry.is_dated_late && !walk->entry.is_directory) {
+        struct lookup lookup = { .path = walk->path };
+        const enum outcome outcome = blocking_lookup(self->place, &lookup, self->report);
+
+        if (outcome != DONE)
+            return unless_gone(self, outcome);
+        lookup.entry.is_odd = walk->entry.is_odd;
+        walk->entry = lookup.entry;
+    }
     if (!take_entry(self))
         return end_page_behind(self);
     if (self->glob && glob_gave_up(self->glob))
         return give_up(self);
-    deal_with(self, walk_relative(&self->walk));
-    if (self->kind == SEARCH_GREP && !self->walk.entry.is_directory)
-        return enter_file(self, self->walk.path, &start);
-    return SEARCH_GOES_ON;
-}
+    deal_with(self, walk_relative(walk));
+    if (self->grep && !walk->entry.is_directory) {
+        const enum outcome outcome = scan_file(self, walk->path, &(struct position){ 0 });
 
-/* The lookup of a file has ended; the listing gave an incomplete entry. The file may be gone. */
-static enum search_step
-on_told(struct search *self)
-{
-    if (self->outcome != DONE && !is_no_file(&self->report))
-        return SEARCH_OVER;
-    self->step = on_entry;
-    if (self->outcome != DONE) {
-        self->outcome = DONE;
-        return SEARCH_GOES_ON;
+        if (unless_gone(self, outcome) != DONE || self->page->next)
+            return outcome;
     }
-    self->lookup.entry.is_odd = self->walk.entry.is_odd;
-    self->walk.entry = self->lookup.entry;
-    return pass_on(self);
+    return has_time(self) ? DONE : end_page_behind(self);
 }
 
-static enum search_step
-on_entry(struct search *self)
+static enum outcome
+walk_on(struct search *self)
 {
-    switch (walk_next(&self->walk)) {
-    case WALK_WAITING: return SEARCH_WAITING;
-    case WALK_OVER: return over(self);
-    case WALK_FAILED: return fail(self, self->walk.outcome, &self->walk.report);
-    case WALK_CLOSED: return add_closed(self) ? SEARCH_GOES_ON : end_page_behind(self);
-    case WALK_ENTRY: break;
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && !self->page->next) {
+        switch (walk_next(&self->walk)) {
+        case WALK_OVER: return DONE;
+        case WALK_FAILED: *self->report = self->walk.report; return self->walk.outcome;
+        case WALK_CLOSED: outcome = add_closed(self) ? DONE : end_page_behind(self); break;
+        case WALK_ENTRY: outcome = visit(self); break;
+        }
     }
-    if (self->is_exact && self->walk.entry.is_dated_late && !self->walk.entry.is_directory)
-        return look_up(self, self->walk.path, on_told);
-    return pass_on(self);
+    return outcome;
 }
 
-/* ---- the start ----------------------------------------------------------------------------- */
+/* ---- the first page, and later pages --------------------------------------------------------- */
 
-/* The lookup of the start path has ended. */
-static enum search_step
-on_start(struct search *self)
+static bool
+open_walk(struct search *self, struct view after)
 {
-    static const struct position start = { 0 };
+    const bool is_valid =
+        walk_init(&self->walk, self->place.kind, self->place.backend, self->path, after);
 
-    if (self->outcome != DONE)
-        return fail(self, self->outcome, &self->report);
-    self->step = on_entry;
-    self->is_file = !self->lookup.entry.is_directory;
-    if (self->kind == SEARCH_WALK && !add_place(self, self->path, &self->lookup.entry))
-        return over(self);
-    if (!self->is_file)
-        return SEARCH_GOES_ON;
-    return self->kind == SEARCH_WALK ? over(self) : enter_file(self, self->path, &start);
+    self->walk.depth = self->args->depth;
+    self->walk.wants_odd = self->walk.tells_closed = self->args->kind == SEARCH_WALK;
+    self->walk.fiber = self->place.fiber;
+    return is_valid;
 }
 
-static enum search_step
-begin_at_start(struct search *self)
+/* A GREP or a WALK may start at a file. */
+static enum outcome
+first_page(struct search *self)
 {
-    return look_up(self, self->path, on_start);
-}
+    struct lookup start = { .path = self->path };
+    enum outcome outcome;
 
-/* ---- opening -------------------------------------------------------------------------------- */
+    open_walk(self, view_of(""));
+    if (self->args->kind == SEARCH_LIST || self->args->kind == SEARCH_GLOB)
+        return walk_on(self);
+    outcome = blocking_lookup(self->place, &start, self->report);
+    if (outcome != DONE)
+        return outcome;
+    if (self->args->kind == SEARCH_WALK)
+        add_place(self, self->path, &start.entry);
+    if (start.entry.is_directory)
+        return walk_on(self);
+    return self->grep ? scan_file(self, self->path, &(struct position){ 0 }) : DONE;
+}
 
 /* Parse the position in "OFFSET LINE SKIPPING a/b". Returns its length, or 0 if invalid. */
 static size_t
@@ -410,89 +317,50 @@ parse_position(struct view after, struct position *position)
     return (size_t) (used + 1);
 }
 
-/* Continue after a page: ">a/b" means after that entry; any other text is a position in a file. */
+/* ">a/b" means after that entry; any other text is a position in a file. */
 static enum outcome
-open_behind(struct search *self, struct view after, struct report *report)
+later_page(struct search *self, struct view after)
 {
-    bool is_within = after.at[0] != BEHIND;
+    const bool is_within = after.at[0] != BEHIND;
     struct position position = { 0 };
+    enum outcome outcome = DONE;
     size_t prefix = 1;
 
     if (is_within)
-        prefix = self->kind == SEARCH_GREP ? parse_position(after, &position) : 0;
+        prefix = self->grep ? parse_position(after, &position) : 0;
     after = (struct view){ after.at + prefix, after.length - prefix };
-    if (prefix == 0 ||
-        !walk_init(&self->walk, self->backend_kind, self->backend, self->path, after))
-        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+    if (prefix == 0 || !open_walk(self, after))
+        return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "`after` is not what a page of this request said");
     deal_with(self, after);
-    self->has_progress = false;
-    self->step = on_entry;
-    self->is_file = is_within && after.length == 0;
+    if (is_within && after.length == 0)
+        return scan_file(self, self->path, &position);
     if (is_within)
-        enter_file(self, self->is_file ? self->path : self->walk.path, &position);
-    return DONE;
-}
-
-static enum outcome
-open_walk(struct search *self, const struct search_args *args, struct report *report)
-{
-    enum outcome outcome = DONE;
-
-    if (args->after.length > 0) {
-        outcome = open_behind(self, args->after, report);
-    } else {
-        walk_init(&self->walk, self->backend_kind, self->backend, self->path, args->after);
-        self->step = on_entry;
-        if (args->kind == SEARCH_WALK || args->kind == SEARCH_GREP)
-            self->step = begin_at_start;
-    }
-    self->walk.depth = args->depth;
-    self->walk.wants_odd = self->walk.tells_closed = args->kind == SEARCH_WALK;
-    self->walk.ready = on_walk_ready;
-    return outcome;
-}
-
-static enum outcome
-open_pattern(struct search *self, const struct search_args *args, struct report *report)
-{
-    if (args->kind == SEARCH_GLOB)
-        return glob_open(&self->glob, args->pattern, report);
-    if (args->kind == SEARCH_GREP)
-        return grep_open(&self->grep, args->pattern, args->ignore_case, report);
-    return DONE;
+        outcome = unless_gone(self, scan_file(self, self->walk.path, &position));
+    return outcome == DONE ? walk_on(self) : outcome;
 }
 
 enum outcome
-search_open(struct search *self, const struct backend_kind *kind, struct backend *backend,
-    const struct search_args *args, struct report *report)
+search_run(struct blocking place, const struct search_args *args, struct page *page,
+    struct report *report)
 {
-    enum outcome outcome;
+    struct search search = { args, place, page, report, .path = view_dup(args->path) };
+    enum outcome outcome = DONE;
 
-    memset(self, 0, sizeof *self);
-    self->kind = args->kind;
-    self->backend_kind = kind;
-    self->backend = backend;
-    self->path = view_dup(args->path);
-    self->limit = args->limit;
-    self->hidden = args->hidden;
-    self->is_exact = args->is_exact;
-    outcome = open_pattern(self, args, report);
+    *page = (struct page){ 0 };
+    if (args->kind == SEARCH_GLOB)
+        outcome = glob_open(&search.glob, args->pattern, report);
+    if (args->kind == SEARCH_GREP)
+        outcome = grep_open(&search.grep, args->pattern, args->ignore_case, report);
     if (outcome == DONE)
-        outcome = open_walk(self, args, report);
-    if (outcome != DONE)
-        search_close(self);
+        outcome = args->after.length > 0 ? later_page(&search, args->after) : first_page(&search);
+    /* A scope without files is an empty directory for clients. */
+    if (outcome != DONE && args->kind != SEARCH_WALK && report->cause == CAUSE_NOT_FOUND &&
+        path_is_scope(args->path))
+        outcome = DONE;
+    walk_fini(&search.walk);
+    glob_close(&search.glob);
+    grep_close(&search.grep);
+    free(search.path);
     return outcome;
-}
-
-void
-search_close(struct search *self)
-{
-    walk_fini(&self->walk);
-    scan_fini(&self->scan);
-    glob_close(&self->glob);
-    grep_close(&self->grep);
-    free(self->page.bytes);
-    free(self->next);
-    free(self->path);
 }

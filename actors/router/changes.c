@@ -122,7 +122,7 @@ begin_large(struct request *r)
     body_move(&piece, &r->body);
     r->is_upload = body_view(&piece).length != r->size;
     upload_piece(r, &piece, !r->is_upload);
-    ahead_ask(r, stage_large);
+    request_run(r, stage_large);
 }
 
 /* A patch of the old file needs the claim first. DATA may arrive before the claim. */
@@ -249,7 +249,7 @@ on_delete_empty(void *arg, struct envelope *envelope)
     if (r && request_paths(r, m->uri, view_of("")) &&
         is_permitted(r, URI_REMOVAL, m->uri, r->path) &&
         set_wishes(r, m->acks, m->wait, m->timeout_ms))
-        ahead_probe(r, claim_if_empty);
+        request_run(r, claim_if_empty);
 }
 
 void

@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
-#include "base/names/path.h"
 
 #include <string.h>
 
@@ -36,20 +35,6 @@ timeout_of(const struct request *r)
     if (r->timeout_ms > 0)
         return r->timeout_ms;
     return r->waits ? 0 : r->router->conf->write_ack_timeout_ms;
-}
-
-static bool
-has_parent(struct request *r)
-{
-    struct view above = path_parent(view_of(r->path));
-    char *parent = view_dup(above);
-    struct report report;
-    struct entry entry;
-    const bool is_there = above.length == 1 || directory_is_known(r->router, parent) ||
-        look(r->router, parent, &entry, &report) == DONE;
-
-    free(parent);
-    return is_there;
 }
 
 static struct plan
@@ -98,7 +83,7 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
         *mtime_ns = r->mtime_ns ? r->mtime_ns : clock_wall_ns();
         return DONE;
     }
-    outcome = look(r->router, r->stage, &stage, report);
+    outcome = look(r, r->stage, &stage, report);
     if (outcome == DONE)
         *mtime_ns = stage.mtime_ns;
     return outcome;
@@ -112,7 +97,7 @@ change_plan(struct request *r, struct message_commit *m)
 
     m->targets = plan.targets;
     m->compared = plan.compared;
-    m->is_new = kind == PUT && plan.compared != 0 && r->old.version == 0 && has_parent(r);
+    m->is_new = kind == PUT && plan.compared != 0 && r->old.version == 0 && r->has_parent;
     m->lacks_base = (r->how == APPEND || r->how == AT_OFFSET || r->repairs) && r->old.version == 0;
     m->repairs = r->repairs;
     m->acks = acks_of(r, plan.targets);

@@ -116,13 +116,13 @@ answer_explained(struct request *r, const struct subject *subject, const struct 
         &body);
 }
 
-void
-explain_routed(struct request *r, uint64_t copies)
+static void
+explain(struct request *r)
 {
     struct subject subject = { .kind = PUT, .path = r->path };
     struct report report;
     struct entry entry;
-    enum outcome outcome = look(r->router, r->path, &entry, &report);
+    enum outcome outcome = look(r, r->path, &entry, &report);
 
     if (outcome != DONE && report.cause != CAUSE_NOT_FOUND) {
         request_failed(r, outcome, &report);
@@ -135,7 +135,14 @@ explain_routed(struct request *r, uint64_t copies)
         subject.size = entry.size;
     if (outcome != DONE)
         entry = (struct entry){ 0 };
-    answer_explained(r, &subject, &entry, copies);
+    answer_explained(r, &subject, &entry, r->readers);
+}
+
+void
+explain_routed(struct request *r, uint64_t copies)
+{
+    r->readers = copies;
+    request_run(r, explain);
 }
 
 void

@@ -38,28 +38,24 @@ was_emptied(struct request *r, const struct entry *old)
     enum outcome outcome;
     char byte;
 
-    if (!old->version || old->size > 0 || r->router->slow)
+    if (!old->version || old->size > 0 || r->router->is_slow)
         return false;
-    outcome = read_whole(r->router, r->path, 1, &byte, &report);
+    outcome = read_whole(r, 1, &byte, &report);
     if (outcome == DONE || report.cause != CAUSE_DAMAGED)
         return false;
     request_failed(r, outcome, &report);
     return true;
 }
 
-static uint64_t
-kept_of(const struct request *r)
-{
-    return r->old.size < r->patch.size ? r->old.size : r->patch.size;
-}
-
+/* Build a small file of `size` bytes from the old file, and from the new bytes at `head`. */
 static void
-commit_patched(struct request *r)
+commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t size)
 {
-    struct view fresh = body_view(&r->body);
-    char *bytes = memory_new(r->patch.size);
+    const struct view fresh = body_view(&r->body);
+    char *bytes = memory_new(size);
     struct report report;
-    const enum outcome outcome = read_whole(r->router, r->path, kept_of(r), bytes, &report);
+    const enum outcome outcome =
+        read_whole(r, r->old.size < size ? r->old.size : size, bytes, &report);
 
     if (outcome != DONE) {
         free(bytes);
@@ -67,18 +63,10 @@ commit_patched(struct request *r)
         return;
     }
     if (fresh.length > 0)
-        memcpy(bytes + r->patch.head, fresh.at, fresh.length);
+        memcpy(bytes + head, fresh.at, fresh.length);
     body_clear(&r->body);
-    body_wrap(&r->body, bytes, r->patch.size);
-    change_commit_small(r, PUT);
-}
-
-/* Build a small file from the old file and either new bytes at an offset or a new size. */
-static void
-patch_small(struct request *r, uint64_t head, uint64_t size)
-{
-    r->patch = (struct patch){ head, size };
-    ahead_read(r, kept_of(r), commit_patched);
+    body_wrap(&r->body, bytes, size);
+    change_commit_small(r, kind);
 }
 
 static void
@@ -98,9 +86,7 @@ is_bare(struct request *r)
     struct report report;
     struct entry entry;
 
-    return backend_describe(r->router->primary_kind, r->router->primary, r->path, &entry,
-               &attributes, &report) == DONE &&
-        attributes.length == 0;
+    return look_with_attributes(r, &entry, &attributes, &report) == DONE && attributes.length == 0;
 }
 
 /*
@@ -141,7 +127,7 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
         return;
     }
     if (is_small(r, size) && is_small(r, old->size)) {
-        patch_small(r, head, size);
+        commit_rebuilt(r, PUT, head, size);
         return;
     }
     upload_begin(r, base, head, r->size, tail);
@@ -155,7 +141,7 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 enum outcome
 write_fits(struct request *r, struct entry *old, struct report *report)
 {
-    enum outcome outcome = look(r->router, r->path, old, report);
+    enum outcome outcome = look(r, r->path, old, report);
 
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
@@ -191,7 +177,7 @@ replace_attributes(struct request *r)
     if (recall(r, &r->old) || was_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {
-        patch_small(r, 0, r->old.size);
+        commit_rebuilt(r, PUT, 0, r->old.size);
     } else if (r->kept || plan_redirect(r->router->conf, r->path, r->old.size, &targets)) {
         upload_begin(r, r->path, r->old.size, 0, false);
     } else {
@@ -242,7 +228,7 @@ granted_truncate(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r->router, r->path, &old, &report);
+    enum outcome outcome = look(r, r->path, &old, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
@@ -263,7 +249,7 @@ granted_truncate(struct request *r)
     r->old = old;
     r->mode = old.mode;
     if (is_small(r, r->size))
-        patch_small(r, 0, r->size);
+        commit_rebuilt(r, PUT, 0, r->size);
     else
         upload_begin(r, r->path, r->size, 0, false);
 }
@@ -273,7 +259,7 @@ granted_delete(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r->router, r->path, &old, &report);
+    enum outcome outcome = look(r, r->path, &old, &report);
 
     if (outcome != DONE && report.cause == CAUSE_NOT_FOUND) {
         request_answer(r, conditions_hold(r, NULL, &report), &report);
@@ -296,33 +282,41 @@ granted_delete(struct request *r)
         change_commit(r, old.is_directory ? REMOVE_TREE : REMOVE, 0);
 }
 
-static void
-answer_not_empty(struct request *r)
+/* False: the request is answered. */
+static bool
+is_empty(struct request *r)
 {
     struct report report;
+    bool has_names;
+    const enum outcome outcome = look_for_names(r, &has_names, &report);
 
-    report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "Directory is not empty: %.400s",
-        r->uri);
-    request_answer(r, REFUSED, &report);
+    if (outcome == DONE && !has_names)
+        return true;
+    if (outcome == DONE)
+        request_answer(r,
+            report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
+                "Directory is not empty: %.400s", r->uri),
+            &report);
+    else if (report.cause == CAUSE_NOT_FOUND)
+        request_answer(r, DONE, &report);
+    else
+        request_failed(r, outcome, &report);
+    return false;
 }
 
 void
-claim_if_empty(struct request *r, bool has_names)
+claim_if_empty(struct request *r)
 {
-    if (has_names)
-        answer_not_empty(r);
-    else
+    if (is_empty(r))
         change_claim(r);
 }
 
 /* REMOVE_TREE, because the primary's directory may still have internal files. */
 static void
-commit_if_empty(struct request *r, bool has_names)
+granted_delete_empty(struct request *r)
 {
-    if (has_names) {
-        answer_not_empty(r);
+    if (!is_empty(r))
         return;
-    }
     directories_forget(r->router);
     change_commit(r, REMOVE_TREE, 1);
 }
@@ -332,7 +326,7 @@ granted_make(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r->router, r->path, &old, &report);
+    enum outcome outcome = look(r, r->path, &old, &report);
 
     if (outcome == DONE)
         outcome = word_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
@@ -353,7 +347,7 @@ static enum outcome
 target_fits(struct request *r, const struct entry *from, struct report *report)
 {
     struct entry to;
-    enum outcome outcome = look(r->router, r->to, &to, report);
+    enum outcome outcome = look(r, r->to, &to, report);
 
     if (outcome == DONE && to.is_directory)
         return word_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
@@ -390,23 +384,6 @@ target_takes_directory(const struct request *r, struct report *report)
     return DONE;
 }
 
-static void
-move_small(struct request *r)
-{
-    const uint64_t size = r->old.size;
-    char *bytes = memory_new(size);
-    struct report report;
-    const enum outcome outcome = read_whole(r->router, r->path, size, bytes, &report);
-
-    if (outcome != DONE) {
-        free(bytes);
-        request_failed(r, outcome, &report);
-        return;
-    }
-    body_wrap(&r->body, bytes, size);
-    change_commit_small(r, RENAME);
-}
-
 /* The record carries the file's content, so recovery does not need to find the file. */
 static void
 move_file(struct request *r, const struct entry *from)
@@ -417,7 +394,7 @@ move_file(struct request *r, const struct entry *from)
     } else if (recall(r, from) || was_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
-        ahead_read(r, from->size, move_small);
+        commit_rebuilt(r, RENAME, 0, from->size);
     } else {
         upload_begin(r, r->path, UINT64_MAX, 0, false);
     }
@@ -460,7 +437,7 @@ granted_mode(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = look(r->router, r->path, &old, &report);
+    enum outcome outcome = look(r, r->path, &old, &report);
 
     r->old = old;
     if (outcome != DONE)
@@ -476,6 +453,7 @@ decide(struct request *r)
     case WRITE: granted_write(r); break;
     case TRUNCATE: granted_truncate(r); break;
     case DELETE: granted_delete(r); break;
+    case DELETE_EMPTY: granted_delete_empty(r); break;
     case MAKE: granted_make(r); break;
     case MOVE: granted_move(r); break;
     case MODE: granted_mode(r); break;
@@ -487,12 +465,8 @@ decide(struct request *r)
 void
 change_granted(struct request *r)
 {
-    if (r->router->is_closing)
-        return;
-    if (r->tag == DELETE_EMPTY)
-        ahead_probe(r, commit_if_empty);
-    else
-        ahead_ask(r, decide);
+    if (!r->router->is_closing)
+        request_run(r, decide);
 }
 
 static void

@@ -44,7 +44,7 @@ look_for_client(struct request *r, struct entry *entry, struct attributes *attri
     struct report *report)
 {
     const enum outcome outcome = r->is_detailed ? look_with_attributes(r, entry, attributes, report)
-                                                : look(r->router, r->path, entry, report);
+                                                : look(r, r->path, entry, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -81,7 +81,7 @@ static void
 begin_stat(struct request *r, const struct message_stat *m)
 {
     r->is_detailed = m->detailed;
-    ahead_ask(r, answer_stat);
+    request_run(r, answer_stat);
 }
 
 /* ---- lookups that other actors answer ------------------------------------------------- */
@@ -322,7 +322,7 @@ on_stat(void *arg, struct envelope *envelope)
     struct router *self = arg;
     struct request *r;
 
-    if (self->slow) {
+    if (self->is_slow) {
         lookup(arg, envelope, m->id, m->uri);
         return;
     }

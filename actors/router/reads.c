@@ -191,7 +191,7 @@ void
 read_primary(struct request *r)
 {
     /* The first piece may be the whole file. Later pieces belong to a large file. */
-    if (!r->router->slow && (r->length <= SMALL_READ_BYTES || r->offset == 0))
+    if (!r->router->is_slow && (r->length <= SMALL_READ_BYTES || r->offset == 0))
         read_here(r);
     else
         seek_read(r);

@@ -110,18 +110,27 @@ request_detach(struct request *request)
     request->session = NULL;
 }
 
-void
-request_free(struct request *request)
+static void
+request_forget(struct request *request)
 {
     struct router *self = request->router;
 
+    request->has_ended = true;
     if (request->has_claim)
         claim_drop(self->claims, &request->claim);
     HASH_DELETE(hh, self->requests, request);
     request_detach(request);
     copies_forget(request);
-    ahead_forget(request);
     upload_fini(request);
+}
+
+void
+request_free(struct request *request)
+{
+    if (!request->has_ended)
+        request_forget(request);
+    if (request->is_suspended)
+        return;
     body_clear(&request->body);
     free(request->held);
     free(request->attributes);
@@ -218,14 +227,12 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
 
     primary.is_reader = true;
     outcome = a->primary_kind->open(&self->primary, &primary, report);
-    if (outcome == DONE && !(a->primary_kind->traits & ENDS_AT_ONCE)) {
-        host_drive(host, a->primary_kind, &self->slow);
-        outcome = a->primary_kind->open(&self->slow, &primary, report);
-    }
-    if (outcome != DONE) {
-        a->primary_kind->close(&self->primary);
+    if (outcome != DONE)
         return outcome;
-    }
+    host_drive(host, a->primary_kind, &self->primary);
+    self->fibers = blocking_fibers(self, a->primary_kind);
+    self->is_slow = !(a->primary_kind->traits & ENDS_AT_ONCE);
+    self->keeps_attributes = self->is_slow; /* only some file systems do not */
     self->host = host;
     self->args = a;
     self->conf = a->conf;
@@ -236,7 +243,6 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     self->next_number = a->run << 32 | 1;
     outcome = host_listen(host, a->endpoint, a->conf->curve_dir, a->connections_max, report);
     if (outcome != DONE) {
-        aheads_close(self);
         a->primary_kind->close(&self->primary);
         return outcome;
     }
@@ -264,7 +270,6 @@ router_close(void *arg)
     struct router *self = arg;
 
     self->is_closing = true;
-    aheads_close(self);
     sessions_take_leave(self);
     while (self->requests)
         request_free(self->requests);
@@ -275,6 +280,7 @@ router_close(void *arg)
         session_end(self, self->sessions);
     claims_free(&self->claims);
     self->primary_kind->close(&self->primary);
+    fibers_cancel(&self->fibers);
 }
 
 static void

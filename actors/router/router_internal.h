@@ -14,7 +14,6 @@
  *     uploads.c    bodies that arrive in many pieces
  *     validate.c   checks a change against the primary
  *     conditions.c checks the attributes and the expected version of a change
- *     ahead.c      looks up paths in advance
  *     lookups.c    searches and queries of clients
  *     reads.c      the content of files, from the primary or from a backup
  *     copies.c     selects the next backup for a read
@@ -26,6 +25,7 @@
 #include "actors/reader/entry.h"
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
+#include "backends/blocking.h"
 #include "base/claims.h"
 
 #include <uthash.h>
@@ -134,15 +134,18 @@ struct request {
     const struct conf_backend *named; /* the backup that the client names, while being asked */
     struct copy *doubted;             /* a backup that did not answer and may have the only copy */
     uint64_t due_ms;                  /* the time to ask the next backup */
+    uint64_t readers;                 /* of an EXPLAIN: the backups that may answer a READ */
     struct request *consult_prev, *consult_next;
 
-    struct ahead *ahead; /* the lookups that the request waits for, or NULL */
+    /* validate.c */
+    void (*step)(struct request *);
+    struct fiber *fiber; /* of the step; NULL if the primary never blocks */
+    bool is_suspended;   /* the step waits for a fiber, or for the primary */
+    bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
+    bool has_parent;     /* parents_fit() has found the parent directory */
 
     uint64_t kept;    /* as in OFFLOAD; else the content that was recalled last */
     struct entry old; /* the entry at path, read under the claim; zeros: no entry */
-    struct patch {
-        uint64_t head, size; /* the body's offset in a small file; the file's new size */
-    } patch;
 
     /* for the answer; of a READ, the hash and `size` are from the ROUTED */
     uint64_t result_size;
@@ -163,18 +166,15 @@ struct copy {
     uint64_t hits, misses, failures, stale, rested; /* a READ at its turn adds to one counter */
 };
 
-struct ahead; /* lookups for one request */
-
 struct router {
     struct host *host;
     const struct router_args *args;
     const struct conf *conf;
     const struct backend_kind *primary_kind;
-    struct backend *primary; /* for lookups and reads */
-    struct backend *slow;    /* a slow primary, for concurrent requests; else NULL */
-    struct ahead *aheads;    /* in progress */
-    struct ahead *at_hand;   /* lookup results for the current request, or NULL */
-    const char *place;       /* the primary's place; hidden from clients */
+    struct backend *primary;                      /* for lookups and reads */
+    struct fibers fibers;                         /* for the steps of requests */
+    bool is_slow;                                 /* the primary blocks */
+    const char *place;                            /* the primary's place; hidden from clients */
     uint64_t directories[DIRECTORIES_REMEMBERED]; /* validate.c: by hash */
     struct claims *claims;
     struct session *sessions; /* by peer */
@@ -264,7 +264,7 @@ bool is_small(const struct request *, uint64_t size);
 /* May a file be written at the path? `old` gets the existing entry, or zeros. */
 enum outcome write_fits(struct request *, struct entry *old, struct report *);
 void change_claim(struct request *);
-void claim_if_empty(struct request *, bool has_names);
+void claim_if_empty(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */
@@ -316,42 +316,22 @@ void on_stage_room(void *, struct envelope *);
 
 /* validate.c */
 /*
- * Look up a path on the primary; NOT_FOUND is an ordinary outcome. Blocks unless the path was
- * looked up in advance.
+ * Run a step of the request as a job. Only a step may call the next functions, which wait for the
+ * primary. Other requests go on meanwhile. After a failure, the step must end the request.
  */
-enum outcome look(struct router *, const char *path, struct entry *, struct report *);
-enum outcome look_closely(struct router *, const char *path, struct entry *, struct report *);
-/* Like look(), for the path of a MOVE, an OFFLOAD or a detailed STAT. */
+void request_run(struct request *, void (*step)(struct request *));
+/* NOT_FOUND is an ordinary outcome. */
+enum outcome look(struct request *, const char *path, struct entry *, struct report *);
 enum outcome look_with_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
+enum outcome look_closely(struct request *, struct entry *, struct report *); /* sets is_odd */
+/* Does the directory have names other than internal names? */
+enum outcome look_for_names(struct request *, bool *has_names, struct report *);
+/* Read the first `size` bytes of a small file, for a change of a part of the file. */
+enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
 /* Check that every parent of path is a directory or does not exist. */
 enum outcome parents_fit(struct request *, const char *path, struct report *);
 void directories_forget(struct router *); /* when a directory is removed or renamed */
-bool directory_is_known(struct router *, const char *path);
-/* Read `size` bytes of a small file, for a change of a part of the file. */
-enum outcome read_whole(struct router *, const char *path, uint64_t size, char *into,
-    struct report *);
-
-/* ahead.c */
-/*
- * Look up the request's paths in advance, then call `then`; look() will not block. If the primary
- * never blocks, `then` is called at once.
- */
-void ahead_ask(struct request *, void (*then)(struct request *));
-bool ahead_has(const struct router *, const char *path, struct entry *, enum outcome *,
-    struct report *);
-void ahead_attributes(const struct router *, struct attributes *); /* of the request's path */
-/* Like ahead_ask, for read_whole() of the file at the request's path. */
-void ahead_read(struct request *, uint64_t size, void (*then)(struct request *));
-bool ahead_has_content(const struct router *, const char *path, uint64_t size, char *into,
-    enum outcome *, struct report *);
-/*
- * Tell `then` whether the directory at the request's path has names other than internal names. If
- * the directory is missing or cannot be listed, the request is answered instead.
- */
-void ahead_probe(struct request *, void (*then)(struct request *, bool has_names));
-void ahead_forget(struct request *); /* when the request ends */
-void aheads_close(struct router *);
 
 /* explain.c */
 void on_explain(void *, struct envelope *);

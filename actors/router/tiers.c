@@ -78,7 +78,7 @@ granted_offload(struct request *r)
     struct entry entry;
     struct attributes attributes;
     const bool is_there =
-        (r->kept == 0 ? look_closely(r->router, r->path, &entry, &report)
+        (r->kept == 0 ? look_closely(r, &entry, &report)
                       : look_with_attributes(r, &entry, &attributes, &report)) == DONE;
 
     if (r->is_damaged && is_there && !was_mended(r->router, entry.version, entry.mtime_ns))

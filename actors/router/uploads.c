@@ -226,7 +226,7 @@ on_staged(void *arg, struct envelope *envelope)
     if (r->has_hash)
         memcpy(r->hash, m->hash.at, sizeof r->hash);
     if (r->has_claim)
-        ahead_ask(r, commit_staged);
+        request_run(r, commit_staged);
     else
         change_claim(r);
 }

@@ -2,6 +2,9 @@
  * validate - checks a change against the current state of the primary.
  *
  * The paths are locked during the check, so the result stays true until the change is applied.
+ *
+ * An object store answers slowly. So each step that looks at such a primary is a job in a fiber, and
+ * many requests wait for the primary at once.
  */
 
 #include "actors/router/router_internal.h"
@@ -12,40 +15,93 @@
 #include <string.h>
 #include <xxhash.h>
 
-enum outcome
-look(struct router *self, const char *path, struct entry *entry, struct report *report)
-{
-    enum outcome outcome;
+enum { PROBED_NAMES = 16 };
 
-    if (ahead_has(self, path, entry, &outcome, report))
-        return outcome;
-    return backend_look(self->primary_kind, self->primary, path, entry, report);
+static enum outcome
+run_step(struct fiber *fiber, void *router, void *arg, struct report *report)
+{
+    struct request *r = arg;
+
+    (void) router, (void) report;
+    r->fiber = fiber;
+    r->is_suspended = false;
+    (r->has_ended ? request_free : r->step)(r);
+    return DONE;
 }
 
-/* Like look(), but also sets is_odd, which tells whether the file must be written again. */
-enum outcome
-look_closely(struct router *self, const char *path, struct entry *entry, struct report *report)
+void
+request_run(struct request *r, void (*step)(struct request *))
 {
-    enum outcome outcome;
+    r->step = step;
+    r->is_suspended = true;
+    fiber_start(&r->router->fibers, run_step, NULL, r);
+}
 
-    if (ahead_has(self, path, entry, &outcome, report))
-        return outcome;
-    return backend_look_closely(self->primary_kind, self->primary, path, entry, report);
+static struct blocking
+suspend(struct request *r)
+{
+    r->is_suspended = true;
+    return (struct blocking){ r->router->primary_kind, r->router->primary, r->fiber };
+}
+
+static enum outcome
+resume(struct request *r, enum outcome outcome, struct report *report)
+{
+    r->is_suspended = false;
+    return r->has_ended ? report_set(report, RETRY, CAUSE_BUSY, "the request has ended") : outcome;
+}
+
+static enum outcome
+look_up(struct request *r, struct lookup lookup, struct entry *entry, struct report *report)
+{
+    const enum outcome outcome = resume(r, blocking_lookup(suspend(r), &lookup, report), report);
+
+    *entry = lookup.entry;
+    return outcome;
+}
+
+enum outcome
+look(struct request *r, const char *path, struct entry *entry, struct report *report)
+{
+    return look_up(r, (struct lookup){ .path = path }, entry, report);
+}
+
+enum outcome
+look_closely(struct request *r, struct entry *entry, struct report *report)
+{
+    return look_up(r, (struct lookup){ .path = r->path, .wants_odd = true }, entry, report);
 }
 
 enum outcome
 look_with_attributes(struct request *r, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
-    struct router *self = r->router;
-    enum outcome outcome;
-
-    if (!ahead_has(self, r->path, entry, &outcome, report))
-        return backend_describe(self->primary_kind, self->primary, r->path, entry, attributes,
-            report);
-    ahead_attributes(self, attributes);
-    return outcome;
+    return look_up(r, (struct lookup){ .path = r->path, .attributes = attributes }, entry, report);
 }
+
+enum outcome
+look_for_names(struct request *r, bool *has_names, struct report *report)
+{
+    const struct listing listing = { .path = r->path, .limit = PROBED_NAMES, .is_sample = true };
+    struct names names = { 0 };
+    const enum outcome outcome = blocking_list(suspend(r), &listing, &names, report);
+
+    *has_names = names.has_more;
+    for (size_t i = 0; i < names.count; i++)
+        *has_names |= !name_is_internal(view_of(names.at[i].name), false);
+    names_free(&names);
+    return resume(r, outcome, report);
+}
+
+enum outcome
+read_whole(struct request *r, uint64_t size, char *into, struct report *report)
+{
+    struct reading whole = { .path = r->path, .into = into, .length = (size_t) size };
+
+    return size == 0 ? DONE : resume(r, blocking_read(suspend(r), &whole, report), report);
+}
+
+/* ---- parents -------------------------------------------------------------------------------- */
 
 /*
  * In an object store, the check for a directory takes three requests. Known directories are
@@ -70,7 +126,7 @@ remember(struct router *self, const char *directory)
         *slot = hash;
 }
 
-bool
+static bool
 directory_is_known(struct router *self, const char *directory)
 {
     uint64_t hash, *slot = slot_of(self, directory, &hash);
@@ -93,12 +149,13 @@ parents_fit(struct request *r, const char *path, struct report *report)
     struct entry entry;
     enum outcome outcome;
 
+    r->has_parent = true;
     while (parent.length > 1) {
         memcpy(above, parent.at, parent.length);
         above[parent.length] = '\0';
         if (directory_is_known(self, above))
             return DONE;
-        outcome = look(self, above, &entry, report);
+        outcome = look(r, above, &entry, report);
         if (outcome == DONE && !entry.is_directory)
             return word_path(report, CAUSE_NOT_A_DIRECTORY, above);
         if (outcome == DONE && r->has_claim) /* without the lock, a removal may be running */
@@ -109,20 +166,8 @@ parents_fit(struct request *r, const char *path, struct report *report)
             word_path(report, report->cause, above);
             return outcome;
         }
+        r->has_parent = false;
         parent = path_parent(parent);
     }
     return DONE;
-}
-
-enum outcome
-read_whole(struct router *self, const char *path, uint64_t size, char *into, struct report *report)
-{
-    struct reading whole = { .path = path, .into = into, .length = (size_t) size };
-    enum outcome outcome;
-
-    if (size == 0)
-        return DONE;
-    if (ahead_has_content(self, path, size, into, &outcome, report))
-        return outcome;
-    return backend_read(self->primary_kind, self->primary, &whole, report);
 }

@@ -3,368 +3,231 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
 
 enum { PAGE_NAMES = 256 };
 
-/* A directory that is being scanned. */
-struct level {
-    struct level *next; /* the parent */
-    char *path;
-    char *after; /* the last name listed */
-    bool has_more;
-    bool is_extra; /* the primary does not have this directory */
+static enum outcome
+change(const struct prune *self, enum change_kind kind, const char *path, uint32_t mode,
+    struct report *report)
+{
+    return blocking_change(self->place,
+        &(struct change){ .kind = kind, .path = path, .seq = self->seq, .mode = mode }, NULL,
+        report);
+}
+
+/* ---- a path that the primary does not have -------------------------------------------------- */
+
+/* Cut the last part off the path. False: the rest is the root. */
+static bool
+go_up(char *path)
+{
+    path[path_parent(view_of(path)).length] = '\0';
+    return path[1] != '\0';
+}
+
+/* A directory with content was created later, and has its own change. */
+static enum outcome
+unless_newer(enum outcome outcome, const struct report *report)
+{
+    const bool is_newer = outcome != DONE &&
+        (report->cause == CAUSE_DIRECTORY_NOT_EMPTY || report->cause == CAUSE_IS_A_DIRECTORY);
+
+    return is_newer ? DONE : outcome;
+}
+
+/* A new file on the primary has its own change, but a policy may exclude this backup. */
+static enum outcome
+make_parent(const struct prune *self, char *path, struct report *report)
+{
+    while (go_up(path)) {
+        uint32_t mode;
+        const enum outcome outcome = self->ask(self, path, &mode, report);
+
+        if (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY)
+            return unless_newer(change(self, MKDIR, path, mode, report), report);
+        if (outcome != DONE && !is_absent(outcome, report))
+            return outcome;
+    }
+    return DONE;
+}
+
+static enum outcome
+remove_with_parents(const struct prune *self, char *path, struct report *report)
+{
+    enum outcome outcome;
+    uint32_t mode;
+
+    do {
+        outcome = change(self, REMOVE, path, 0, report);
+    } while (outcome == DONE && self->is_alone && go_up(path) &&
+        is_absent(self->ask(self, path, &mode, report), report));
+    return unless_newer(outcome, report);
+}
+
+static enum outcome
+leave_file(const struct prune *self, const char *path, struct report *report)
+{
+    struct lookup here = { .path = path };
+    const enum outcome outcome = blocking_lookup(self->place, &here, report);
+
+    if (outcome == DONE && !here.entry.is_directory)
+        self->extra(self->context, path, &here.entry);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
+enum outcome
+prune_absent(const struct prune *self, const char *path, struct report *report)
+{
+    char *above = view_dup(view_of(path));
+    struct lookup parent = { .path = above, .entry.is_directory = true };
+    enum outcome outcome = go_up(above) ? blocking_lookup(self->place, &parent, report) : DONE;
+
+    strcpy(above, path);
+    if (is_absent(outcome, report) || (outcome == DONE && !parent.entry.is_directory))
+        outcome = make_parent(self, above, report);
+    else if (outcome == DONE && self->removes)
+        outcome = remove_with_parents(self, above, report);
+    else if (outcome == DONE)
+        outcome = leave_file(self, path, report);
+    free(above);
+    return outcome;
+}
+
+/* ---- a tree --------------------------------------------------------------------------------- */
+
+/* A path of the backup. */
+struct item {
+    const char *path;
+    const struct entry *entry; /* NULL: the backup has nothing there */
+    bool is_directory;
+    bool is_in_root; /* and is not the start of the prune */
 };
 
-struct name {
-    struct name *next;
-    struct entry entry;
-    char path[];
-};
-
-struct prune {
-    struct change removal;  /* the current removal, if any */
-    struct listing listing; /* the current listing, if any */
-    struct lookup lookup;   /* of the start path on the backup */
-    struct prune_caller caller;
-    const struct backend_kind *kind;
-    struct backend *backend;
-    uint64_t seq;
-    struct level *levels; /* the deepest first */
-    struct name *names;   /* names in the deepest level that are still to be checked */
-    char *asked;
-    struct entry here; /* the backup's entry for `asked` */
-    bool is_here;
-    bool removes;
-    struct view held;
-    bool has_heard, found_nothing;
-};
-
-struct prune *
-prune_new(const struct backend_kind *kind, struct backend *backend, const char *path, uint64_t seq,
-    bool removes, struct view held, const struct prune_caller *caller)
-{
-    struct prune *prune = memory_new(sizeof *prune);
-
-    prune->kind = kind;
-    prune->backend = backend;
-    prune->seq = seq;
-    prune->removes = removes;
-    prune->held = held;
-    prune->caller = *caller;
-    prune->asked = memory_copy(path, strlen(path));
-    return prune;
-}
-
-static void
-leave_level(struct prune *prune)
-{
-    struct level *level = prune->levels;
-
-    prune->levels = level->next;
-    free(level->path);
-    free(level->after);
-    free(level);
-}
-
-void
-prune_free(struct prune **prune)
-{
-    struct prune *p = *prune;
-
-    if (!p)
-        return;
-    while (p->levels)
-        leave_level(p);
-    while (p->names) {
-        struct name *name = p->names;
-
-        p->names = name->next;
-        free(name);
-    }
-    free(p->asked);
-    free(p);
-    *prune = NULL;
-}
-
-static void
-ask(struct prune *prune)
-{
-    prune->caller.ask(prune->caller.context, prune->asked);
-}
-
-const char *
-prune_asked(const struct prune *prune)
-{
-    return prune->asked;
-}
-
-bool
-prune_found_nothing(const struct prune *prune)
-{
-    return prune->found_nothing;
-}
-
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    struct prune *prune =
-        (struct prune *) (void *) ((char *) lookup - offsetof(struct prune, lookup));
-
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND &&
-        report->cause != CAUSE_NOT_A_DIRECTORY) {
-        prune->caller.ended(prune->caller.context, outcome, report);
-        return;
-    }
-    prune->is_here = outcome == DONE;
-    if (prune->is_here)
-        prune->here = lookup->entry;
-    ask(prune);
-}
-
-void
-prune_begin(struct prune *prune)
-{
-    prune->lookup = (struct lookup){ .path = prune->asked, .ended = on_looked };
-    prune->kind->lookup(prune->backend, &prune->lookup);
-}
-
-/* ---- one directory of the backup ---------------------------------------------------- */
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
-{
-    struct prune *prune =
-        (struct prune *) (void *) ((char *) listing - offsetof(struct prune, listing));
-    struct level *level = prune->levels;
-    size_t length = strlen(level->path) + 1 + strlen(name);
-    struct name *found = memory_new(sizeof *found + length + 1);
-
-    found->entry = *entry;
-    snprintf(found->path, length + 1, "%s/%s", level->path[1] ? level->path : "", name);
-    free(level->after);
-    level->after = memory_copy(name, strlen(name));
-    if (path_is_internal(view_of(found->path)))
-        free(found); /* knarr's own file: never pruned */
-    else
-        LL_PREPEND(prune->names, found);
-}
-
-static void go_on(struct prune *);
-static void remove_here(struct prune *);
-
-/* The backup has a file where the primary has a directory, so the primary has removed the file. */
-static void
-remove_file(struct prune *prune)
-{
-    free(prune->asked);
-    prune->asked = memory_copy(prune->levels->path, strlen(prune->levels->path));
-    leave_level(prune);
-    remove_here(prune);
-}
-
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
-{
-    struct prune *prune =
-        (struct prune *) (void *) ((char *) listing - offsetof(struct prune, listing));
-
-    if (outcome != DONE && report->cause == CAUSE_NOT_A_DIRECTORY && prune->removes) {
-        remove_file(prune);
-        return;
-    }
-    /* A missing directory has no files to remove. */
-    if (outcome != DONE && report->cause != CAUSE_NOT_FOUND &&
-        report->cause != CAUSE_NOT_A_DIRECTORY) {
-        prune->caller.ended(prune->caller.context, outcome, report);
-        return;
-    }
-    prune->levels->has_more = outcome == DONE && listing->has_more;
-    go_on(prune);
-}
-
-static void
-list_more(struct prune *prune)
-{
-    prune->listing = (struct listing){
-        .path = prune->levels->path,
-        .after = prune->levels->after,
-        .limit = PAGE_NAMES,
-        .found = on_found,
-        .ended = on_listed,
-    };
-    prune->kind->list(prune->backend, &prune->listing);
-}
-
-static void
-on_tidied(struct change *change, enum outcome outcome, const struct report *report)
-{
-    struct prune *prune = (struct prune *) change;
-
-    if (outcome == RETRY)
-        prune->caller.ended(prune->caller.context, outcome, report);
-    else
-        go_on(prune); /* a directory that is not empty stays */
-}
-
-/* An empty directory holds no data, and no change would ever remove the directory. */
-static void
-remove_if_empty(struct prune *prune)
-{
-    free(prune->asked);
-    prune->asked = memory_copy(prune->levels->path, strlen(prune->levels->path));
-    leave_level(prune);
-    prune->removal = (struct change){
-        .kind = REMOVE,
-        .path = prune->asked,
-        .seq = prune->seq,
-        .ended = on_tidied,
-    };
-    prune->kind->begin(prune->backend, &prune->removal);
-}
-
-/* Ask for the next name. At the end of a directory, continue with the parent. */
-static void
-go_on(struct prune *prune)
-{
-    const struct report none = { CAUSE_NONE, "" };
-    struct name *name;
-
-    while (prune->levels && !prune->names && !prune->levels->has_more) {
-        if (prune->levels->is_extra) {
-            remove_if_empty(prune);
-            return;
-        }
-        leave_level(prune);
-    }
-    if (!prune->levels && !prune->names) {
-        prune->caller.ended(prune->caller.context, DONE, &none);
-        return;
-    }
-    if (!prune->names) {
-        list_more(prune);
-        return;
-    }
-    name = prune->names;
-    prune->names = name->next;
-    free(prune->asked);
-    prune->asked = memory_copy(name->path, strlen(name->path));
-    prune->here = name->entry;
-    prune->is_here = true;
-    free(name);
-    ask(prune);
-}
-
-/* ---- the primary's answers ----------------------------------------------------------- */
-
-static void
-enter(struct prune *prune, bool is_extra)
-{
-    struct level *level = memory_new(sizeof *level);
-
-    level->is_extra = is_extra;
-    level->path = memory_copy(prune->asked, strlen(prune->asked));
-    level->after = memory_copy("", 0);
-    LL_PREPEND(prune->levels, level);
-    list_more(prune);
-}
-
-static void
-on_removed(struct change *change, enum outcome outcome, const struct report *report)
-{
-    struct prune *prune = (struct prune *) change;
-
-    if (outcome != DONE)
-        prune->caller.ended(prune->caller.context, outcome, report);
-    else
-        go_on(prune);
-}
+static enum outcome visit(const struct prune *, const struct item *, bool *is_gone,
+    struct report *);
 
 /* True if a held file is at or below the path. */
 static bool
-holds(const struct prune *prune, const char *path)
+holds(const struct prune *self, const char *path)
 {
-    const char *end = prune->held.at + prune->held.length;
-
-    for (const char *at = prune->held.at; at < end; at += strlen(at) + 1)
-        if (strcmp(at, path) == 0 || path_is_under(view_of(at), view_of(path)))
+    for (size_t at = 0; at < self->held.length; at += strlen(self->held.at + at) + 1)
+        if (strcmp(self->held.at + at, path) == 0 ||
+            path_is_under(view_of(self->held.at + at), view_of(path)))
             return true;
     return false;
 }
 
-static void
-remove_here(struct prune *prune)
+static enum outcome
+visit_page(const struct prune *self, const char *directory, const struct names *names,
+    struct report *report)
 {
-    if (prune->levels && !prune->levels->path[1] && prune->here.is_directory) {
-        go_on(prune); /* a directory in the root may have another owner */
-        return;
+    enum outcome outcome = DONE;
+    bool is_gone;
+
+    for (size_t i = 0; i < names->count && outcome == DONE; i++) {
+        const struct entry *entry = &names->at[i].entry;
+        char *path = memory_print("%s/%s", directory[1] ? directory : "", names->at[i].name);
+
+        if (!path_is_internal(view_of(path)))
+            outcome = visit(self, &(struct item){ path, entry, entry->is_directory, !directory[1] },
+                &is_gone, report);
+        free(path);
     }
-    if (holds(prune, prune->asked)) {
-        if (prune->here.is_directory)
-            enter(prune, true);
-        else
-            go_on(prune);
-        return;
-    }
-    prune->removal = (struct change){
-        .kind = REMOVE_TREE,
-        .path = prune->asked,
-        .seq = prune->seq,
-        .ended = on_removed,
-    };
-    prune->kind->begin(prune->backend, &prune->removal);
+    return outcome;
 }
 
-static void
-pass_over(struct prune *prune, const struct report *report)
+/* If the backup has a file instead of the directory, the primary has removed the file. */
+static enum outcome
+enter(const struct prune *self, const char *path, struct report *report)
 {
-    prune->caller.passed(prune->caller.context, prune->asked, prune->here.is_directory, report);
-    go_on(prune);
+    struct names names = { .has_more = true };
+    enum outcome listed = DONE, outcome = DONE;
+
+    while (names.has_more && outcome == DONE) {
+        listed = blocking_list(self->place, &(struct listing){ .path = path, .limit = PAGE_NAMES },
+            &names, report);
+        outcome = visit_page(self, path, &names, report);
+    }
+    names_free(&names);
+    if (!is_absent(listed, report))
+        return listed == DONE ? outcome : listed;
+    if (report->cause == CAUSE_NOT_A_DIRECTORY && self->removes && !holds(self, path))
+        return change(self, REMOVE_TREE, path, 0, report);
+    return DONE;
+}
+
+/* An empty directory holds no data, and no change would ever remove the directory. */
+static enum outcome
+enter_extra(const struct prune *self, const char *path, struct report *report)
+{
+    const enum outcome outcome = enter(self, path, report);
+
+    if (outcome != DONE)
+        return outcome;
+    return change(self, REMOVE, path, 0, report) == RETRY ? RETRY : DONE; /* may have files */
 }
 
 /*
  * If the primary does not have a directory in the root, the directory may have another owner, for
- * example lost+found or a user's photos. Do not enter such a directory.
- * The journal orders a separate prune for an account.
+ * example lost+found or a user's photos. Such a directory is neither entered nor removed. The
+ * journal orders a separate prune for an account.
  */
-static void
-leave_here(struct prune *prune)
+static enum outcome
+leave_item(const struct prune *self, const struct item *item, struct report *report)
 {
-    const bool is_in_root = prune->levels && strchr(prune->asked + 1, '/') == NULL;
-
-    if (prune->here.is_directory && !is_in_root) {
-        enter(prune, true);
-        return;
-    }
-    if (prune->is_here)
-        prune->caller.extra(prune->caller.context, prune->asked, &prune->here);
-    go_on(prune);
+    if (item->is_directory && !item->is_in_root)
+        return enter_extra(self, item->path, report);
+    if (item->entry)
+        self->extra(self->context, item->path, item->entry);
+    return DONE;
 }
 
-void
-prune_heard(struct prune *prune, enum outcome outcome, const struct report *report)
+static enum outcome
+remove_item(const struct prune *self, const struct item *item, struct report *report)
 {
-    bool is_gone = outcome != DONE &&
-        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
+    if (item->is_directory && item->is_in_root)
+        return DONE;
+    if (!holds(self, item->path))
+        return change(self, REMOVE_TREE, item->path, 0, report);
+    return item->is_directory ? enter_extra(self, item->path, report) : DONE;
+}
 
-    if (!prune->has_heard)
-        prune->found_nothing = is_gone;
-    prune->has_heard = true;
-    if (outcome == DONE && !prune->here.is_directory)
-        go_on(prune);
-    else if (!prune->removes && (outcome == DONE || is_gone))
-        leave_here(prune);
-    else if (outcome == DONE || is_gone) /* a file on the primary replaces the directory */
-        remove_here(prune);
-    else if (report->cause == CAUSE_IS_A_DIRECTORY && !prune->removes && prune->is_here &&
-        !prune->here.is_directory)
-        leave_here(prune);
-    else if (report->cause == CAUSE_IS_A_DIRECTORY)
-        enter(prune, false);
-    else if (report->cause == CAUSE_PERMISSION_DENIED)
-        pass_over(prune, report);
-    else
-        prune->caller.ended(prune->caller.context, outcome, report);
+static enum outcome
+visit(const struct prune *self, const struct item *item, bool *is_gone, struct report *report)
+{
+    uint32_t mode;
+    const enum outcome outcome = self->ask(self, item->path, &mode, report);
+
+    *is_gone = is_absent(outcome, report);
+    if (outcome == DONE && !item->is_directory)
+        return DONE;
+    if (outcome == DONE || *is_gone) /* a file on the primary replaces the directory */
+        return (self->removes ? remove_item : leave_item)(self, item, report);
+    if (report->cause == CAUSE_IS_A_DIRECTORY && !self->removes && item->entry &&
+        !item->is_directory)
+        return leave_item(self, item, report);
+    if (report->cause == CAUSE_IS_A_DIRECTORY)
+        return enter(self, item->path, report);
+    if (report->cause != CAUSE_PERMISSION_DENIED)
+        return outcome;
+    self->passed(self->context, item->path, item->is_directory, report);
+    return DONE;
+}
+
+enum outcome
+prune_tree(const struct prune *self, const char *path, struct report *report)
+{
+    struct lookup here = { .path = path };
+    struct item item = { .path = path };
+    enum outcome outcome = blocking_lookup(self->place, &here, report);
+    bool is_gone;
+
+    if (outcome == DONE)
+        item = (struct item){ path, &here.entry, here.entry.is_directory, false };
+    else if (!is_absent(outcome, report))
+        return outcome;
+    outcome = visit(self, &item, &is_gone, report);
+    return outcome == DONE && is_gone ? prune_absent(self, path, report) : outcome;
 }

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <utlist.h>
 
+enum { JOBS_MAX = 256 };
+
 void
 store_name(char name[STORE_NAME_BYTES], uint64_t number)
 {
@@ -333,6 +335,7 @@ take_args(struct store *self, const struct store_args *args)
     self->flush_items = args->flush_items;
     self->conf = args->number > 0 ? conf_hold(args->conf) : NULL;
     self->has_replica = args->has_replica;
+    self->fibers = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->flush.ended = on_flush_ended;
     backend_args_keep(&self->opened, &args->backend);
     self->primary_kind = args->primary_kind;
@@ -364,8 +367,7 @@ store_close(void *arg)
         stagings_stop(self->stagings);
     intake_stop(self);
     place_tend_marker(self, true);
-    self->kind->close(&self->backend);
-    place_forget_marking(self);
+    handle_close(self);
     DL_FOREACH_SAFE(self->started, apply, next)
     {
         apply_free(apply);

@@ -14,13 +14,9 @@ apply_free(struct apply *apply)
     if (apply->store->turns)
         turn_end(apply);
     held_drop(&apply->held);
-    prune_free(&apply->prune);
-    absence_free(&apply->absence);
-    aside_free(&apply->newer);
     proof_free(&apply->growth);
     body_clear(&apply->body);
     free(apply->attributes);
-    free(apply->found);
     free(apply->path);
     free(apply->to);
     free(apply);
@@ -207,6 +203,40 @@ apply_give(struct apply *apply, struct body *take)
     apply->store->kind->write(apply->store->backend, &apply->change, bytes.at, bytes.length);
 }
 
+static enum outcome
+run_job(struct fiber *fiber, void *store, void *arg, struct report *report)
+{
+    struct apply *apply = arg;
+
+    (void) store;
+    apply->fiber = fiber;
+    return apply->job(apply, report);
+}
+
+static void
+on_job_ended(void *store, void *arg, enum outcome outcome, const struct report *report)
+{
+    struct apply *apply = arg;
+
+    (void) store;
+    apply->fiber = NULL;
+    if (!apply->is_fetching)
+        apply_end(apply, outcome, report);
+}
+
+void
+apply_run(struct apply *apply, enum outcome (*job)(struct apply *, struct report *))
+{
+    apply->job = job;
+    fiber_start(&apply->store->fibers, run_job, on_job_ended, apply);
+}
+
+struct blocking
+apply_place(const struct apply *apply)
+{
+    return (struct blocking){ apply->store->kind, apply->store->backend, apply->fiber };
+}
+
 static void
 forget_prefixes(const struct apply *apply)
 {
@@ -233,11 +263,11 @@ start(struct apply *apply)
     if (!handle_is_open(self))
         apply_end(apply, RETRY, &self->down);
     else if ((unsigned) kind == APPLY_KEEP)
-        keep_start(apply);
+        apply_run(apply, keep_job);
     else if ((unsigned) kind == APPLY_SWEEP)
-        sweep_start(apply);
+        apply_run(apply, sweep_job);
     else if ((unsigned) kind == APPLY_NOTE)
-        note_start(apply);
+        apply_run(apply, note_job);
     else if ((unsigned) kind == APPLY_PRUNE || (kind == PUT && !apply->is_inlined))
         fetch_start(apply);
     else if (apply_begin(apply) && has_content)

@@ -23,79 +23,6 @@
 #include <string.h>
 #include <time.h>
 
-struct newer {
-    struct reading reading; /* must come first: on_read() casts */
-    struct change link;
-    struct flush flush;
-    struct apply *apply;
-    struct body expected; /* the primary's bytes at the offset of the reading */
-    char *name;           /* the second path */
-};
-
-void
-aside_free(struct newer **newer)
-{
-    if (!*newer)
-        return;
-    body_clear(&(*newer)->expected);
-    free((*newer)->reading.into);
-    free((*newer)->name);
-    free(*newer);
-    *newer = NULL;
-}
-
-/* Never ends with CONFLICT, because that cause lets the journal replace the file. */
-static void
-fail(struct apply *apply, enum outcome outcome, const struct report *why)
-{
-    struct report report;
-
-    report_set(&report, outcome, why->cause == CAUSE_CONFLICT ? CAUSE_BUSY : why->cause,
-        "%s: %s is newer than on the primary, and stays until it can be set aside: %.300s",
-        apply->store->opened.name, path_excerpt(apply->path).text, why->text);
-    apply_end(apply, outcome, &report);
-}
-
-/* ---- the second name ---------------------------------------------------------------------- */
-
-static void
-on_flushed(struct flush *flush, enum outcome outcome, const struct report *report)
-{
-    struct apply *apply =
-        ((struct newer *) (void *) ((char *) flush - offsetof(struct newer, flush)))->apply;
-
-    if (outcome == DONE) {
-        compare_differs(apply);
-        return;
-    }
-    apply->store->is_lost = true;
-    apply->store->down = *report;
-    fail(apply, RETRY, report);
-}
-
-static void
-on_linked(struct change *link, enum outcome outcome, const struct report *report)
-{
-    struct newer *newer = (struct newer *) (void *) ((char *) link - offsetof(struct newer, link));
-    struct apply *apply = newer->apply;
-    struct store *self = apply->store;
-
-    if (outcome != DONE) {
-        fail(apply, outcome, report);
-        return;
-    }
-    host_post(self->host, "journal",
-        &(struct message){ .tag = EXTRA,
-            .extra = { .store = self->number,
-                .attempt = apply->change.seq,
-                .path = view_of(newer->name),
-                .size = apply->lookup.entry.size,
-                .set_aside = true } },
-        NULL);
-    newer->flush.ended = on_flushed;
-    self->kind->flush(self->backend, &newer->flush);
-}
-
 static char *
 second_name(const char *path, uint64_t mtime_ns)
 {
@@ -108,90 +35,90 @@ second_name(const char *path, uint64_t mtime_ns)
     return memory_print("%s" ASIDE_INFIX "%s-%09" PRIu64, path, text, mtime_ns % 1000000000);
 }
 
-static void
-set_aside(struct apply *apply)
+static enum outcome
+link_aside(struct apply *apply, const char *name, const struct entry *newer, struct report *report)
 {
-    struct newer *newer = apply->newer;
-    struct report report;
-
-    newer->name = second_name(apply->path, apply->lookup.entry.mtime_ns);
-    if (path_flaw(view_of(newer->name))) {
-        report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the name is too long for a suffix");
-        fail(apply, REFUSED, &report);
-        return;
-    }
-    newer->link = (struct change){ .kind = LINK,
+    struct store *self = apply->store;
+    const struct change link = { .kind = LINK,
         .path = apply->path,
-        .to = newer->name,
+        .to = name,
         .seq = apply->change.seq,
-        .mode = apply->lookup.entry.mode,
-        .ended = on_linked };
-    apply->store->kind->begin(apply->store->backend, &newer->link);
-}
+        .mode = newer->mode };
+    enum outcome outcome;
 
-/* ---- the bytes ---------------------------------------------------------------------------- */
-
-static void
-compare_more(struct apply *apply)
-{
-    if (apply->fetched < apply->change.size)
-        tell_fetch(apply, apply->path, UINT64_MAX);
-    else
-        compare_differs(apply); /* only the time differs */
+    if (path_flaw(view_of(name)))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "the name is too long for a suffix");
+    outcome = blocking_change(apply_place(apply), &link, NULL, report);
+    if (outcome != DONE)
+        return outcome;
+    host_post(self->host, "journal",
+        &(struct message){ .tag = EXTRA,
+            .extra = { .store = self->number,
+                .attempt = apply->change.seq,
+                .path = view_of(name),
+                .size = newer->size,
+                .set_aside = true } },
+        NULL);
+    if (blocking_flush(apply_place(apply), report) == DONE)
+        return DONE;
+    self->is_lost = true;
+    self->down = *report;
+    return RETRY;
 }
 
 /* An unreadable file counts as different: the file may be encrypted with another key. */
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+static bool
+has_bytes(struct apply *apply, struct view expected)
 {
-    struct newer *newer = (struct newer *) reading;
-    const struct view found = { reading->into, reading->got };
-
-    (void) report;
-    if (outcome != DONE || !view_equal(found, body_view(&newer->expected))) {
-        set_aside(newer->apply);
-        return;
-    }
-    newer->apply->fetched += found.length;
-    compare_more(newer->apply);
-}
-
-void
-aside_heard(struct apply *apply, const struct message_chunk *m, struct body *take,
-    const struct report *report)
-{
-    struct newer *newer = apply->newer;
-    const size_t length = body_view(take).length;
-    struct report busy;
-
-    if (m->outcome != DONE) {
-        fail(apply, m->outcome, report);
-        return;
-    }
-    if (length == 0 || m->size != apply->change.size) {
-        report_set(&busy, RETRY, CAUSE_BUSY, "the primary's file has changed");
-        fail(apply, RETRY, &busy);
-        return;
-    }
-    apply->version = m->version;
-    body_clear(&newer->expected);
-    body_move(&newer->expected, take);
-    newer->reading = (struct reading){ .path = apply->path,
+    struct reading here = { .path = apply->path,
         .offset = apply->fetched,
-        .into = memory_resize(newer->reading.into, length),
-        .length = length,
-        .ended = on_read };
-    apply->store->kind->read(apply->store->backend, &newer->reading);
+        .into = memory_resize(NULL, expected.length),
+        .length = expected.length };
+    struct report untold;
+    const bool is_equal = blocking_read(apply_place(apply), &here, &untold) == DONE &&
+        view_equal((struct view){ here.into, here.got }, expected);
+
+    free(here.into);
+    return is_equal;
 }
 
-void
-aside_start(struct apply *apply)
+static enum outcome
+compare_bytes(struct apply *apply, bool *are_equal, struct report *report)
 {
-    apply->newer = memory_new(sizeof *apply->newer);
-    apply->newer->apply = apply;
-    body_init(&apply->newer->expected);
-    if (apply->lookup.entry.size == apply->change.size)
-        compare_more(apply);
-    else
-        set_aside(apply);
+    while (*are_equal && apply->fetched < apply->change.size) {
+        const enum outcome outcome = fetch_await(apply, apply->path, UINT64_MAX, report);
+        const struct message_chunk *m;
+        struct body expected;
+
+        if (outcome != DONE)
+            return outcome;
+        m = &envelope_message(apply->chunk)->chunk;
+        if (body_view(envelope_body(apply->chunk)).length == 0 || m->size != apply->change.size)
+            return report_set(report, RETRY, CAUSE_BUSY, "the primary's file has changed");
+        apply->version = m->version;
+        body_move(&expected, envelope_body(apply->chunk));
+        *are_equal = has_bytes(apply, body_view(&expected));
+        apply->fetched += body_view(&expected).length;
+        body_clear(&expected);
+    }
+    return DONE;
+}
+
+/* Never ends with CONFLICT, because that cause lets the journal replace the file. */
+enum outcome
+aside_keep(struct apply *apply, const struct entry *newer, struct report *report)
+{
+    char *name = second_name(apply->path, newer->mtime_ns);
+    bool are_equal = newer->size == apply->change.size;
+    struct report why;
+    enum outcome outcome = compare_bytes(apply, &are_equal, &why);
+
+    if (outcome == DONE && !are_equal)
+        outcome = link_aside(apply, name, newer, &why);
+    free(name);
+    if (outcome == DONE)
+        return DONE;
+    return report_set(report, outcome, why.cause == CAUSE_CONFLICT ? CAUSE_BUSY : why.cause,
+        "%s: %s is newer than on the primary, and stays until it can be set aside: %.300s",
+        apply->store->opened.name, path_excerpt(apply->path).text, why.text);
 }

@@ -16,15 +16,13 @@
 #include "actors/store/store_internal.h"
 
 #include "backends/request.h"
-#include "base/memory.h"
 
 #include <string.h>
 
 static const char *
-difference(const struct apply *apply)
+difference(const struct apply *apply, const struct entry *here)
 {
     const struct change *there = &apply->change;
-    const struct entry *here = &apply->lookup.entry;
 
     if (here->is_odd && !here->is_directory)
         return "sealed otherwise";
@@ -37,9 +35,8 @@ difference(const struct apply *apply)
 
 /* Within the precision of the place's times. */
 static bool
-is_newer_here(const struct apply *apply)
+is_newer_here(const struct apply *apply, const struct entry *here)
 {
-    const struct entry *here = &apply->lookup.entry;
     const struct entry there = { .size = here->size,
         .mtime_ns = apply->change.mtime_ns,
         .has_no_mode = true };
@@ -48,21 +45,10 @@ is_newer_here(const struct apply *apply)
         entry_difference(here, &there);
 }
 
-void
-compare_differs(struct apply *apply)
-{
-    struct report report;
-
-    report_set(&report, RETRY, CAUSE_CONFLICT, "%s: %s is not what the primary has",
-        apply->store->opened.name, path_excerpt(apply->path).text);
-    apply_end(apply, RETRY, &report);
-}
-
-static void
-report_newer(struct apply *apply)
+static enum outcome
+report_newer(struct apply *apply, struct report *report)
 {
     const struct store *self = apply->store;
-    struct report report;
 
     host_post(self->host, "journal",
         &(struct message){ .tag = EXTRA,
@@ -71,43 +57,38 @@ report_newer(struct apply *apply)
                 .path = view_of(apply->path),
                 .is_newer = true } },
         NULL);
-    report_set(&report, RETRY, CAUSE_BUSY, "%s: %s changed during a comparison", self->opened.name,
-        path_excerpt(apply->path).text);
-    apply_end(apply, RETRY, &report);
+    return report_set(report, RETRY, CAUSE_BUSY, "%s: %s changed during a comparison",
+        self->opened.name, path_excerpt(apply->path).text);
 }
 
-static void
-set_mode(struct apply *apply)
+static enum outcome
+set_mode(struct apply *apply, struct report *report)
 {
-    fetch_stop(apply);
     apply->change.kind = CHMOD;
     apply->change.hash = NULL;
-    apply_begin(apply);
+    return blocking_change(apply_place(apply), &apply->change, NULL, report);
 }
 
-static void
-on_compared(struct lookup *lookup, enum outcome outcome, const struct report *report)
+static enum outcome
+compare_job(struct apply *apply, struct report *report)
 {
-    struct apply *apply =
-        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
-    const bool is_nothing = outcome != DONE &&
-        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
-    const char *differs = outcome == DONE ? difference(apply) : NULL;
+    struct lookup here = { .path = apply->path,
+        .wants_odd = apply->store->opened.sealed.keys != NULL };
+    enum outcome outcome = blocking_lookup(apply_place(apply), &here, report);
+    const char *differs = outcome == DONE ? difference(apply, &here.entry) : NULL;
 
-    if (differs && strcmp(differs, "mode") == 0) {
-        set_mode(apply);
-        return;
+    if (!differs && !is_absent(outcome, report))
+        return outcome;
+    if (differs && strcmp(differs, "mode") == 0)
+        return set_mode(apply, report);
+    if (differs && is_newer_here(apply, &here.entry)) {
+        outcome = apply->sets_aside ? aside_keep(apply, &here.entry, report)
+                                    : report_newer(apply, report);
+        if (outcome != DONE)
+            return outcome;
     }
-    if (!differs && !is_nothing) {
-        apply_end(apply, outcome, report);
-        return;
-    }
-    if (!differs || !is_newer_here(apply))
-        compare_differs(apply);
-    else if (apply->sets_aside)
-        aside_start(apply);
-    else
-        report_newer(apply);
+    return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s is not what the primary has",
+        apply->store->opened.name, path_excerpt(apply->path).text);
 }
 
 /* A file that was removed meanwhile, or is excluded, needs no copy. */
@@ -129,35 +110,22 @@ compare_heard(struct apply *apply, const struct message_chunk *m, const struct r
     apply->change.size = m->size;
     apply->change.mode = (uint32_t) m->mode;
     apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
-    apply->lookup = (struct lookup){ .path = apply->path,
-        .wants_odd = apply->store->opened.sealed.keys != NULL,
-        .ended = on_compared };
-    apply->store->kind->lookup(apply->store->backend, &apply->lookup);
+    apply_run(apply, compare_job);
 }
 
 /* The time must be exact: in a place with coarse times, an older version could pass. */
-static void
-on_found(struct lookup *lookup, enum outcome outcome, const struct report *report)
+enum outcome
+attributes_job(struct apply *apply, struct report *report)
 {
-    struct apply *apply =
-        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
-    const struct entry *here = &lookup->entry;
+    struct attributes found;
+    struct lookup here = { .path = apply->path, .attributes = &found };
 
-    (void) report;
-    if (outcome != DONE || here->is_directory || apply->found->are_unsupported ||
-        here->size != apply->change.size || here->mtime_ns != apply->was_ns) {
+    if (blocking_lookup(apply_place(apply), &here, report) != DONE || here.entry.is_directory ||
+        found.are_unsupported || here.entry.size != apply->change.size ||
+        here.entry.mtime_ns != apply->was_ns) {
         fetch_anew(apply);
-        return;
+        return DONE;
     }
     apply->change.sets_attributes = true;
-    set_mode(apply);
-}
-
-void
-compare_for_attributes(struct apply *apply)
-{
-    apply->found = memory_new(sizeof *apply->found);
-    apply->lookup =
-        (struct lookup){ .path = apply->path, .attributes = apply->found, .ended = on_found };
-    apply->store->kind->lookup(apply->store->backend, &apply->lookup);
+    return set_mode(apply, report);
 }

@@ -6,7 +6,7 @@
  *                      elsewhere      see store_keep.c: this backup may keep the content
  *                      a directory    make a directory here; its entries stay
  *                      no file, or a file that this backup excludes:
- *                                     see actors/store/absence.h
+ *                                     see actors/store/prune.h
  *
  * For a path that a comparison found, the first FETCH asks for no bytes. An equal copy
  * stays. A different copy is reported to the journal (CONFLICT).
@@ -17,8 +17,6 @@
 #include "actors/store/store_internal.h"
 
 #include "actors/policy/plan.h"
-
-#include <stdio.h>
 
 enum {
     FETCH_TRIES = 16, /* replacements of a file during a fetch; then the path backs off */
@@ -51,11 +49,38 @@ send_fetch(struct apply *apply, const char *path, uint64_t length)
                 .offset = apply->fetched,
                 .length = apply->growth && length > 0 ? grow_left(apply) : length,
                 .version = apply->version,
-                .plain = apply->newer != NULL,
+                .plain = apply->compares && length > 0,
                 .shows_damage = apply->growth != NULL,
             },
         },
         NULL);
+}
+
+static enum outcome
+outcome_of(const struct message_chunk *m, struct report *report)
+{
+    return report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
+}
+
+enum outcome
+fetch_await(struct apply *apply, const char *path, uint64_t length, struct report *report)
+{
+    apply->chunk = NULL;
+    apply->is_answered = false;
+    if (!apply->store->is_lost && !fiber_is_cancelled(apply->fiber)) {
+        tell_fetch(apply, path, length);
+        fiber_wait(apply->fiber, &apply->is_answered);
+    }
+    if (apply->chunk)
+        return outcome_of(&envelope_message(apply->chunk)->chunk, report);
+    return report_set(report, RETRY, CAUSE_IO, "%s", apply->store->down.text);
+}
+
+void
+fetch_continue(struct apply *apply)
+{
+    apply->is_answered = true;
+    fiber_wake(apply->fiber);
 }
 
 void
@@ -79,16 +104,18 @@ apply_is_excluded(const struct apply *apply, const char *path, uint64_t size)
 
 /* ---- paths that the primary does not have ---------------------------------------------- */
 
-static void
-ask_primary(void *context, const char *path)
+/* An excluded file counts as missing, but a comparison leaves an existing copy in place. */
+static enum outcome
+ask_primary(const struct prune *prune, const char *path, uint32_t *mode, struct report *report)
 {
-    tell_fetch(context, path, 0);
-}
+    struct apply *apply = prune->context;
+    const enum outcome outcome = fetch_await(apply, path, 0, report);
+    const struct message_chunk *m = apply->chunk ? &envelope_message(apply->chunk)->chunk : NULL;
 
-static void
-on_absence_ended(void *context, enum outcome outcome, const struct report *report)
-{
-    apply_end(context, outcome, report);
+    *mode = m ? (uint32_t) m->mode : 0;
+    if (m && outcome == DONE && prune->removes && apply_is_excluded(apply, path, m->size))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s is excluded", path);
+    return outcome;
 }
 
 static void
@@ -107,30 +134,6 @@ on_extra(void *context, const char *path, const struct entry *entry)
         NULL);
 }
 
-/* The path is gone on the primary, or is excluded from this backup. */
-static void
-begin_absence(struct apply *apply, bool removes)
-{
-    apply->absence = absence_new(apply->store->kind, apply->store->backend, apply->path,
-        apply->change.seq, removes, apply->is_barrier,
-        &(struct prune_caller){ .context = apply,
-            .ask = ask_primary,
-            .extra = on_extra,
-            .ended = on_absence_ended });
-    absence_begin(apply->absence);
-}
-
-static void
-on_prune_ended(void *context, enum outcome outcome, const struct report *report)
-{
-    struct apply *apply = context;
-
-    if (outcome == DONE && prune_found_nothing(apply->prune))
-        begin_absence(apply, apply->removes);
-    else
-        apply_end(apply, outcome, report);
-}
-
 static void
 on_passed(void *context, const char *path, bool is_directory, const struct report *report)
 {
@@ -147,17 +150,23 @@ on_passed(void *context, const char *path, bool is_directory, const struct repor
         NULL);
 }
 
-static void
-begin_prune(struct apply *apply)
+/* The path is gone on the primary, or is excluded from this backup; or a tree is compared. */
+static enum outcome
+prune_job(struct apply *apply, struct report *report)
 {
-    apply->prune = prune_new(apply->store->kind, apply->store->backend, apply->path,
-        apply->change.seq, apply->removes, body_view(&apply->body),
-        &(struct prune_caller){ .context = apply,
-            .ask = ask_primary,
-            .passed = on_passed,
-            .extra = on_extra,
-            .ended = on_prune_ended });
-    prune_begin(apply->prune);
+    const struct prune prune = { .place = apply_place(apply),
+        .seq = apply->change.seq,
+        .removes = apply->removes,
+        .is_alone = apply->is_barrier,
+        .held = body_view(&apply->body),
+        .context = apply,
+        .ask = ask_primary,
+        .extra = on_extra,
+        .passed = on_passed };
+
+    if ((unsigned) apply->change.kind == APPLY_PRUNE)
+        return prune_tree(&prune, apply->path, report);
+    return prune_absent(&prune, apply->path, report);
 }
 
 /* The bytes that the change keeps in memory until the backend has consumed them. */
@@ -177,14 +186,14 @@ fetch_start(struct apply *apply)
     apply->reserved = needed_for(apply);
     apply->store->reserved += apply->reserved;
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
-        begin_prune(apply);
+        apply_run(apply, prune_job);
     else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
         tell_fetch(apply, apply->path, 0); /* only size, time and mode are needed */
     else if (apply->was_ns)
-        compare_for_attributes(apply);
+        apply_run(apply, attributes_job);
     else if (apply->grows && apply->change.hash &&
         !apply_is_excluded(apply, apply->path, apply->change.size))
-        grow_start(apply);
+        apply_run(apply, grow_job);
     else
         tell_fetch(apply, apply->path, UINT64_MAX);
 }
@@ -265,7 +274,7 @@ fetch_failed(struct apply *apply, const struct message_chunk *m, const struct re
     if (m->cause == CAUSE_CONFLICT || (m->outcome == REFUSED && apply->is_begun)) {
         fetch_again(apply, report);
     } else if (m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY) {
-        begin_absence(apply, apply->removes);
+        apply_run(apply, prune_job);
     } else if (m->cause == CAUSE_IS_A_DIRECTORY) {
         begin_directory(apply, (uint32_t) m->mode);
     } else {
@@ -316,11 +325,14 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     struct report report;
 
     if (!apply->is_begun && apply_is_excluded(apply, apply->path, m->size)) {
-        begin_absence(apply, true); /* excluded, although the primary has the file */
+        apply->removes = true; /* excluded, although the primary has the file */
+        apply_run(apply, prune_job);
         return;
     }
     if (!apply->is_begun && m->kept && !apply->has_none_kept && apply->store->number > 0) {
-        keep_link(apply, m);
+        apply->kept = m->kept;
+        apply->change.mode = (uint32_t) m->mode;
+        apply_run(apply, link_kept_job);
         return;
     }
     if (!apply->is_begun && !fetch_begins(apply, m))
@@ -337,38 +349,23 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     fetch_give(apply, body, size_of(m));
 }
 
-/* An excluded file counts as missing, but a comparison leaves an existing copy in place. */
-static void
-hear_for_prune(struct apply *apply, const struct message_chunk *m, struct report *report)
-{
-    const char *path = prune_asked(apply->prune);
-    enum outcome outcome = m->outcome;
-
-    if (outcome == DONE && apply->removes && apply_is_excluded(apply, path, m->size))
-        outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s is excluded", path);
-    prune_heard(apply->prune, outcome, report);
-}
-
 void
 fetch_heard(struct store *self, struct envelope *envelope)
 {
     const struct message_chunk *m = &envelope_message(envelope)->chunk;
-    struct report report = { .cause = m->cause };
+    struct report report;
     struct apply *apply;
 
     HASH_FIND(hh, self->fetching, &m->attempt, sizeof m->attempt, apply);
     if (!apply)
         return; /* the change failed while the CHUNK was in transit */
     apply->is_fetching = false;
-    snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (apply->newer)
-        aside_heard(apply, m, envelope_body(envelope), &report);
+    apply->chunk = envelope;
+    outcome_of(m, &report);
+    if (apply->fiber)
+        fetch_continue(apply);
     else if (apply->compares)
         compare_heard(apply, m, &report);
-    else if (apply->absence)
-        absence_heard(apply->absence, m->outcome, &report, (uint32_t) m->mode);
-    else if (apply->prune)
-        hear_for_prune(apply, m, &report);
     else if (apply->growth)
         grow_heard(apply, m, envelope_body(envelope));
     else if (m->outcome != DONE)

@@ -154,18 +154,35 @@ answer_unflushed(struct store *self)
     self->is_awaited = false;
 }
 
+void
+handle_close(struct store *self)
+{
+    self->kind->close(&self->backend);
+    fibers_cancel(&self->fibers);
+}
+
 /* Skip changes that wait for a backend request: the backend will report their end. */
+static struct apply *
+find_fetching(const struct store *self)
+{
+    struct apply *apply = self->fetching;
+
+    while (apply && !apply->is_fetching && !apply->is_begun)
+        apply = apply->hh.next;
+    return apply;
+}
+
+/* Search again after each change: the end of a job starts other jobs. */
 static void
 answer_fetching(struct store *self)
 {
-    struct apply *apply, *next;
-
-    HASH_ITER(hh, self->fetching, apply, next)
-    {
-        if (!apply->is_fetching && !apply->is_begun)
-            continue;
+    for (struct apply *apply = find_fetching(self); apply; apply = find_fetching(self)) {
+        apply->is_fetching = false;
         apply_cancel(apply);
-        apply_end(apply, RETRY, &self->down);
+        if (apply->fiber)
+            fetch_continue(apply);
+        else
+            apply_end(apply, RETRY, &self->down);
     }
 }
 
@@ -194,7 +211,6 @@ handle_give_up(struct store *self)
         return; /* an asynchronous backend: the store calls again later */
     tell_opened(self, false, false);
     intake_free(&self->intake);
-    self->kind->close(&self->backend);
-    place_forget_marking(self);
+    handle_close(self);
     handle_open(self, &report);
 }

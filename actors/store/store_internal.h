@@ -14,13 +14,11 @@
  *     store_aside.c   gives a newer version on the backup a second name
  *     store_intake.c  logs a change first if a client waits for the change
  *     store_keep.c    content that this backup keeps instead of the primary
- *     store_sweep.c   removes kept content that is no longer needed
  *     store_handle.c  the backend's handle: opened, given up, opened again
  *     store_place.c   checks that the place belongs to this backup
  */
 
 #include "actors/runtime/held.h"
-#include "actors/store/absence.h"
 #include "actors/store/append/proof.h"
 #include "actors/store/intake.h"
 #include "actors/store/prune.h"
@@ -48,18 +46,16 @@ struct apply {
     bool is_delayed; /* the next FETCH waits for pace_work() */
     bool is_awaited, is_logged;
     bool removes, compares, sets_aside; /* as in APPLY */
-    bool is_recall;           /* a recall to the primary: not recorded, so no flush waits for it */
-    bool is_fetching;         /* waits for the reader; else, if not begun, for the backend */
-    bool *has_ended;          /* set if the change ends while begin() runs; else NULL */
-    struct prune *prune;      /* APPLY_PRUNE, else NULL */
-    struct absence *absence;  /* the primary does not have the path */
-    struct newer *newer;      /* store_aside.c, else NULL */
-    struct lookup lookup;     /* APPLY_KEEP, APPLY_NOTE */
-    struct attributes *found; /* for the lookup; or NULL */
-    struct change link;       /* links content that is already kept here */
-    bool grows, may_extend;   /* IS_GROWING, IS_TAIL */
-    struct proof *growth;     /* append/grow.c, else NULL */
-    char kept[KEPT_PATH_BYTES];
+    bool is_recall;      /* a recall to the primary: not recorded, so no flush waits for it */
+    bool is_fetching;    /* waits for the reader; else, if not begun, for the backend */
+    bool *has_ended;     /* set if the change ends while begin() runs; else NULL */
+    struct fiber *fiber; /* of the running job, or NULL */
+    enum outcome (*job)(struct apply *, struct report *);
+    bool is_answered;       /* the job's fetch_await() is over */
+    struct envelope *chunk; /* the answer for fetch_await(), while the job continues */
+    bool grows, may_extend; /* IS_GROWING, IS_TAIL */
+    struct proof *growth;   /* append/grow.c, else NULL */
+    uint64_t kept;          /* the content id of a file that was fetched as a stub */
     bool has_none_kept;
     struct held *held;
     uint64_t fetched; /* bytes received */
@@ -86,6 +82,7 @@ struct store {
     char name[STORE_NAME_BYTES];
     const struct backend_kind *kind;
     struct backend *backend;     /* NULL: not open yet, see `down` */
+    struct fibers fibers;        /* for jobs, which wait for the backend or for the reader */
     struct stagings *stagings;   /* only for the primary, else NULL */
     struct backend_args opened;  /* owns its strings */
     struct known_places *places; /* an owned copy; NULL: accept any place */
@@ -93,7 +90,7 @@ struct store {
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups on the primary */
     struct marker *marker;       /* the place's marker, as last written; NULL: not judged yet */
-    struct marking *marking;     /* the read or write of the marker in progress, or NULL */
+    bool is_marking;             /* a job reads or writes the marker */
     uint64_t marking_next_ms;    /* the earliest time for the next marker */
     uint64_t checking_ms;        /* the time to read the marker again, even without a change */
     uint64_t marked_seq;         /* the highest change, according to the marker at the place */
@@ -164,6 +161,12 @@ void apply_cancel(struct apply *); /* cancel if begun; the change may begin agai
 /* Give bytes to the backend, and keep the bytes until they are consumed. */
 void apply_give(struct apply *, struct body *take);
 void apply_end(struct apply *, enum outcome, const struct report *);
+/*
+ * Run a job for the change. The job's outcome ends the change, unless the job has sent a FETCH as
+ * its last step.
+ */
+void apply_run(struct apply *, enum outcome (*job)(struct apply *, struct report *));
+struct blocking apply_place(const struct apply *); /* for the job */
 /* Begin the waiting changes that are no longer blocked. */
 void applies_advance(struct store *);
 
@@ -173,7 +176,10 @@ void fetch_stop(struct apply *);
 /* `length` 0 asks for metadata. UINT64_MAX asks for content of apply.path, and may be delayed. */
 void tell_fetch(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
-void fetch_anew(struct apply *);                                    /* from the first byte */
+/* For a job: like tell_fetch, and wait. After DONE, apply.chunk is valid until the next wait. */
+enum outcome fetch_await(struct apply *, const char *path, uint64_t length, struct report *);
+void fetch_continue(struct apply *); /* end that wait */
+void fetch_anew(struct apply *);     /* from the first byte */
 /* Like fetch_anew, after the backend has found a wrong hash or head. false: another cause. */
 bool fetch_unnamed(struct apply *);
 /* Give fetched bytes to the backend, and fetch more up to the offset `end`. */
@@ -186,7 +192,7 @@ void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
 bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
 
 /* append/grow.c */
-void grow_start(struct apply *);
+enum outcome grow_job(struct apply *, struct report *);
 uint64_t grow_left(const struct apply *); /* bytes to fetch */
 void grow_heard(struct apply *, const struct message_chunk *, struct body *take);
 
@@ -199,23 +205,18 @@ void pace_work(struct store *);
 /* store_compare.c */
 void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
 /* Set only the attributes if the copy has the time `was_ns`. Otherwise fetch the file. */
-void compare_for_attributes(struct apply *);
-void compare_differs(struct apply *); /* end the comparison: the journal has the file copied */
+enum outcome attributes_job(struct apply *, struct report *);
 
 /* store_aside.c */
-void aside_start(struct apply *); /* apply.lookup has found a newer file */
-void aside_heard(struct apply *, const struct message_chunk *, struct body *take,
-    const struct report *);
-void aside_free(struct newer **);
+/* For a job: keep the newer file under a second name. DONE: the primary's file may replace it. */
+enum outcome aside_keep(struct apply *, const struct entry *newer, struct report *);
 
 /* store_keep.c */
-void keep_start(struct apply *); /* an APPLY_KEEP */
-void note_start(struct apply *); /* an APPLY_NOTE */
-/* Link kept content to the path. If this backup does not keep the content, fetch the content. */
-void keep_link(struct apply *, const struct message_chunk *);
-
-/* store_sweep.c */
-void sweep_start(struct apply *); /* an APPLY_SWEEP */
+enum outcome keep_job(struct apply *, struct report *);  /* an APPLY_KEEP */
+enum outcome note_job(struct apply *, struct report *);  /* an APPLY_NOTE */
+enum outcome sweep_job(struct apply *, struct report *); /* an APPLY_SWEEP */
+/* Link the content `kept` to the path. If this backup does not keep the content, fetch the content. */
+enum outcome link_kept_job(struct apply *, struct report *);
 
 /* store_intake.c */
 bool intake_admits(const struct store *, const struct apply *); /* the change may begin */
@@ -230,12 +231,12 @@ bool place_is_there(struct store *);
 /* Check the marker, and write the highest applied change there: when due, and at the end. */
 void place_tend_marker(struct store *, bool is_last);
 uint64_t place_marker_due_ms(const struct store *); /* in clock_ms(); UINT64_MAX: never */
-void place_forget_marking(struct store *);          /* when the handle is closed */
 
 /* store_handle.c */
 enum outcome handle_open(struct store *, struct report *);
 bool handle_is_open(struct store *);      /* periodically tries to open the handle */
 void handle_tell_reached(struct store *); /* tell the journal if the place opens, or why not */
+void handle_close(struct store *);        /* also ends the jobs, without an answer */
 void handle_give_up(struct store *);      /* answer all changes and open the handle again */
 
 #endif

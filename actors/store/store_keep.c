@@ -5,6 +5,7 @@
  *                  without a name, the file is only checked
  *     a fetch      that names content which this backup keeps:
  *                  /.knarr-kept/NAME ──linked──▶ path
+ *     APPLY_SWEEP  removes kept content that is no longer needed
  *
  * The name identifies the change that wrote the content, so a name always means the same content.
  * Changes of paths do not affect kept content.
@@ -14,9 +15,12 @@
 #include "actors/store/store_internal.h"
 
 #include "backends/request.h"
+#include "base/memory.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PAGE_NAMES = 256 };
 
 /* Renew the file's encryption key, if the backend can. A missing file needs no key. */
 static bool
@@ -26,7 +30,7 @@ renew(const struct apply *apply, const char *path)
     struct report report;
 
     return self->kind->renew &&
-        (self->kind->renew(self->backend, path, apply->path, &report) == DONE ||
+        (self->kind->renew(self->backend, apply->fiber, path, apply->path, &report) == DONE ||
             report.cause == CAUSE_NOT_FOUND);
 }
 
@@ -45,120 +49,128 @@ is_well_sealed(const struct apply *apply, const struct entry *entry)
     return apply->change.kept == 0 || renew(apply, kept);
 }
 
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+enum outcome
+keep_job(struct apply *apply, struct report *report)
 {
-    struct apply *apply =
-        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
-    const struct entry *entry = &lookup->entry;
-    struct report other;
-    const bool is_odd = outcome == DONE && !apply->to && !is_well_sealed(apply, entry);
+    const struct store *self = apply->store;
     const struct entry expected = { .size = apply->change.size,
         .mtime_ns = apply->change.mtime_ns,
         .has_no_mode = true };
+    struct lookup here = { .path = apply->path, .wants_odd = !apply->to };
+    enum outcome outcome;
 
-    if (outcome == DONE && (entry_difference(entry, &expected) || is_odd)) {
-        const bool tells = entry->is_directory && !apply->to;
-
-        outcome = report_set(&other, REFUSED, tells ? CAUSE_IS_A_DIRECTORY : CAUSE_CONFLICT,
-            "%s: %s is not what the primary has", apply->store->opened.name,
-            path_excerpt(apply->path).text);
-        report = &other;
-    }
-    if (outcome != DONE || !apply->to) {
-        apply_end(apply, outcome, report);
-        return;
-    }
-    apply->change.kind = LINK;
-    apply_begin(apply);
-}
-
-void
-keep_start(struct apply *apply)
-{
-    const struct store *self = apply->store;
-    struct report report;
-
-    if (apply->to && self->marker && place_is_fleeting(self->marker->id)) {
-        report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
+    if (apply->to && self->marker && place_is_fleeting(self->marker->id))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
             "%s: what is there is gone when its worker ends, so the primary keeps %s",
             self->opened.name, path_excerpt(apply->path).text);
-        apply_end(apply, REFUSED, &report);
-        return;
+    outcome = blocking_lookup(apply_place(apply), &here, report);
+    if (outcome != DONE)
+        return outcome;
+    if ((!apply->to && !is_well_sealed(apply, &here.entry)) ||
+        entry_difference(&here.entry, &expected))
+        return report_set(report, REFUSED,
+            here.entry.is_directory && !apply->to ? CAUSE_IS_A_DIRECTORY : CAUSE_CONFLICT,
+            "%s: %s is not what the primary has", self->opened.name,
+            path_excerpt(apply->path).text);
+    if (!apply->to)
+        return DONE;
+    apply->change.kind = LINK;
+    return blocking_change(apply_place(apply), &apply->change, NULL, report);
+}
+
+enum outcome
+link_kept_job(struct apply *apply, struct report *report)
+{
+    char kept[KEPT_PATH_BYTES];
+    struct change change = { .kind = LINK,
+        .path = kept,
+        .to = apply->path,
+        .seq = apply->change.seq,
+        .mode = apply->change.mode };
+    enum outcome outcome;
+
+    kept_path(kept, apply->kept);
+    outcome = blocking_change(apply_place(apply), &change, NULL, report);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
+        apply->has_none_kept = true;
+        fetch_anew(apply);
     }
-    apply->lookup =
-        (struct lookup){ .path = apply->path, .wants_odd = !apply->to, .ended = on_looked };
-    self->kind->lookup(self->backend, &apply->lookup);
+    if (outcome != DONE)
+        return outcome;
+    change.kind = CHMOD;
+    change.path = apply->path;
+    return blocking_change(apply_place(apply), &change, NULL, report);
 }
 
 /* ---- metadata files beside the files ------------------------------------------------ */
 
 /* The directory may have been removed since the note was planned. */
-static void
-on_parent(struct lookup *lookup, enum outcome outcome, const struct report *report)
+enum outcome
+note_job(struct apply *apply, struct report *report)
 {
-    struct apply *apply =
-        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
-    bool is_gone = (outcome == DONE && !lookup->entry.is_directory) ||
-        (outcome != DONE &&
-            (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY));
+    char *above = view_dup(path_parent(view_of(apply->path)));
+    struct lookup parent = { .path = above };
+    const enum outcome outcome = blocking_lookup(apply_place(apply), &parent, report);
 
-    free((char *) (uintptr_t) lookup->path);
+    free(above);
+    if (outcome != DONE || !parent.entry.is_directory)
+        return is_absent(outcome, report) ? DONE : outcome;
     apply->change.kind = PUT;
-    if (outcome != DONE || is_gone)
-        apply_end(apply, is_gone ? DONE : outcome, report);
-    else if (apply_begin(apply))
-        apply_give(apply, &apply->body);
+    return blocking_change(apply_place(apply), &apply->change, body_view(&apply->body).at, report);
 }
 
-void
-note_start(struct apply *apply)
+/* ---- content that is no longer needed ------------------------------------------------- */
+
+static int
+compare_ids(const void *one, const void *other)
 {
-    apply->lookup = (struct lookup){
-        .path = view_dup(path_parent(view_of(apply->path))),
-        .ended = on_parent,
-    };
-    apply->store->kind->lookup(apply->store->backend, &apply->lookup);
+    uint64_t a, b;
+
+    memcpy(&a, one, sizeof a);
+    memcpy(&b, other, sizeof b);
+    return a < b ? -1 : a > b;
 }
 
-/* ---- content that is already kept ----------------------------------------------------- */
-
-static void
-on_mode_set(struct change *link, enum outcome outcome, const struct report *report)
+static enum outcome
+sweep_name(struct apply *apply, const char *name, struct report *report)
 {
-    apply_end((struct apply *) (void *) ((char *) link - offsetof(struct apply, link)), outcome,
-        report);
+    const struct view wanted = body_view(&apply->body);
+    char *end, path[KEPT_PATH_BYTES];
+    const uint64_t kept = strtoull(name, &end, 16);
+    const uint64_t latest = kept < KEPT_MADE_UP ? apply->change.size : apply->change.mtime_ns;
+
+    if (*end != '\0' || kept == 0 || kept > latest ||
+        (wanted.length > 0 &&
+            bsearch(&kept, wanted.at, wanted.length / sizeof kept, sizeof kept, compare_ids)))
+        return DONE;
+    kept_path(path, kept);
+    return blocking_change(apply_place(apply),
+        &(struct change){ .kind = REMOVE, .path = path, .seq = apply->change.seq }, NULL, report);
 }
 
-static void
-on_linked(struct change *link, enum outcome outcome, const struct report *report)
+/*
+ * The journal removes kept content that it knows to be unused. A crash may lose this knowledge, so
+ * at every start the journal sends the ids that are still needed, in ascending order. The sweep
+ * removes all other content that existed at that moment: up to a seq, or, for made-up ids, up to a
+ * time.
+ */
+enum outcome
+sweep_job(struct apply *apply, struct report *report)
 {
-    struct apply *apply = (struct apply *) (void *) ((char *) link - offsetof(struct apply, link));
+    char directory[KEPT_PATH_BYTES];
+    struct names names = { .has_more = true };
+    enum outcome outcome = DONE;
 
-    if (outcome == DONE) {
-        apply->link.kind = CHMOD;
-        apply->link.path = apply->path;
-        apply->link.ended = on_mode_set;
-        apply->store->kind->begin(apply->store->backend, &apply->link);
-    } else if (report->cause == CAUSE_NOT_FOUND) {
-        apply->has_none_kept = true;
-        fetch_anew(apply);
-    } else {
-        apply_end(apply, outcome, report);
+    kept_path(directory, 0);
+    directory[path_parent(view_of(directory)).length] = '\0';
+    while (outcome == DONE && names.has_more) {
+        outcome = blocking_list(apply_place(apply),
+            &(struct listing){ .path = directory, .limit = PAGE_NAMES }, &names, report);
+        if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
+            outcome = DONE;
+        for (size_t i = 0; i < names.count && outcome == DONE; i++)
+            outcome = sweep_name(apply, names.at[i].name, report);
     }
-}
-
-void
-keep_link(struct apply *apply, const struct message_chunk *m)
-{
-    kept_path(apply->kept, m->kept);
-    apply->link = (struct change){
-        .kind = LINK,
-        .path = apply->kept,
-        .to = apply->path,
-        .seq = apply->change.seq,
-        .mode = (uint32_t) m->mode,
-        .ended = on_linked,
-    };
-    apply->store->kind->begin(apply->store->backend, &apply->link);
+    names_free(&names);
+    return outcome;
 }

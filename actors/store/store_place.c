@@ -252,29 +252,6 @@ place_is_there(struct store *self)
 
 /* ---- the marker of an open place -------------------------------------------------------------- */
 
-/*
- * The store reads its marker once a minute, and soon after a change:
- *
- *     read ──▶ another marker, or none ──▶ the handle is given up, and the place is judged again
- *       └────▶ our marker ──▶ write the highest applied change, if the marker lacks that change
- *
- * The journal gets every number that the store reads or writes.  A lower number than before shows
- * that an older copy has replaced the backup.
- */
-struct marking {
-    struct reading reading; /* first */
-    struct change change;
-    struct store *store;
-    char text[MARKER_TEXT_BYTES];
-};
-
-void
-place_forget_marking(struct store *self)
-{
-    free(self->marking);
-    self->marking = NULL;
-}
-
 static void
 set_marked_seq(struct store *self, uint64_t seq)
 {
@@ -282,25 +259,6 @@ set_marked_seq(struct store *self, uint64_t seq)
         return;
     self->marked_seq = seq;
     handle_tell_reached(self);
-}
-
-static void
-on_marked(struct change *change, enum outcome outcome, const struct report *report)
-{
-    struct store *self =
-        ((struct marking *) (void *) ((char *) change - offsetof(struct marking, change)))->store;
-
-    (void) report; /* the next change brings the next attempt */
-    if (outcome == DONE)
-        set_marked_seq(self, self->marker->seq);
-    place_forget_marking(self);
-}
-
-static void
-on_consumed(struct change *change, size_t bytes)
-{
-    (void) change;
-    (void) bytes;
 }
 
 /*
@@ -312,22 +270,17 @@ has_news(const struct store *self)
     return !self->opened.is_careless && self->highest > self->marker->seq;
 }
 
+/* After a failure, the next change brings the next attempt. */
 static void
-write_highest(struct store *self)
+write_highest(struct store *self, struct blocking place, struct report *report)
 {
-    struct marking *marking = self->marking;
+    char text[MARKER_TEXT_BYTES];
+    struct change put = { .kind = PUT, .path = PLACE_MARKER, .seq = KEPT_MADE_UP, .mode = 0600 };
 
     self->marker->seq = self->highest;
-    marking->change = (struct change){ .kind = PUT,
-        .path = PLACE_MARKER,
-        .seq = KEPT_MADE_UP,
-        .size = marker_print(self->marker, marking->text),
-        .mode = 0600,
-        .ended = on_marked,
-        .consumed = on_consumed };
-    self->kind->begin(self->backend, &marking->change);
-    if (self->marking)
-        self->kind->write(self->backend, &marking->change, marking->text, marking->change.size);
+    put.size = marker_print(self->marker, text);
+    if (blocking_change(place, &put, text, report) == DONE)
+        set_marked_seq(self, self->marker->seq);
 }
 
 /* A full disk may have kept the marker of an earlier life. */
@@ -340,35 +293,46 @@ is_our_marker(const struct store *self, const struct marker *found)
         (!last || marker_find_life(self->marker, last->id));
 }
 
-static void
-on_marker_read(struct reading *reading, enum outcome outcome, const struct report *report)
+/*
+ * The store reads its marker once a minute, and soon after a change:
+ *
+ *     read ──▶ another marker, or none ──▶ the handle is given up, and the place is judged again
+ *       └────▶ our marker ──▶ write the highest applied change, if the marker lacks that change
+ *
+ * The journal gets every number that the store reads or writes.  A lower number than before shows
+ * that an older copy has replaced the backup.
+ */
+static enum outcome
+marker_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct store *self = ((struct marking *) reading)->store;
+    struct store *self = owner;
+    const struct blocking place = { self->kind, self->backend, fiber };
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    const enum outcome outcome = blocking_read(place, &reading, report);
     struct marker found;
-    bool is_ours;
 
-    marker_parse(&found, (struct view){ reading->into, outcome == DONE ? reading->got : 0 });
-    is_ours = is_our_marker(self, &found);
-    if (is_ours) {
+    (void) arg;
+    marker_parse(&found, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    if (is_our_marker(self, &found)) {
         set_marked_seq(self, found.seq);
+        if (has_news(self) && !self->is_lost)
+            write_highest(self, place, report);
     } else if (outcome == DONE || report->cause == CAUSE_NOT_FOUND) {
         self->is_lost = true;
         report_set(&self->down, RETRY, CAUSE_IO, "%s: the marker at %.200s is gone or replaced",
             self->opened.name, self->opened.place);
     }
-    if (is_ours && has_news(self) && !self->is_lost) {
-        write_highest(self);
-        return;
-    }
     if (outcome != DONE) /* the place fails, so wait longer than usual */
         self->marking_next_ms = self->checking_ms;
-    place_forget_marking(self);
+    self->is_marking = false;
+    return outcome;
 }
 
 uint64_t
 place_marker_due_ms(const struct store *self)
 {
-    if (!self->backend || self->is_lost || !self->marker || self->marking ||
+    if (!self->backend || self->is_lost || !self->marker || self->is_marking ||
         place_is_fleeting(self->marker->id))
         return UINT64_MAX;
     return has_news(self) ? self->marking_next_ms : self->checking_ms;
@@ -384,11 +348,6 @@ place_tend_marker(struct store *self, bool is_last)
         return;
     self->checking_ms = now + WATCH_MS;
     self->marking_next_ms = now + (is_local ? MARKING_LOCAL_MS : MARKING_MS);
-    self->marking = memory_new(sizeof *self->marking);
-    self->marking->store = self;
-    self->marking->reading = (struct reading){ .path = PLACE_MARKER,
-        .into = self->marking->text,
-        .length = MARKER_TEXT_BYTES,
-        .ended = on_marker_read };
-    self->kind->read(self->backend, &self->marking->reading);
+    self->is_marking = true;
+    fiber_start(&self->fibers, marker_job, NULL, NULL);
 }

@@ -6,7 +6,6 @@
 #include "base/names/past.h"
 
 #include <assert.h>
-#include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdio.h>
 
@@ -54,7 +53,8 @@ has_old_key(struct backend *self, const char *path, const char *header)
 
 /* A file without encryption keeps its stored size. */
 static enum outcome
-look_inside(struct backend *self, const char *path, struct entry *entry, struct report *report)
+look_inside(struct backend *self, struct fiber *fiber, const char *path, struct entry *entry,
+    struct report *report)
 {
     const struct reading reading = { .path = path,
         .if_version = entry->version,
@@ -65,7 +65,7 @@ look_inside(struct backend *self, const char *path, struct entry *entry, struct 
     size_t got;
     bool is_sealed;
     enum outcome outcome =
-        sealed_read_raw(self, &reading, 0, header, sizeof header, &got, &read, report);
+        sealed_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &read, report);
 
     if (outcome != DONE)
         return outcome;
@@ -77,8 +77,8 @@ look_inside(struct backend *self, const char *path, struct entry *entry, struct 
 }
 
 enum outcome
-sealed_resize(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
-    struct report *report)
+sealed_resize(struct backend *self, struct fiber *fiber, const char *path, bool wants_odd,
+    struct entry *entry, struct report *report)
 {
     const bool is_sealing_here = !self->how.is_plain;
     const bool may_be_old = wants_odd && keys_count(self->how.keys) > 1;
@@ -87,7 +87,7 @@ sealed_resize(struct backend *self, const char *path, bool wants_odd, struct ent
         return DONE;
     if (self->how.allows_other || (is_sealing_here && may_be_old) ||
         (is_sealing_here && entry->size > SEGMENTS_MIN + SEAL_OVERHEAD))
-        return look_inside(self, path, entry, report);
+        return look_inside(self, fiber, path, entry, report);
     if (is_sealing_here && entry->size >= SEAL_OVERHEAD)
         entry->size -= SEAL_OVERHEAD;
     return DONE;
@@ -95,83 +95,64 @@ sealed_resize(struct backend *self, const char *path, bool wants_odd, struct ent
 
 /* The file may be replaced between the lookup and the read of its header. */
 static enum outcome
-look(struct backend *self, const char *path, bool wants_odd, struct entry *entry,
-    struct attributes *attributes, struct report *report)
+look(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
+    struct backend *self = owner;
+    struct lookup *lookup = arg;
     enum outcome outcome;
     int tries = 0;
 
     do {
-        outcome = backend_describe(self->how.kind, self->reads, path, entry, attributes, report);
+        outcome = blocking_lookup(sealed_inner(self, fiber), lookup, report);
         if (outcome == DONE)
-            outcome = sealed_resize(self, path, wants_odd, entry, report);
+            outcome =
+                sealed_resize(self, fiber, lookup->path, lookup->wants_odd, &lookup->entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < SEALED_TRIES);
+    if (outcome == DONE)
+        sealed_present(self, sealed_owner(self, lookup->path, NULL), lookup->attributes);
     return outcome;
 }
 
 static void
 sealed_lookup(struct backend *self, struct lookup *lookup)
 {
-    struct report report = { .cause = CAUSE_NONE };
-    const enum outcome outcome =
-        look(self, lookup->path, lookup->wants_odd, &lookup->entry, lookup->attributes, &report);
-
-    if (outcome == DONE)
-        sealed_present(self, sealed_owner(self, lookup->path, NULL), lookup->attributes);
-    lookup->ended(lookup, outcome, &report);
+    fiber_start(&self->fibers, look, blocking_lookup_ended, lookup);
 }
 
-struct inner_listing {
-    struct listing listing; /* first: the kind hands back a pointer to it */
-    struct listing *outer;
-    struct backend *place;
-    bool has_ended;
-    enum outcome outcome; /* of the listing, or of the first name whose size is unknown */
-    struct report report;
-};
-
-static void
-on_found(struct listing *listing, const char *name, const struct entry *entry)
+/* A file that is gone meanwhile is left out. */
+static enum outcome
+tell_name(struct backend *self, struct fiber *fiber, struct listing *listing,
+    const struct name *name, struct report *report)
 {
-    struct inner_listing *inner = (struct inner_listing *) listing;
-    const char *path = listing->path;
-    char below[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
-    struct entry told = *entry;
-    struct report report;
+    char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
+    struct lookup told = { .path = path, .wants_odd = listing->wants_odd, .entry = name->entry };
 
-    snprintf(below, sizeof below, "%s/%s", path[1] ? path : "", name);
-    if (sealed_resize(inner->place, below, listing->wants_odd, &told, &report) == DONE ||
-        look(inner->place, below, listing->wants_odd, &told, NULL, &report) == DONE) {
-        inner->outer->found(inner->outer, name, &told);
-    } else if (report.cause != CAUSE_NOT_FOUND && inner->outcome == DONE) {
-        inner->outcome = RETRY;
-        inner->report = report;
-    }
+    snprintf(path, sizeof path, "%s/%s", listing->path[1] ? listing->path : "", name->name);
+    if (sealed_resize(self, fiber, path, told.wants_odd, &told.entry, report) != DONE &&
+        look(fiber, self, &told, report) != DONE)
+        return report->cause == CAUSE_NOT_FOUND ? DONE : RETRY;
+    listing->found(listing, name->name, &told.entry);
+    return DONE;
 }
 
-static void
-on_listed(struct listing *listing, enum outcome outcome, const struct report *report)
+static enum outcome
+list(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct inner_listing *inner = (struct inner_listing *) listing;
+    struct listing *listing = arg;
+    struct names names = { 0 };
+    enum outcome outcome = blocking_list(sealed_inner(owner, fiber), listing, &names, report);
 
-    inner->has_ended = true;
-    if (outcome == DONE)
-        return;
-    inner->outcome = outcome;
-    inner->report = *report;
+    for (size_t i = 0; i < names.count && outcome == DONE; i++)
+        outcome = tell_name(owner, fiber, listing, &names.at[i], report);
+    listing->has_more = names.has_more;
+    names_free(&names);
+    return outcome;
 }
 
 static void
 sealed_list(struct backend *self, struct listing *listing)
 {
-    struct inner_listing inner = { .listing = *listing, .outer = listing, .place = self };
-
-    inner.listing.found = on_found;
-    inner.listing.ended = on_listed;
-    self->how.kind->list(self->reads, &inner.listing);
-    backend_await(self->how.kind, self->reads, &inner.has_ended);
-    listing->has_more = inner.listing.has_more;
-    listing->ended(listing, inner.outcome, &inner.report);
+    fiber_start(&self->fibers, list, blocking_list_ended, listing);
 }
 
 /* ---- calls that go to the wrapped kind --------------------------------------------------- */
@@ -183,30 +164,14 @@ sealed_close(struct backend **backend)
 
     if (!self)
         return;
-    if (self->reads != self->inner)
-        self->how.kind->close(&self->reads);
     self->how.kind->close(&self->inner);
-    if (self->scratch.at)
-        OPENSSL_cleanse(self->scratch.at, self->scratch.room);
-    bytes_free(&self->scratch);
+    fibers_cancel(&self->fibers);
+    fibers_cancel(&self->wholes);
     sealed_forget(self);
     keys_free(&self->how.keys);
     free(self->name);
     free(self);
     *backend = NULL;
-}
-
-static enum outcome
-open_reads(struct backend *self, const struct backend_args *args, struct report *report)
-{
-    struct backend_args reader = *args;
-
-    self->reads = self->inner;
-    if (self->how.kind->traits & ENDS_AT_ONCE)
-        return DONE;
-    reader.is_reader = true;
-    self->reads = NULL;
-    return self->how.kind->open(&self->reads, &reader, report);
 }
 
 static enum outcome
@@ -218,10 +183,10 @@ sealed_open(struct backend **backend, const struct backend_args *args, struct re
     assert(args->sealed.keys);
     self->name = memory_copy(args->name, strlen(args->name));
     self->how = args->sealed;
+    self->fibers = blocking_fibers(self, self->how.kind);
+    self->wholes = (struct fibers){ .owner = self, .limit = 1 };
     keys_hold(self->how.keys);
     outcome = self->how.kind->open(&self->inner, args, report);
-    if (outcome == DONE)
-        outcome = open_reads(self, args, report);
     if (outcome == DONE)
         *backend = self;
     else
@@ -288,7 +253,8 @@ rewrap(struct backend *self, const char *path, const char *owner, const char *he
 }
 
 static enum outcome
-sealed_renew(struct backend *self, const char *path, const char *owner, struct report *report)
+sealed_renew(struct backend *self, struct fiber *fiber, const char *path, const char *owner,
+    struct report *report)
 {
     struct attributes attributes = { .length = 0 };
     const struct reading reading = { .path = path, .attributes = &attributes };
@@ -297,7 +263,7 @@ sealed_renew(struct backend *self, const char *path, const char *owner, struct r
     size_t got;
     bool is_sealed;
     enum outcome outcome =
-        sealed_read_raw(self, &reading, 0, header, sizeof header, &got, &entry, report);
+        sealed_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &entry, report);
 
     if (outcome != DONE)
         return outcome;

@@ -9,6 +9,7 @@
  *     sealed_read.c   read
  */
 
+#include "backends/blocking.h"
 #include "backends/sealed/sealed.h"
 #include "base/crypto/seal.h"
 
@@ -22,17 +23,23 @@ struct task;
 struct backend {
     char *name;
     struct sealed_args how;
-    struct backend *inner; /* for changes */
-    /* For all other requests, which block. Equal to `inner` if that kind ends at once. */
-    struct backend *reads;
+    struct backend *inner;
+    struct fibers fibers; /* for lookups, reads and listings */
+    struct fibers wholes; /* for reads that need a whole large file: only one at a time */
     struct task *tasks;   /* PUTs that are being encrypted or decrypted */
-    struct bytes scratch; /* a read decrypts in place in this buffer */
+    struct bytes scratch; /* a spare buffer for the next read */
     struct bytes opened;  /* a decrypted file that is read in pieces, or empty */
     uint64_t opened_name;
     /* Large files that are encrypted as a whole and were authenticated to the end. */
     uint64_t verified[VERIFIED_MAX];
     unsigned verified_next;
 };
+
+static inline struct blocking
+sealed_inner(const struct backend *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->how.kind, self->inner, fiber };
+}
 
 /* The path that determines a file's account. `owner` comes from the request, or is NULL. */
 const char *sealed_owner(const struct backend *, const char *path, const char *owner);
@@ -43,18 +50,18 @@ void sealed_present(const struct backend *, const char *owner, struct attributes
 bool sealed_is_mark(const char *path);
 
 /* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. */
-enum outcome sealed_resize(struct backend *, const char *path, bool wants_odd, struct entry *,
-    struct report *);
+enum outcome sealed_resize(struct backend *, struct fiber *, const char *path, bool wants_odd,
+    struct entry *, struct report *);
 
 /* Read at most `length` stored bytes, without decryption. */
-enum outcome sealed_read_raw(struct backend *, const struct reading *, uint64_t offset, void *into,
-    size_t length, size_t *got, struct entry *, struct report *);
+enum outcome sealed_read_raw(struct backend *, struct fiber *, const struct reading *,
+    uint64_t offset, void *into, size_t length, size_t *got, struct entry *, struct report *);
 
 void sealed_begin(struct backend *, struct change *);
 void sealed_write(struct backend *, struct change *, const void *bytes, size_t length);
 void sealed_finish(struct backend *, struct change *);
 void sealed_cancel(struct backend *, struct change *);
 void sealed_read(struct backend *, struct reading *);
-void sealed_forget(struct backend *); /* drop the decrypted file in `opened` */
+void sealed_forget(struct backend *); /* drop all decrypted bytes */
 
 #endif

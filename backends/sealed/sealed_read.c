@@ -18,8 +18,9 @@
 enum { FIRST_MAX = 64 << 10, WHOLE_MAX = 16 << 20, STEP_BYTES = 1 << 20 };
 
 enum outcome
-sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t offset, void *into,
-    size_t length, size_t *got, struct entry *entry, struct report *report)
+sealed_read_raw(struct backend *self, struct fiber *fiber, const struct reading *reading,
+    uint64_t offset, void *into, size_t length, size_t *got, struct entry *entry,
+    struct report *report)
 {
     struct reading raw = {
         .path = reading->path,
@@ -31,7 +32,7 @@ sealed_read_raw(struct backend *self, const struct reading *reading, uint64_t of
         .shows_damage = reading->shows_damage,
         .is_hasty = reading->is_hasty,
     };
-    enum outcome outcome = backend_read(self->how.kind, self->reads, &raw, report);
+    enum outcome outcome = blocking_read(sealed_inner(self, fiber), &raw, report);
 
     *got = raw.got;
     *entry = raw.entry;
@@ -49,10 +50,11 @@ not_sealed(const struct backend *self, const struct reading *reading, struct rep
 }
 
 static enum outcome
-read_stored(struct backend *self, struct reading *reading, struct report *report)
+read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
+    struct report *report)
 {
-    const enum outcome outcome = sealed_read_raw(self, reading, reading->offset, reading->into,
-        reading->length, &reading->got, &reading->entry, report);
+    const enum outcome outcome = sealed_read_raw(self, fiber, reading, reading->offset,
+        reading->into, reading->length, &reading->got, &reading->entry, report);
     struct view begin = { reading->into, reading->got };
 
     if (outcome != DONE)
@@ -60,7 +62,7 @@ read_stored(struct backend *self, struct reading *reading, struct report *report
     if (reading->offset == 0 && reading->length >= SEAL_OVERHEAD && !seal_is(begin))
         return self->how.allows_other ? DONE : not_sealed(self, reading, report);
     reading->sealed_size = reading->entry.size;
-    return sealed_resize(self, reading->path, false, &reading->entry, report);
+    return sealed_resize(self, fiber, reading->path, false, &reading->entry, report);
 }
 
 /* ---- plain content ------------------------------------------------------------------------ */
@@ -68,7 +70,10 @@ read_stored(struct backend *self, struct reading *reading, struct report *report
 /* A file being read. `scratch` holds the bytes that were read, at first the start of the file. */
 struct content {
     struct backend *place;
+    struct fiber *fiber;
     struct reading *reading;
+    bool may_open_whole; /* the read may take a large file as a whole */
+    struct bytes scratch;
     struct seal_key key;
     uint64_t stored;  /* total stored size */
     uint64_t version; /* every read must see this version */
@@ -88,14 +93,14 @@ static enum outcome
 fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report)
 {
     const struct reading same = { .path = c->reading->path, .if_version = c->version };
-    struct bytes *scratch = &c->place->scratch;
+    struct bytes *scratch = &c->scratch;
     struct entry entry;
     size_t got;
     enum outcome outcome;
 
     scratch->length = 0;
-    outcome = sealed_read_raw(c->place, &same, offset, bytes_more(scratch, length), length, &got,
-        &entry, report);
+    outcome = sealed_read_raw(c->place, c->fiber, &same, offset, bytes_more(scratch, length),
+        length, &got, &entry, report);
     if (outcome == DONE && got < length)
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s became another while it was read",
             c->place->name, path_excerpt(c->reading->path).text);
@@ -120,7 +125,7 @@ hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
 static enum outcome
 open_whole(struct content *c, struct report *report)
 {
-    char *behind = c->place->scratch.at + SEAL_HEADER;
+    char *behind = c->scratch.at + SEAL_HEADER;
     const size_t length = (size_t) c->stored - SEAL_HEADER;
 
     if (seal_open_part(&c->key, 0, true, behind, length, report) != DONE)
@@ -144,7 +149,7 @@ open_segments(struct content *c, struct report *report)
     if (length > c->stored - begin)
         length = c->stored - begin;
     outcome = fetch(c, begin, length, report);
-    at = c->place->scratch.at;
+    at = c->scratch.at;
     for (uint64_t i = first; i < behind && outcome == DONE; i++) {
         const uint64_t part =
             length - (i - first) * stored < stored ? length - (i - first) * stored : stored;
@@ -164,13 +169,26 @@ open_segments(struct content *c, struct report *report)
 
 /* ---- a file that is read in pieces ---------------------------------------------------------- */
 
+static void
+wipe(struct bytes *plain)
+{
+    if (plain->at)
+        OPENSSL_cleanse(plain->at, plain->room);
+    bytes_free(plain);
+}
+
+static void
+forget_opened(struct backend *self)
+{
+    wipe(&self->opened);
+    self->opened_name = 0;
+}
+
 void
 sealed_forget(struct backend *self)
 {
-    if (self->opened.at)
-        OPENSSL_cleanse(self->opened.at, self->opened.room);
-    bytes_free(&self->opened);
-    self->opened_name = 0;
+    forget_opened(self);
+    wipe(&self->scratch);
 }
 
 /* Decrypted data is valid only for this path: versions come from the place, which is untrusted. */
@@ -192,21 +210,21 @@ hand_over_opened(struct content *c)
         return false;
     hand_over(c, self->opened.at, 0, self->opened.length);
     if (c->reading->offset + c->reading->got == self->opened.length)
-        sealed_forget(self);
+        forget_opened(self);
     return true;
 }
 
 static enum outcome
 open_for_pieces(struct content *c, struct report *report)
 {
-    struct bytes *scratch = &c->place->scratch;
+    struct bytes *scratch = &c->scratch;
     enum outcome outcome = fetch(c, 0, c->stored, report);
 
     if (outcome == DONE)
         outcome = open_whole(c, report);
     if (outcome != DONE || c->reading->offset + c->reading->got == c->reading->entry.size)
         return outcome;
-    sealed_forget(c->place);
+    forget_opened(c->place);
     bytes_add(&c->place->opened,
         (struct view){ scratch->at + SEAL_HEADER, (size_t) c->stored - SEAL_OVERHEAD });
     c->place->opened_name = name_of(c);
@@ -238,15 +256,13 @@ verify(struct content *c, struct report *report)
         outcome = fetch(c, at, c->stored - at < STEP_BYTES ? c->stored - at : STEP_BYTES, report);
         plain.length = 0;
         if (outcome == DONE &&
-            opening_add(opening, (struct view){ c->place->scratch.at, c->place->scratch.length },
-                &plain, report) != DONE)
+            opening_add(opening, (struct view){ c->scratch.at, c->scratch.length }, &plain,
+                report) != DONE)
             outcome = damaged(c, report);
     }
     if (outcome == DONE && opening_end(opening, &plain, report) != DONE)
         outcome = damaged(c, report);
-    if (plain.at)
-        OPENSSL_cleanse(plain.at, plain.room);
-    bytes_free(&plain);
+    wipe(&plain);
     opening_free(&opening);
     if (outcome == DONE)
         c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = name_of(c);
@@ -265,8 +281,8 @@ open_verified(struct content *c, struct report *report)
         outcome = fetch(c, SEAL_HEADER + reading->offset, length, report);
     if (outcome != DONE)
         return outcome;
-    seal_open_some(&c->key, reading->offset, c->place->scratch.at, length);
-    hand_over(c, c->place->scratch.at, reading->offset, length);
+    seal_open_some(&c->key, reading->offset, c->scratch.at, length);
+    hand_over(c, c->scratch.at, reading->offset, length);
     return DONE;
 }
 
@@ -277,11 +293,11 @@ open_content(struct content *c, struct report *report)
 {
     const struct reading *reading = c->reading;
     const char *owner = sealed_owner(c->place, reading->path, reading->owner);
-    const uint64_t got = c->place->scratch.length;
+    const uint64_t got = c->scratch.length;
 
-    if (seal_plain_size((struct view){ c->place->scratch.at, got }, c->stored,
-            &c->reading->entry.size, report) != DONE ||
-        seal_open_key(c->place->how.keys, owner, c->place->scratch.at, &c->key, report) != DONE)
+    if (seal_plain_size((struct view){ c->scratch.at, got }, c->stored, &c->reading->entry.size,
+            report) != DONE ||
+        seal_open_key(c->place->how.keys, owner, c->scratch.at, &c->key, report) != DONE)
         return damaged(c, report);
     if (c->key.segment == 0 && reading->entry.size > SEAL_WHOLE_MAX)
         return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: %s is larger than one seal can be",
@@ -296,7 +312,7 @@ open_content(struct content *c, struct report *report)
         return open_whole(c, report);
     if (hand_over_opened(c))
         return DONE;
-    if (reading->is_hasty)
+    if (reading->is_hasty || (!c->may_open_whole && !is_verified(c)))
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: %s is opened as a whole",
             c->place->name, path_excerpt(reading->path).text);
     return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);
@@ -304,30 +320,30 @@ open_content(struct content *c, struct report *report)
 
 /* The first bytes show the layout, and often contain the whole file. */
 static enum outcome
-read_content(struct backend *self, struct reading *reading, struct report *report)
+read_content(struct content *c, struct report *report)
 {
+    struct backend *self = c->place;
+    struct reading *reading = c->reading;
     const uint64_t end = reading->offset + reading->length;
     const size_t wanted = end <= FIRST_MAX ? (size_t) end + SEAL_OVERHEAD : SEAL_HEADER;
-    struct content content = { .place = self, .reading = reading };
-    struct bytes *scratch = &self->scratch;
     enum outcome outcome;
     size_t got;
 
-    scratch->length = 0;
-    outcome = sealed_read_raw(self, reading, 0, bytes_more(scratch, wanted), wanted, &got,
-        &reading->entry, report);
+    c->scratch.length = 0;
+    outcome = sealed_read_raw(self, c->fiber, reading, 0, bytes_more(&c->scratch, wanted), wanted,
+        &got, &reading->entry, report);
     if (outcome != DONE)
         return outcome;
-    scratch->length = got;
-    if (!seal_is((struct view){ scratch->at, got }))
+    c->scratch.length = got;
+    if (!seal_is((struct view){ c->scratch.at, got }))
         return self->how.allows_other
-            ? sealed_read_raw(self, reading, reading->offset, reading->into, reading->length,
-                  &reading->got, &reading->entry, report)
+            ? sealed_read_raw(self, c->fiber, reading, reading->offset, reading->into,
+                  reading->length, &reading->got, &reading->entry, report)
             : not_sealed(self, reading, report);
-    content.stored = reading->entry.size;
-    content.version = reading->entry.version;
-    outcome = open_content(&content, report);
-    seal_forget(&content.key);
+    c->stored = reading->entry.size;
+    c->version = reading->entry.version;
+    outcome = open_content(c, report);
+    seal_forget(&c->key);
     return outcome;
 }
 
@@ -340,32 +356,86 @@ is_being_renewed(const struct backend *self, const struct report *report, int tr
     return keys_count(self->how.keys) > 1 && report->cause == CAUSE_DAMAGED && tries < ENOUGH;
 }
 
-void
-sealed_read(struct backend *self, struct reading *reading)
+/* Without if_version, the caller wants the current file: repeat after a CONFLICT. */
+static enum outcome
+read_current(struct content *c, struct report *report)
 {
-    struct report report = { .cause = CAUSE_NONE };
+    struct reading *reading = c->reading;
     enum outcome outcome = RETRY;
 
-    reading->got = 0;
-    reading->sealed_size = 0;
-    if ((self->how.is_plain && !self->how.allows_other) || sealed_is_mark(reading->path)) {
-        outcome = backend_read(self->how.kind, self->reads, reading, &report);
-        reading->ended(reading, outcome, &report);
-        return;
-    }
-    /* Without if_version, the caller wants the current file: repeat after a CONFLICT. */
     for (int tries = 0; tries < SEALED_TRIES; tries++) {
-        outcome = reading->takes_sealed ? read_stored(self, reading, &report)
-                                        : read_content(self, reading, &report);
+        outcome = reading->takes_sealed ? read_stored(c->place, c->fiber, reading, report)
+                                        : read_content(c, report);
         if (outcome == DONE ||
-            (!is_being_renewed(self, &report, tries) &&
-                (reading->if_version || report.cause != CAUSE_CONFLICT)))
+            (!is_being_renewed(c->place, report, tries) &&
+                (reading->if_version || report->cause != CAUSE_CONFLICT)))
             break;
         reading->got = 0;
         reading->sealed_size = 0;
     }
+    return outcome;
+}
+
+/* The read borrows the place's spare buffer, and leaves its own buffer as the next spare buffer. */
+static enum outcome
+read_plain(struct content c, struct report *report)
+{
+    struct backend *self = c.place;
+    struct reading *reading = c.reading;
+    enum outcome outcome;
+
+    c.scratch = self->scratch;
+    self->scratch = (struct bytes){ 0 };
+    outcome = read_current(&c, report);
+    wipe(&self->scratch);
+    self->scratch = c.scratch;
     if (outcome != DONE) /* the stored size may be a part of the damage */
         reading->entry.size = 0;
     sealed_present(self, sealed_owner(self, reading->path, reading->owner), reading->attributes);
-    reading->ended(reading, outcome, &report);
+    return outcome;
+}
+
+static enum outcome
+read_beside_others(struct fiber *fiber, void *self, void *reading, struct report *report)
+{
+    return read_plain((struct content){ self, fiber, reading, .may_open_whole = !fiber }, report);
+}
+
+static enum outcome
+read_alone(struct fiber *fiber, void *self, void *reading, struct report *report)
+{
+    return read_plain((struct content){ self, fiber, reading, .may_open_whole = true }, report);
+}
+
+static void
+tell_read(void *owner, void *arg, enum outcome outcome, const struct report *report)
+{
+    struct reading *reading = arg;
+
+    (void) owner;
+    reading->ended(reading, outcome, report);
+}
+
+/* Pieces of a whole file take turns, so the first piece fetches the file for all others. */
+static void
+on_read(void *owner, void *arg, enum outcome outcome, const struct report *report)
+{
+    struct backend *self = owner;
+    struct reading *reading = arg;
+
+    if (outcome != DONE && report->cause == CAUSE_ELSEWHERE && !reading->is_hasty)
+        fiber_start(&self->wholes, read_alone, tell_read, reading);
+    else
+        reading->ended(reading, outcome, report);
+}
+
+void
+sealed_read(struct backend *self, struct reading *reading)
+{
+    reading->got = 0;
+    reading->sealed_size = 0;
+    if ((self->how.is_plain && !self->how.allows_other) || sealed_is_mark(reading->path))
+        self->how.kind->read(self->inner, reading);
+    else
+        fiber_start(&self->fibers, read_beside_others, on_read, reading);
 }

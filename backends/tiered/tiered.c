@@ -5,7 +5,6 @@
 
 #include <assert.h>
 #include <string.h>
-#include <utlist.h>
 
 void
 tiered_know(struct backend *self, const char *path, const struct entry *entry,
@@ -22,69 +21,38 @@ tiered_know(struct backend *self, const char *path, const struct entry *entry,
  * has come back: repeat the whole lookup.
  */
 
-static void tiered_lookup(struct backend *, struct lookup *);
-static void tiered_read(struct backend *, struct reading *);
-
-struct look {
-    struct lookup lookup; /* first */
-    struct backend *place;
-    struct lookup *outer;
-    uint64_t returns; /* stub_returns() before the lookup */
-    struct look *prev, *next;
-};
-
 static bool
 came_back(const char *path, uint64_t returns, enum outcome outcome, const struct report *report)
 {
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND && stub_returns(path) != returns;
 }
 
-static void
-on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
+static enum outcome
+look(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct look *look = (struct look *) lookup;
-    struct backend *self = look->place;
-    struct lookup *outer = look->outer;
+    const struct backend *self = owner;
+    struct lookup *lookup = arg;
+    enum outcome outcome;
+    uint64_t returns;
 
-    DL_DELETE(self->looks, look);
-    if (came_back(outer->path, look->returns, outcome, report)) {
-        free(look);
-        tiered_lookup(self, outer);
-        return;
-    }
-    if (outcome == DONE)
-        outer->entry = lookup->entry;
-    else if (stub_describe(self, outer->path, &outer->entry, outer->attributes) ||
-        (report->cause == CAUSE_NOT_FOUND &&
-            stubs_make_directory(self, outer->path, &outer->entry)))
-        outcome = DONE;
-    free(look);
-    outer->ended(outer, outcome, report);
+    do {
+        returns = stub_returns(lookup->path);
+        if (stub_describe(self, lookup->path, &lookup->entry, lookup->attributes))
+            return DONE;
+        outcome = blocking_lookup(tiered_here(self, fiber), lookup, report);
+    } while (came_back(lookup->path, returns, outcome, report));
+    if (outcome != DONE &&
+        (stub_describe(self, lookup->path, &lookup->entry, lookup->attributes) ||
+            (report->cause == CAUSE_NOT_FOUND &&
+                stubs_make_directory(self, lookup->path, &lookup->entry))))
+        return DONE;
+    return outcome;
 }
 
 static void
 tiered_lookup(struct backend *self, struct lookup *lookup)
 {
-    const struct report fine = { .cause = CAUSE_NONE };
-    const uint64_t returns = stub_returns(lookup->path);
-    struct look *look;
-
-    if (stub_describe(self, lookup->path, &lookup->entry, lookup->attributes)) {
-        lookup->ended(lookup, DONE, &fine);
-        return;
-    }
-    look = memory_new(sizeof *look);
-    *look = (struct look){
-        .lookup = { .path = lookup->path,
-            .wants_odd = lookup->wants_odd,
-            .attributes = lookup->attributes,
-            .ended = on_looked },
-        .place = self,
-        .outer = lookup,
-        .returns = returns,
-    };
-    DL_APPEND(self->looks, look);
-    self->kind->lookup(self->here, &look->lookup);
+    fiber_start(&self->fibers, look, blocking_lookup_ended, lookup);
 }
 
 /* A read that needs no bytes can be answered from the stub. */
@@ -124,88 +92,49 @@ is_unreadable(const struct reading *reading, enum cause cause)
     return reading->entry.version != 0 && (cause == CAUSE_DAMAGED || cause == CAUSE_IO);
 }
 
-struct attempt {
-    struct reading reading; /* first */
-    struct backend *place;
-    struct reading *outer;
-    uint64_t returns; /* as in struct look */
-    struct attempt *prev, *next;
-};
-
-static void
-tell_read(struct backend *self, const struct reading *reading, struct reading *outer,
-    enum outcome outcome, const struct report *report)
+/* For a stub, the result is DONE with only the stub's entry. */
+static enum outcome
+read_here(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    if (outcome != DONE && stub_describe(self, outer->path, &outer->entry, outer->attributes)) {
-        read_stub(self, outer);
-        return;
-    }
-    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND &&
-        stubs_make_directory(self, outer->path, &outer->entry)) {
-        outer->ended(outer, REFUSED,
-            &(struct report){ CAUSE_IS_A_DIRECTORY, "only redirected files are in it" });
-        return;
-    }
-    outer->got = reading->got;
-    outer->sealed_size = reading->sealed_size;
-    outer->entry = reading->entry;
-    if (outcome != DONE && self->courier && !outer->shows_damage &&
-        is_unreadable(reading, report->cause))
-        self->courier->read(self->courier, outer, outcome, report);
-    else
-        outer->ended(outer, outcome, report);
+    const struct backend *self = owner;
+    struct reading *reading = arg;
+    enum outcome outcome;
+    uint64_t returns;
+
+    do {
+        returns = stub_returns(reading->path);
+        if (stub_describe(self, reading->path, &reading->entry, reading->attributes))
+            return DONE;
+        reading->entry = (struct entry){ 0 };
+        outcome = blocking_read(tiered_here(self, fiber), reading, report);
+    } while (came_back(reading->path, returns, outcome, report));
+    if (outcome == DONE || stub_describe(self, reading->path, &reading->entry, reading->attributes))
+        return DONE;
+    if (report->cause == CAUSE_NOT_FOUND &&
+        stubs_make_directory(self, reading->path, &reading->entry))
+        return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY, "only redirected files are in it");
+    return outcome;
 }
 
 static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+on_read(void *owner, void *arg, enum outcome outcome, const struct report *report)
 {
-    struct attempt *attempt = (struct attempt *) reading;
-    const struct attempt ended = *attempt;
+    struct backend *self = owner;
+    struct reading *reading = arg;
 
-    DL_DELETE(ended.place->attempts, attempt);
-    free(attempt);
-    if (came_back(ended.outer->path, ended.returns, outcome, report))
-        tiered_read(ended.place, ended.outer);
+    if (outcome == DONE && reading->entry.kept != 0)
+        read_stub(self, reading);
+    else if (outcome != DONE && self->courier && !reading->shows_damage &&
+        is_unreadable(reading, report->cause))
+        self->courier->read(self->courier, reading, outcome, report);
     else
-        tell_read(ended.place, &ended.reading, ended.outer, outcome, report);
+        reading->ended(reading, outcome, report);
 }
 
 static void
 tiered_read(struct backend *self, struct reading *reading)
 {
-    const uint64_t returns = stub_returns(reading->path);
-    struct attempt *attempt;
-
-    if (stub_describe(self, reading->path, &reading->entry, reading->attributes)) {
-        read_stub(self, reading);
-        return;
-    }
-    attempt = memory_new(sizeof *attempt);
-    *attempt = (struct attempt){ .reading = *reading,
-        .place = self,
-        .outer = reading,
-        .returns = returns };
-    attempt->reading.ended = on_read;
-    attempt->reading.entry = (struct entry){ 0 };
-    DL_APPEND(self->attempts, attempt);
-    self->kind->read(self->here, &attempt->reading);
-}
-
-/* Requests of a closed place never complete. */
-static void
-forget_looks(struct backend *self)
-{
-    struct look *look, *next_look;
-    struct attempt *attempt, *next;
-
-    DL_FOREACH_SAFE(self->looks, look, next_look)
-    {
-        free(look);
-    }
-    DL_FOREACH_SAFE(self->attempts, attempt, next)
-    {
-        free(attempt);
-    }
+    fiber_start(&self->fibers, read_here, on_read, reading);
 }
 
 /* ---- calls that go to the wrapped kind ----------------------------------------------------- */
@@ -229,10 +158,11 @@ tiered_directory(struct backend *self)
 }
 
 static enum outcome
-tiered_renew(struct backend *self, const char *path, const char *owner, struct report *report)
+tiered_renew(struct backend *self, struct fiber *fiber, const char *path, const char *owner,
+    struct report *report)
 {
     if (self->kind->renew)
-        return self->kind->renew(self->here, path, owner, report);
+        return self->kind->renew(self->here, fiber, path, owner, report);
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: nothing there is odd", self->name);
 }
 
@@ -260,8 +190,7 @@ tiered_close(struct backend **backend)
         return;
     self->kind->close(&self->here);
     tasks_forget(self);
-    forget_looks(self);
-    mergings_forget(self);
+    fibers_cancel(&self->fibers);
     stubs_close(self);
     free(self->name);
     free(self);
@@ -277,6 +206,7 @@ tiered_open(struct backend **backend, const struct backend_args *args, struct re
     assert(args->wraps);
     self->name = memory_copy(args->name, strlen(args->name));
     self->kind = args->wraps;
+    self->fibers = blocking_fibers(self, self->kind);
     self->courier = args->courier;
     self->is_in_pieces = !(args->wraps->traits & RENAMES_WHOLE);
     outcome = stubs_open(self, args->place ? args->place : "", report);

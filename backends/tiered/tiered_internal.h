@@ -13,12 +13,10 @@
  * code for memory files thus finds and lists stubs, and renames them with their directories.
  */
 
+#include "backends/blocking.h"
 #include "backends/tiered/tiered.h"
 
 struct task; /* a change that takes several steps, or also changes stubs */
-struct look;
-struct attempt;
-struct merging;
 
 struct backend {
     char *name;
@@ -27,15 +25,19 @@ struct backend {
     struct backend *stubs;
     struct courier *courier;
     struct task *tasks;
-    struct look *looks;       /* in progress, like the next two */
-    struct attempt *attempts; /* reads */
-    struct merging *mergings; /* pages of directories */
+    struct fibers fibers; /* for lookups, reads and listings */
     /*
      * The wrapped kind removes and moves trees piece by piece, so a failure may leave a stub
      * without its directory. A path with stubs below then counts as a directory.
      */
     bool is_in_pieces;
 };
+
+static inline struct blocking
+tiered_here(const struct backend *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->kind, self->here, fiber };
+}
 
 void tiered_begin(struct backend *, struct change *);
 void tiered_write(struct backend *, struct change *, const void *bytes, size_t length);
@@ -45,7 +47,6 @@ void tasks_forget(struct backend *); /* after the place was closed */
 
 /* tiered_list.c */
 void tiered_list(struct backend *, struct listing *);
-void mergings_forget(struct backend *); /* after the place was closed */
 
 /* tiered_stubs.c: all functions end at once. */
 void stubs_hold(void); /* freeze the stubs until the matching release; calls may nest */
@@ -67,16 +68,6 @@ void stubs_change(struct backend *, enum change_kind, const char *path, const ch
 bool stubs_are_below(const struct backend *, const char *path);
 /* Is the path a directory because of the stubs below? */
 bool stubs_make_directory(const struct backend *, const char *path, struct entry *);
-struct names {
-    struct name {
-        struct entry entry;
-        char *name;
-    } * at;
-    size_t count, room;
-    bool has_more;
-};
-void names_add(struct names *, const char *name, const struct entry *);
-void names_free(struct names *);
 /*
  * List the stubs in a directory, and the directories that stubs imply, in byte order. Returns at
  * least `limit` names, or all.

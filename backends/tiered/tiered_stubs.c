@@ -161,16 +161,6 @@ struct page {
     struct names *names;
 };
 
-void
-names_add(struct names *names, const char *name, const struct entry *entry)
-{
-    if (names->count == names->room) {
-        names->room = names->room ? 2 * names->room : 16;
-        names->at = memory_resize(names->at, names->room * sizeof *names->at);
-    }
-    names->at[names->count++] = (struct name){ *entry, memory_copy(name, strlen(name)) };
-}
-
 static void
 on_name(struct listing *listing, const char *name, const struct entry *entry)
 {
@@ -199,15 +189,6 @@ list_page(const struct backend *self, const char *path, const char *after, size_
     };
 
     backend_memory.list(self->stubs, &page.listing);
-}
-
-void
-names_free(struct names *names)
-{
-    for (size_t i = 0; i < names->count; i++)
-        free(names->at[i].name);
-    free(names->at);
-    *names = (struct names){ 0 };
 }
 
 bool

@@ -1,6 +1,6 @@
 #include "cli/knarrd/prune.h"
 
-#include "actors/store/absence.h"
+#include "actors/store/prune.h"
 #include "actors/worker/remote.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -23,8 +23,6 @@ struct pruning {
     char last[PATH_BYTES_MAX + 1];
 
     struct copier_side primary, place;
-    struct absence *absence; /* of the current file */
-    bool has_ended;          /* the absence */
     uint64_t removed;
     enum outcome outcome;
     struct report *report;
@@ -68,19 +66,18 @@ read_page(struct pruning *self, void (*each)(void *context, const struct catalog
 
 /* ---- one file ------------------------------------------------------------------------------- */
 
-/* Looks for the path on the primary, and passes on the answer. */
-static void
-ask(void *context, const char *path)
+static enum outcome
+ask(const struct prune *prune, const char *path, uint32_t *mode, struct report *report)
 {
-    struct pruning *self = context;
+    const struct pruning *self = prune->context;
     struct entry entry = { .mode = 0 };
-    struct report report = { CAUSE_NONE, "" };
-    enum outcome outcome =
-        backend_look(self->primary.kind, self->primary.backend, path, &entry, &report);
+    const enum outcome outcome =
+        backend_look(self->primary.kind, self->primary.backend, path, &entry, report);
 
+    *mode = entry.mode;
     if (outcome == DONE && entry.is_directory)
-        outcome = report_set(&report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s", path);
-    absence_heard(self->absence, outcome, &report, entry.mode);
+        return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY, "%s", path);
+    return outcome;
 }
 
 static void
@@ -90,15 +87,6 @@ note_result(struct pruning *self, enum outcome outcome, const struct report *rep
         return;
     self->outcome = outcome;
     *self->report = *report;
-}
-
-static void
-on_ended(void *context, enum outcome outcome, const struct report *report)
-{
-    struct pruning *self = context;
-
-    self->has_ended = true;
-    note_result(self, outcome, report);
 }
 
 static bool
@@ -115,16 +103,17 @@ is_on_primary(const struct pruning *self, const char *path)
 static void
 remove_file(struct pruning *self, const char *path)
 {
-    const struct prune_caller caller = { .context = self, .ask = ask, .ended = on_ended };
+    const struct prune prune = { .place = { self->place.kind, self->place.backend, NULL },
+        .seq = self->removed + 1,
+        .removes = true,
+        .is_alone = true,
+        .context = self,
+        .ask = ask };
+    struct report report;
 
     if (is_on_primary(self, path))
         return;
-    self->absence = absence_new(self->place.kind, self->place.backend, path, self->removed + 1,
-        true, true, &caller);
-    self->has_ended = false;
-    absence_begin(self->absence);
-    backend_await(self->place.kind, self->place.backend, &self->has_ended);
-    absence_free(&self->absence);
+    note_result(self, prune_absent(&prune, path, &report), &report);
     if (self->outcome != DONE)
         return;
     catalog_held_delete(self->places->catalog, self->id.id, path);

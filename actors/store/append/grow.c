@@ -39,37 +39,21 @@ go_on(struct apply *apply)
     tell_fetch(apply, apply->path, is_hashing(apply) ? 0 : UINT64_MAX);
 }
 
-static void
-grow_from(struct apply *apply, const struct entry *copy)
-{
-    apply->growth = proof_new(&apply->store->prefixes, apply->path, copy, apply->change.size);
-    go_on(apply);
-}
-
-static void
-on_copy_found(struct lookup *lookup, enum outcome outcome, const struct report *report)
-{
-    struct apply *apply =
-        (struct apply *) (void *) ((char *) lookup - offsetof(struct apply, lookup));
-
-    (void) report;
-    grow_from(apply,
-        outcome == DONE && lookup->entry.size < apply->change.size ? &lookup->entry : NULL);
-}
-
 /* A kept version needs a file of its own. */
-void
-grow_start(struct apply *apply)
+enum outcome
+grow_job(struct apply *apply, struct report *report)
 {
-    const struct store *self = apply->store;
+    struct store *self = apply->store;
+    struct lookup copy = { .path = apply->path };
+    const bool may_be_head = apply->may_extend && !self->doubts_copies &&
+        (self->kind->traits & EXTENDS) && self->opened.keep_days == 0 &&
+        blocking_lookup(apply_place(apply), &copy, report) == DONE &&
+        copy.entry.size < apply->change.size;
 
-    if (!apply->may_extend || self->doubts_copies || !(self->kind->traits & EXTENDS) ||
-        self->opened.keep_days > 0) {
-        grow_from(apply, NULL);
-        return;
-    }
-    apply->lookup = (struct lookup){ .path = apply->path, .ended = on_copy_found };
-    self->kind->lookup(self->backend, &apply->lookup);
+    apply->growth = proof_new(&self->prefixes, apply->path, may_be_head ? &copy.entry : NULL,
+        apply->change.size);
+    go_on(apply);
+    return DONE;
 }
 
 static void

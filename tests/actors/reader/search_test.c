@@ -63,36 +63,39 @@ gather(struct page *page)
     }
 }
 
+static bool
+has_steps(void *left)
+{
+    return --*(int *) left > 0;
+}
+
+static enum outcome
+one_page(struct search_args args, int steps, struct page *page)
+{
+    args.has_time = has_steps;
+    args.context = &steps;
+    return search_run((struct blocking){ kind, backend, NULL }, &args, page, &report);
+}
+
 /* Read all pages, and cut each page after `steps` steps. Returns the number of pages. */
 static int
 all(struct search_args args, int steps)
 {
     char *after = memory_print("%s", "");
-    struct search search;
     int pages = 0;
-    bool has_more;
 
     gathered[0] = '\0';
-    do {
-        enum search_step step = SEARCH_GOES_ON;
+    for (; after; pages++) {
+        struct page page;
 
         args.after = view_of(after);
-        check(search_open(&search, kind, backend, &args, &report) == DONE);
-        for (int i = 1; step == SEARCH_GOES_ON; i++) {
-            step = search_run(&search);
-            if (step == SEARCH_GOES_ON && i >= steps && search_cut(&search))
-                step = SEARCH_OVER;
-        }
-        check(step == SEARCH_OVER && search.outcome == DONE);
-        gather(&search.page);
-        has_more = search.has_more;
+        check(one_page(args, steps, &page) == DONE);
+        gather(&page);
+        free(page.bytes);
         free(after);
-        after = view_dup(view_of(search.next ? search.next : ""));
-        check(has_more == (after[0] != '\0'));
-        search_close(&search);
-        pages++;
-    } while (has_more);
-    free(after);
+        after = page.next;
+        check(!after || after[0] != '\0');
+    }
     return pages;
 }
 
@@ -173,7 +176,7 @@ static void
 scopes_without_files_are_empty(void)
 {
     static const enum search_kind kinds[] = { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP };
-    struct search search;
+    struct page page;
 
     begin();
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
@@ -184,11 +187,7 @@ scopes_without_files_are_empty(void)
         args.path = view_of("/default/agent");
         check(all(args, 1000000) == 1 && !*gathered);
         args.path = view_of("/default/resources/none");
-        check(search_open(&search, kind, backend, &args, &report) == DONE);
-        while (search_run(&search) == SEARCH_GOES_ON)
-            ;
-        check(search.outcome == REFUSED && search.report.cause == CAUSE_NOT_FOUND);
-        search_close(&search);
+        check(one_page(args, 1000000, &page) == REFUSED && report.cause == CAUSE_NOT_FOUND);
     }
     end();
 }
@@ -199,16 +198,12 @@ a_search_too_hard_is_refused(void)
     struct search_args args = { .kind = SEARCH_GREP,
         .path = view_of("/default/resources"),
         .pattern = view_of("^(a+)+$") };
-    struct search search;
+    struct page page;
 
     begin();
     run("printf '%%060d!' 0 | tr 0 a > %s/default/resources/hard");
-    check(search_open(&search, kind, backend, &args, &report) == DONE);
-    while (search_run(&search) == SEARCH_GOES_ON)
-        ;
-    check(search.outcome == REFUSED && search.report.cause == CAUSE_INVALID_ARGUMENT);
-    check(strstr(search.report.text, "takes too long"));
-    search_close(&search);
+    check(one_page(args, 1000000, &page) == REFUSED && report.cause == CAUSE_INVALID_ARGUMENT);
+    check(strstr(report.text, "takes too long") && !page.bytes);
     end();
 }
 
