@@ -16,6 +16,7 @@
 
 #include <czmq.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -417,6 +418,8 @@ serve(struct conf **conf, const char *named, struct report *report)
         return outcome;
     if ((*conf)->keys)
         forbid_dumps();
+    /* With a heap for each thread, an actor of the team would leave its peak in every heap. */
+    mallopt(M_ARENA_MAX, 1);
     signals = open_signals();
     s = server_new(*conf, named);
     s->signals = signals;
