@@ -42,7 +42,7 @@ void team_hand_over(struct team *);
 /* Add a thread to the team, and schedule the first turn. False: the system refuses a thread. */
 bool member_start(struct member *, member_turn *, void *arg);
 void member_wake(struct member *); /* schedule a turn */
-/* Wait for the last turn until this clock_ms(). After true, the member may start again. */
+/* Wait for the last turn until this clock_ms(). */
 bool member_await_end(struct member *, uint64_t until_ms);
 
 /* Signal each new event of the descriptor, until the descriptor is closed. */
