@@ -1,10 +1,10 @@
 /*
  * reader - does two kinds of work: transfers (READ, FETCH: see transfers.h) and searches.
  *
- * A search (LIST, GLOB, GREP, WALK) may take long. Each search is therefore a job, and the jobs run in time slices, round
- * robin, and the reader drains its mailbox between two turns. A large tree then delays no other
- * request. A search that has used its share of time ends its page early and returns the position to
- * continue from.
+ * A search (LIST, GLOB, GREP, WALK) may take long. So each search is a job that runs in time slices,
+ * round robin, and the reader drains its mailbox between two turns. A large tree then delays no
+ * other request. A search that has used its share of time ends its page early and returns the
+ * position to continue from.
  */
 
 #include "actors/reader/reader.h"

@@ -349,5 +349,8 @@ place_tend_marker(struct store *self, bool is_last)
     self->checking_ms = now + WATCH_MS;
     self->marking_next_ms = now + (is_local ? MARKING_LOCAL_MS : MARKING_MS);
     self->is_marking = true;
-    fiber_start(&self->fibers, marker_job, NULL, NULL);
+    if (is_local) /* never behind other jobs, which a stop would cancel */
+        marker_job(NULL, self, NULL, &(struct report){ 0 });
+    else
+        fiber_start(&self->fibers, marker_job, NULL, NULL);
 }

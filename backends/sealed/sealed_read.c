@@ -288,6 +288,16 @@ open_verified(struct content *c, struct report *report)
 
 /* ---- choice of the method ------------------------------------------------------------------ */
 
+/* A read of the whole file, or of a verified file, has nothing to share with other reads. */
+static bool
+may_go_on(const struct content *c)
+{
+    const struct reading *reading = c->reading;
+
+    return c->may_open_whole || (reading->offset == 0 && reading->length >= reading->entry.size) ||
+        is_verified(c);
+}
+
 static enum outcome
 open_content(struct content *c, struct report *report)
 {
@@ -312,7 +322,7 @@ open_content(struct content *c, struct report *report)
         return open_whole(c, report);
     if (hand_over_opened(c))
         return DONE;
-    if (reading->is_hasty || (!c->may_open_whole && !is_verified(c)))
+    if (reading->is_hasty || !may_go_on(c))
         return report_set(report, REFUSED, CAUSE_ELSEWHERE, "%s: %s is opened as a whole",
             c->place->name, path_excerpt(reading->path).text);
     return c->stored > WHOLE_MAX ? open_verified(c, report) : open_for_pieces(c, report);

@@ -247,11 +247,13 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
     wake(copy_of(reading, offsetof(struct copy, reading)), outcome, report);
 }
 
+/* A handle keeps only one decrypted file for its pieces, so such files must not overlap. */
 static void
 read_piece(struct copy *copy)
 {
     struct copier_side *source = &copy->all->copier->source;
     const uint64_t size = copy->entry.size;
+    struct report report;
 
     if (!copy->piece)
         copy->piece = memory_resize(NULL, size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES);
@@ -264,7 +266,10 @@ read_piece(struct copy *copy)
         .ended = on_read };
     copy->next = after_read;
     copy->is_waiting = true;
-    source->kind->read(source->backend, &copy->reading);
+    if (copy->all->copier->is_encrypted && size > PIECE_BYTES)
+        wake(copy, backend_read(source->kind, source->backend, &copy->reading, &report), &report);
+    else
+        source->kind->read(source->backend, &copy->reading);
 }
 
 /* ---- the lookup at the target ------------------------------------------------------------- */

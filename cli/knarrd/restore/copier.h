@@ -23,7 +23,8 @@ struct copier_side {
 
 struct copier {
     struct copier_side source, target;
-    struct copier_side listed; /* the source again, with a kind that ends requests at once */
+    struct copier_side listed; /* the source again, for the walk */
+    bool is_encrypted;         /* the source may have encrypted files */
     const char *start;         /* copy files at and below this path */
     bool takes_newer;          /* a newer file replaces the target's file */
     bool adds_none;            /* copy only files that the target already has */
