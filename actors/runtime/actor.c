@@ -449,7 +449,8 @@ actor_start_in(struct team *team, const struct actor_kind *kind, const char *nam
     host->self = memory_new(kind->size);
     host->team = team;
     host->member = team_member(team, name);
-    host->wake_ms = host->leave_ms = NO_DEADLINE;
+    host->wake_ms = NO_DEADLINE;
+    host->leave_ms = NO_DEADLINE;
     if (begin(host, args, &why) != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         close_sockets(host);
