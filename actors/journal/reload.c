@@ -132,7 +132,12 @@ void
 reload_replan(struct journal *self, struct op *op)
 {
     const uint64_t receivers = conf_receivers(self->conf);
-    const struct subject subject = { op->kind, op->path, op->to, op->size, op->inode != 0 };
+    const struct subject subject = { .kind = op->kind,
+        .path = op->path,
+        .to = op->to,
+        .size = op->size,
+        .is_directory = op->inode != 0,
+        .is_stub = op->kept != 0 };
     const struct plan plan = plan_change(self->conf, receivers, &subject);
 
     if (op->kind == STUB)

@@ -37,14 +37,13 @@ plan_redirect(const struct conf *conf, const char *path, uint64_t size,
     return rule;
 }
 
-/* True if only the new name is redirected. The offload then needs a fresh copy. */
+/* The content will leave the primary. A target needs a fresh copy: the old copy may be damaged. */
 static bool
 leaves(const struct conf *conf, const struct subject *s)
 {
     const struct conf_targets *targets;
 
-    return plan_redirect(conf, s->to, s->size, &targets) &&
-        !plan_redirect(conf, s->path, s->size, &targets);
+    return !s->is_stub && plan_redirect(conf, s->to, s->size, &targets);
 }
 
 struct plan

@@ -36,6 +36,7 @@ struct subject {
     const char *path, *to;
     uint64_t size; /* of the file, after the change */
     bool is_directory;
+    bool is_stub; /* the content has already left the primary */
 };
 
 /* `receivers` is the set of backups that receive changes. */

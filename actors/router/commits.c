@@ -46,6 +46,7 @@ plan_of(struct request *r, enum change_kind kind)
         .to = r->to,
         .size = kind == PUT ? r->result_size : r->old.size,
         .is_directory = r->old.is_directory,
+        .is_stub = r->old.kept != 0,
     };
 
     if (kind == STUB)

@@ -394,6 +394,23 @@ def it_keeps_its_place_under_other_policies(place):
     seen(place, **{"a.zip": "xxxxx", "b.zip": "xxx"})
 
 
+def a_damaged_copy_is_not_the_only_copy(place):
+    """The file is older than the rule, so only the rename moves the content off the primary."""
+    redirecting(place)
+    put(place, "a.zip", 3, "x", "--wait")
+    same(place.stop(), 0)
+    for target in "one", "two":
+        copy = place.path(target, "default/resources/a.zip")
+        before = os.stat(copy)
+        with open(copy, "r+b") as file:
+            file.write(b"y")
+        os.utime(copy, ns=(before.st_atime_ns, before.st_mtime_ns))
+    redirecting(place, ZIP)
+    place.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
+    away(place, "b.zip")
+    seen(place, **{"b.zip": "xxx"})
+
+
 def changed_while_it_was_dead(place):
     """Only the journal says where the file went, and no policy does any more."""
     for policies in ([], [rule(extensions("doc"), "two")]):
@@ -486,6 +503,8 @@ stories = [
     ("no crash leaves a file in two places, or in none", on_a_way_that_is_cut),
     ("under other policies a file keeps its place until it is written",
      it_keeps_its_place_under_other_policies),
+    ("a rename under a new rule does not make a damaged copy the only copy",
+     a_damaged_copy_is_not_the_only_copy),
     ("policies that changed behind a crash lose no file", changed_while_it_was_dead),
     ("policies change while files go and come", changed_while_it_runs),
     ("a redirected file is read over a reload", read_over_a_reload),
