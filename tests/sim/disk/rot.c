@@ -136,10 +136,21 @@ remove_path(const char *backup, const char *path)
     free(there);
 }
 
-void
-rot_remove(void)
+/* Only the server knows the content of a backup that forgets. */
+static bool
+forgets(const json_t *backup)
+{
+    const char *name = json_string_value(json_object_get(backup, "name"));
+
+    return settings_forget(&world->settings, (unsigned) (name[1] - '0'));
+}
+
+/* False: a backup was not compared. */
+static bool
+remove_findings(void)
 {
     json_t *all = command_run(verify_content), *backup;
+    bool is_complete = true;
     size_t i;
 
     json_array_foreach(all, i, backup)
@@ -153,8 +164,18 @@ rot_remove(void)
             if (is_to_go(path))
                 remove_path(name, json_string_value(json_object_get(path, "path")));
         }
+        is_complete &= forgets(backup) || !json_is_string(json_object_get(backup, "not_compared"));
     }
     json_decref(all);
+    return is_complete;
+}
+
+/* The first request to a worker may only discover that the connection broke earlier. */
+void
+rot_remove(void)
+{
+    if (!remove_findings())
+        remove_findings();
 }
 
 void
@@ -165,10 +186,8 @@ rot_check(void)
 
     json_array_foreach(all, i, backup)
     {
-        const char *name = json_string_value(json_object_get(backup, "name"));
-
-        if (settings_forget(&world->settings, (unsigned) (name[1] - '0')))
-            continue; /* only the server knows the content */
+        if (forgets(backup))
+            continue;
         if (json_array_size(json_object_get(backup, "paths")) > 0 ||
             json_is_string(json_object_get(backup, "not_compared"))) {
             char *text = json_dumps(backup, 0);
