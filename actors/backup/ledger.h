@@ -77,8 +77,8 @@ struct promise {
     const struct body *body; /* the whole file; NULL: fetch the content when sending */
     bool is_append;          /* a PUT that has only added bytes */
     struct view attributes;
-    uint64_t was_ns;  /* as in APPLY */
-    bool is_excluded; /* ledger_compare: a policy may exclude the new content */
+    uint64_t was_ns; /* as in APPLY */
+    bool is_applied; /* ledger_compare: the primary has the change; a policy may exclude the file */
 };
 
 /* A change to send. Valid until the next call. */

@@ -68,12 +68,15 @@ ledger_compare(struct ledger *ledger, unsigned backup, const struct promise *p, 
 {
     struct backup *b = &ledger->backups[backup];
     /* After a refused removal, the tree and its pending paths remain. The root is never removed. */
-    const bool removes = (ledger_takes(p->kind) || p->is_excluded) && strcmp(p->path, "/") != 0;
+    const bool removes = (ledger_takes(p->kind) || p->is_applied) && strcmp(p->path, "/") != 0;
     unsigned kind = (p->kind == REMOVE_TREE ? LAG_TREE : LAG_PATH) | (removes ? REMOVES : 0);
 
-    /* No client removed files with an empty directory. Files that the backup has there stay. */
+    /*
+     * No client removed files with an empty directory, so the backup's files there stay. After a
+     * refusal, the directory may still exist, and the backup may not have it yet.
+     */
     if (p->kind == REMOVE_TREE && p->is_directory)
-        kind = LAG_PRUNE;
+        kind = p->is_applied ? LAG_PRUNE : LAG_TREE;
     if (p->kind == RENAME)
         ledger_rename_by_state(ledger, b, p, wait);
     else

@@ -384,7 +384,7 @@ owe(struct journal *self, const struct op *op, struct wait *wait)
 {
     struct promise p = promise_of(op);
 
-    p.is_excluded = true;
+    p.is_applied = true;
     for (unsigned b = 0; b < self->backup_count; b++) {
         bool gets_it = op->targets & (UINT64_C(1) << b);
         struct lack lack;

@@ -204,7 +204,7 @@ owe_again(struct journal *self, const struct again *again)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .is_directory = op->inode != 0,
-        .is_excluded = !again->is_aborted && !again->is_owed,
+        .is_applied = !again->is_aborted && !again->is_owed,
     };
 
     for (unsigned b = 0; b < self->backup_count; b++) {

@@ -277,7 +277,7 @@ change_something(struct world *w)
     body_copy(&p->body, (struct view){ bytes, (size_t) change.size });
     if (!plan(w, p, &entry, &p->gets_it))
         p->promise.seq = 0; /* no record names this backup */
-    p->promise.is_excluded = p->is_compared;
+    p->promise.is_applied = p->is_compared;
     p->is_refused = model_draw(12) == 0;
     if (change.kind == REMOVE_TREE)
         p->gone = model_gone_note(w->primary, path);

@@ -273,7 +273,8 @@ an_empty_directory_waits_only_for_older_removals(void)
     const struct promise empty = { .seq = 2,
         .kind = REMOVE_TREE,
         .path = "/d",
-        .is_directory = true };
+        .is_directory = true,
+        .is_applied = true };
 
     for (int is_older = 0; is_older <= 1; is_older++) {
         const uint64_t seq = is_older ? 1 : 3;
@@ -293,6 +294,22 @@ an_empty_directory_waits_only_for_older_removals(void)
         check(ledger_will_change(ledger, 0, 0, "/d") == is_older);
         end_ledger();
     }
+}
+
+static void
+a_directory_arrives_although_its_removal_was_refused(void)
+{
+    const char *path, *after;
+
+    begin_ledger();
+    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = MKDIR, .path = "/d" }, NULL);
+    ledger_compare(ledger, 0,
+        &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
+        NULL);
+    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE && !order.removes);
+    end_well(order.attempt);
+    check(ledger_walk(ledger, 0, &path, &after) && strcmp(path, "/d") == 0);
+    end_ledger();
 }
 
 static void
@@ -539,6 +556,8 @@ static const struct test tests[] = {
         a_file_renamed_before_it_was_sent_leaves_its_old_name },
     { "an empty directory waits only for older removals",
         an_empty_directory_waits_only_for_older_removals },
+    { "a directory arrives although its removal was refused",
+        a_directory_arrives_although_its_removal_was_refused },
     { "a tree is not gone before what was kept of it is replaced",
         a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced },
     { "a tree is gone when nothing of it can have been kept",
