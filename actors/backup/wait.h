@@ -4,8 +4,8 @@
 /*
  * wait - a client's wait until backups have a change.
  *
- * A mark is an entry in a backup's queue. Every mark that must be applied first holds the wait
- * through a link. When a newer mark replaces the mark, the link moves to the newer mark. The wait
+ * An item is an entry in a backup's queue. Every item that must be applied first holds the wait
+ * through a link. When a newer item replaces the item, the link moves to the newer item. The wait
  * counts its links for each backup; at zero, that backup has acknowledged. A finished wait removes
  * its links, so abandoned waits cost nothing.
  */
@@ -18,16 +18,16 @@
 
 enum { WAIT_BACKUPS_MAX = 64 };
 
-struct wait_link {                   /* one mark's hold on a wait */
-    struct wait_link *next, **place; /* in the mark's list: next link; pointer to this link */
+struct wait_link {                   /* one item's hold on a wait */
+    struct wait_link *next, **place; /* in the item's list: next link; pointer to this link */
     struct wait_link *wait_prev, *wait_next;
     struct wait *wait;
     bool is_refused; /* permanently: the cause cannot be repaired */
 };
 
 struct wait_backup {
-    uint32_t links;   /* marks still to be applied */
-    uint32_t refused; /* number of these marks that are refused permanently */
+    uint32_t links;   /* items still to be applied */
+    uint32_t refused; /* number of these items that are refused permanently */
     enum cause cause; /* of the last failure */
     char *reason;
     const char *rule; /* the rule that excludes the backup, or NULL; not owned */
@@ -60,7 +60,7 @@ uint64_t wait_required(uint64_t acks, uint64_t targets);
 
 /*
  * After a reload, backup b is the former backup was[b], or new if was[b] is WAIT_BACKUPS_MAX. The
- * other backups leave the set, or the wait; their marks must be gone. The result replaces the wait.
+ * other backups leave the set, or the wait; their items must be gone. The result replaces the wait.
  */
 uint64_t set_renumber(uint64_t set, const unsigned was[], unsigned backups);
 struct wait *wait_renumber(struct wait *, const unsigned was[], unsigned backups);
@@ -73,11 +73,11 @@ bool wait_is_met(const struct wait *);
 /* Enough backups have the change, or may still get the change. */
 bool wait_can_end(const struct wait *);
 
-/* Add a link at the front of a mark's list. */
+/* Add a link at the front of an item's list. */
 void wait_hold(struct wait *, unsigned backup, struct wait_link **links);
-/* The mark was applied: release its links. */
+/* The item was applied: release its links. */
 void wait_release(struct wait_link **, unsigned backup);
-/* The mark has failed for now: keep the reason for the answer. */
+/* The item has failed for now: keep the reason for the answer. */
 void wait_blame(struct wait_link *, unsigned backup, enum cause, struct view reason);
 /* Move the links of `from` to the front of `to`. Never move a list in any other way. */
 void wait_pass_on(struct wait_link **from, struct wait_link **to);

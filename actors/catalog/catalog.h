@@ -53,18 +53,18 @@ struct catalog_version {
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
 };
 
-struct catalog_lag {
+struct catalog_pending {
     uint32_t backup;
     const char *path; /* valid until `each` returns; after a get, the caller's string */
     uint64_t seq;
-    unsigned kind; /* LAG_TREE, LAG_PRUNE or LAG_PATH */
+    unsigned kind; /* SYNC_TREE, SYNC_PRUNE or SYNC_PATH */
     bool removes;  /* a recorded change removed the path */
-    bool compares; /* LAG_PATH: found by a comparison; no change is pending */
+    bool compares; /* SYNC_PATH: found by a comparison; no change is pending */
     uint32_t mode;
     uint64_t size;
-    uint64_t since_ms;      /* pending since this time (wall clock, ms since the epoch) */
-    unsigned failures;      /* rounds */
-    uint64_t rest_until_ms; /* end of the quarantine (wall clock); 0: none */
+    uint64_t since_ms;         /* pending since this time (wall clock, ms since the epoch) */
+    unsigned failures;         /* rounds */
+    uint64_t backoff_until_ms; /* end of the quarantine (wall clock); 0: none */
     bool is_dead;
     /*
      * The reason for the last failure, or "". If the path is not resting: the path where the file
@@ -78,9 +78,9 @@ struct catalog_lag {
  * that the primary does not have are removed only if `removes` is set.
  */
 enum {
-    LAG_TREE = 100, /* make the path and its subtree equal to the primary */
-    LAG_PRUNE,      /* at and below the path, remove files that the primary does not have */
-    LAG_PATH,       /* make the path, without its subtree, equal to the primary */
+    SYNC_TREE = 100, /* make the path and its subtree equal to the primary */
+    SYNC_PRUNE,      /* at and below the path, remove files that the primary does not have */
+    SYNC_PATH,       /* make the path, without its subtree, equal to the primary */
 };
 
 /* A file that a backup has and the primary does not, though no recorded change removed it. */
@@ -159,28 +159,31 @@ bool catalog_holds_below(struct catalog *, uint32_t backup, const char *path); /
 size_t catalog_held_below(struct catalog *, uint32_t backup, const char *path, const char *after,
     size_t limit, void (*each)(void *context, const struct catalog_held *), void *context);
 
-enum outcome catalog_lag_put(struct catalog *, const struct catalog_lag *, struct report *);
-bool catalog_lag_get(struct catalog *, uint32_t backup, const char *path, struct catalog_lag *);
-void catalog_lag_delete(struct catalog *, uint32_t backup, const char *path);
-void catalog_lag_delete_below(struct catalog *, uint32_t backup,
+enum outcome catalog_pending_put(struct catalog *, const struct catalog_pending *, struct report *);
+bool catalog_pending_get(struct catalog *, uint32_t backup, const char *path,
+    struct catalog_pending *);
+void catalog_pending_delete(struct catalog *, uint32_t backup, const char *path);
+void catalog_pending_delete_below(struct catalog *, uint32_t backup,
     const char *path); /* excluding path */
-void catalog_lag_delete_all(struct catalog *, uint32_t backup);
+void catalog_pending_delete_all(struct catalog *, uint32_t backup);
 /* In the order of (seq, path), starting after (after, after_path), at most limit. */
-size_t catalog_lag_by_seq(struct catalog *, uint32_t backup, uint64_t after, const char *after_path,
-    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+size_t catalog_pending_by_seq(struct catalog *, uint32_t backup, uint64_t after,
+    const char *after_path, size_t limit,
+    void (*each)(void *context, const struct catalog_pending *), void *context);
 /* At and below path, in path order, path > after. */
-size_t catalog_lag_by_path(struct catalog *, uint32_t backup, const char *path, const char *after,
-    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+size_t catalog_pending_by_path(struct catalog *, uint32_t backup, const char *path,
+    const char *after, size_t limit, void (*each)(void *context, const struct catalog_pending *),
+    void *context);
 /*
  * Rows directly in one directory, in path order, at most limit. `from` has room for
  * CATALOG_FROM_BYTES. On entry, `from` is the start position ("" for the beginning). On return,
  * `from` is the next position ("" after the last row).
  */
 enum { CATALOG_FROM_BYTES = PATH_BYTES_MAX + 2 };
-void catalog_lag_in(struct catalog *, uint32_t backup, const char *directory, char *from,
-    size_t limit, void (*each)(void *context, const struct catalog_lag *), void *context);
+void catalog_pending_in(struct catalog *, uint32_t backup, const char *directory, char *from,
+    size_t limit, void (*each)(void *context, const struct catalog_pending *), void *context);
 /* The number of rows and the sum of their sizes. Cached, O(1). */
-void catalog_lag_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
+void catalog_pending_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
 
 /* Directories whose OpenViking sync log may list pending paths. */
 enum outcome catalog_sheet_put(struct catalog *, const char *directory, struct report *);

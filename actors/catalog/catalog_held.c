@@ -12,7 +12,7 @@
 static void
 add_sum(struct catalog *self, uint32_t backup, bool is_missing, int64_t rows)
 {
-    struct lag_sum *sum = catalog_sum_of(self, backup);
+    struct pending_sum *sum = catalog_sum_of(self, backup);
     uint64_t *count = is_missing ? &sum->missing : &sum->held;
 
     *count = (uint64_t) ((int64_t) *count + rows);
@@ -32,7 +32,7 @@ catalog_load_held(struct catalog *self, struct report *report)
 void
 catalog_held_count(struct catalog *self, uint32_t backup, uint64_t *held, uint64_t *missing)
 {
-    const struct lag_sum *sum = catalog_sum_of(self, backup);
+    const struct pending_sum *sum = catalog_sum_of(self, backup);
 
     *held = sum->held;
     *missing = sum->missing;
@@ -41,7 +41,7 @@ catalog_held_count(struct catalog *self, uint32_t backup, uint64_t *held, uint64
 static bool
 has_none(struct catalog *self, uint32_t backup)
 {
-    const struct lag_sum *sum = catalog_sum_of(self, backup);
+    const struct pending_sum *sum = catalog_sum_of(self, backup);
 
     return sum->held + sum->missing == 0;
 }

@@ -48,29 +48,29 @@
         "UPDATE OR REPLACE version"                                                               \
         " SET path = CAST(?3 || substr(path, ?4) AS BLOB), seq = ?5"                              \
         " WHERE path > ?1 AND path < ?2")                                                         \
-    STATEMENT(LAG_SUMS, "SELECT backup, COUNT(*), SUM(size) FROM lag GROUP BY backup")            \
-    STATEMENT(LAG_SIZE, "SELECT size FROM lag WHERE backup = ?1 AND path = ?2")                   \
-    STATEMENT(LAG_PUT,                                                                            \
+    STATEMENT(PENDING_SUMS, "SELECT backup, COUNT(*), SUM(size) FROM lag GROUP BY backup")        \
+    STATEMENT(PENDING_SIZE, "SELECT size FROM lag WHERE backup = ?1 AND path = ?2")               \
+    STATEMENT(PENDING_PUT,                                                                        \
         "INSERT OR REPLACE INTO lag"                                                              \
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                                 \
-    STATEMENT(LAG_GET, "SELECT * FROM lag WHERE backup = ?1 AND path = ?2")                       \
-    STATEMENT(LAG_BY_SEQ,                                                                         \
+    STATEMENT(PENDING_GET, "SELECT * FROM lag WHERE backup = ?1 AND path = ?2")                   \
+    STATEMENT(PENDING_BY_SEQ,                                                                     \
         "SELECT * FROM lag WHERE backup = ?1 AND (seq, path) > (?2, ?3) ORDER BY seq, path")      \
-    STATEMENT(LAG_BY_PATH,                                                                        \
+    STATEMENT(PENDING_BY_PATH,                                                                    \
         "SELECT * FROM lag"                                                                       \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3"                                          \
         " ORDER BY path LIMIT ?4")                                                                \
-    STATEMENT(LAG_IN,                                                                             \
+    STATEMENT(PENDING_IN,                                                                         \
         "SELECT * FROM lag"                                                                       \
         " WHERE backup = ?1 AND path >= ?2 AND path < ?3 ORDER BY path")                          \
-    STATEMENT(LAG_DELETE, "DELETE FROM lag WHERE backup = ?1 AND path = ?2 RETURNING size")       \
-    STATEMENT(LAG_SUM_BELOW,                                                                      \
+    STATEMENT(PENDING_DELETE, "DELETE FROM lag WHERE backup = ?1 AND path = ?2 RETURNING size")   \
+    STATEMENT(PENDING_SUM_BELOW,                                                                  \
         "SELECT COUNT(*), SUM(size) FROM lag"                                                     \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
-    STATEMENT(LAG_DELETE_BELOW,                                                                   \
+    STATEMENT(PENDING_DELETE_BELOW,                                                               \
         "DELETE FROM lag"                                                                         \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                         \
-    STATEMENT(LAG_DELETE_ALL, "DELETE FROM lag WHERE backup = ?1")                                \
+    STATEMENT(PENDING_DELETE_ALL, "DELETE FROM lag WHERE backup = ?1")                            \
     STATEMENT(HELD_SUMS,                                                                          \
         "SELECT backup, is_missing, COUNT(*) FROM held GROUP BY backup, is_missing")              \
     STATEMENT(HELD_PUT, "INSERT OR REPLACE INTO held VALUES (?1, ?2, ?3, ?4)")                    \
@@ -127,7 +127,7 @@ enum statement {
 };
 
 /* Totals of one backup: pending rows and bytes, held and missing files. */
-struct lag_sum {
+struct pending_sum {
     uint32_t backup;
     uint64_t rows, bytes;
     uint64_t held, missing;
@@ -140,8 +140,8 @@ struct catalog {
     sqlite3_stmt *statements[STATEMENT_COUNT];
     uint64_t checkpoint_seq;
     uint64_t commits; /* since catalog_open; the first commit is number 1 */
-    struct lag_sum *sums;
-    char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_lag_get */
+    struct pending_sum *sums;
+    char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_pending_get */
     char *keepers;                   /* returned by the last lookup in `away` */
 
     /*
@@ -187,7 +187,7 @@ struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the 
 
 /* Fill the sums from the table, at open. */
 enum outcome catalog_load_sums(struct catalog *, struct report *);
-struct lag_sum *catalog_sum_of(struct catalog *, uint32_t backup);
+struct pending_sum *catalog_sum_of(struct catalog *, uint32_t backup);
 
 /* catalog_held.c */
 enum outcome catalog_load_held(struct catalog *, struct report *);

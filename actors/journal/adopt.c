@@ -58,7 +58,7 @@ struct adoption {
     uint64_t last_seq;
     uint64_t now_ms; /* wall clock */
     struct maps *maps;
-    uint64_t directories, files, logs, owed, unread;
+    uint64_t directories, files, logs, pending, unread;
     enum outcome outcome; /* of the catalog */
     struct report report;
 };
@@ -72,12 +72,12 @@ takes_away(enum synclog_op op)
 }
 
 static void
-owe(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t seq,
+enqueue(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t seq,
     const struct synclog_entry *entry, const struct synclog_copy *copy)
 {
     struct journal *journal = self->journal;
-    struct catalog_lag old,
-        lag = {
+    struct catalog_pending old,
+        pending_row = {
             .backup = journal->ids[b],
             .path = path,
             .seq = seq > 0 ? seq : 1,
@@ -91,19 +91,19 @@ owe(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t
     if (self->outcome != DONE || path_flaw(view_of(path)) || path_is_internal(view_of(path)))
         return;
     if (copy)
-        lag.failures =
+        pending_row.failures =
             copy->retry_failures < FAILURES_MAX ? (unsigned) copy->retry_failures : FAILURES_MAX;
     if (copy && copy->is_quarantined) {
-        lag.rest_until_ms = self->now_ms + journal->conf->settings.quarantine_ms;
-        lag.reason = "OpenViking had put it to rest";
+        pending_row.backoff_until_ms = self->now_ms + journal->conf->settings.quarantine_ms;
+        pending_row.reason = "OpenViking had put it to rest";
     }
-    if (catalog_lag_get(journal->catalog, lag.backup, path, &old)) {
-        lag.kind = old.kind == kind ? kind : LAG_TREE;
-        lag.removes = lag.removes || old.removes;
-        lag.seq = old.seq > lag.seq ? old.seq : lag.seq;
+    if (catalog_pending_get(journal->catalog, pending_row.backup, path, &old)) {
+        pending_row.kind = old.kind == kind ? kind : SYNC_TREE;
+        pending_row.removes = pending_row.removes || old.removes;
+        pending_row.seq = old.seq > pending_row.seq ? old.seq : pending_row.seq;
     }
-    self->outcome = catalog_lag_put(journal->catalog, &lag, &self->report);
-    self->owed++;
+    self->outcome = catalog_pending_put(journal->catalog, &pending_row, &self->report);
+    self->pending++;
 }
 
 static bool
@@ -114,15 +114,16 @@ is_concerned(const struct journal *journal, unsigned b)
 
 /* The state of the backups in this directory is unknown. */
 static void
-owe_directory(struct adoption *self, const char *path)
+enqueue_directory(struct adoption *self, const char *path)
 {
     for (unsigned b = 0; b < self->journal->backup_count; b++)
         if (is_concerned(self->journal, b))
-            owe(self, b, path, LAG_TREE, 1, NULL, NULL);
+            enqueue(self, b, path, SYNC_TREE, 1, NULL, NULL);
 }
 
 static void
-owe_entry(struct adoption *self, unsigned b, const char *path, const struct synclog_entry *entry)
+enqueue_entry(struct adoption *self, unsigned b, const char *path,
+    const struct synclog_entry *entry)
 {
     const struct synclog_copy copy = synclog_copy(entry, self->journal->backups[b].name);
     const bool is_tree = entry->op == OP_REMOVE_ALL || entry->op == OP_RENAME;
@@ -131,9 +132,9 @@ owe_entry(struct adoption *self, unsigned b, const char *path, const struct sync
         return;
     if (entry->op == OP_SYNC_FILE && plan_rule(self->journal->conf, b, path, entry->size))
         return; /* a policy excludes the file */
-    owe(self, b, path, is_tree ? LAG_PRUNE : LAG_PATH, entry->latest_seq, entry, &copy);
+    enqueue(self, b, path, is_tree ? SYNC_PRUNE : SYNC_PATH, entry->latest_seq, entry, &copy);
     if (entry->op == OP_RENAME)
-        owe(self, b, entry->to, LAG_TREE, entry->latest_seq, NULL, NULL);
+        enqueue(self, b, entry->to, SYNC_TREE, entry->latest_seq, NULL, NULL);
 }
 
 static void
@@ -152,7 +153,7 @@ on_entry(void *context, const struct synclog_entry *entry)
     path = memory_print("%s/%s", self->directory[1] ? self->directory : "", entry->name);
     for (unsigned b = 0; b < self->journal->backup_count; b++)
         if (is_concerned(self->journal, b))
-            owe_entry(self, b, path, entry);
+            enqueue_entry(self, b, path, entry);
     free(path);
 }
 
@@ -162,7 +163,7 @@ static void
 read_log(struct adoption *self)
 {
     const struct sidecar log = { self->primary, self->directory, SYNC_LOG };
-    const uint64_t owed = self->owed;
+    const uint64_t pending = self->pending;
     const char *flaw = NULL;
     struct report report = { .cause = CAUSE_DAMAGED };
     size_t length;
@@ -174,13 +175,13 @@ read_log(struct adoption *self)
     else if (length > 0) /* an empty log has no entries */
         synclog_read((struct view){ text, length }, on_entry, self, &flaw);
     free(text);
-    if (!flaw && self->owed > owed && self->outcome == DONE)
+    if (!flaw && self->pending > pending && self->outcome == DONE)
         self->outcome = catalog_sheet_put(self->journal->catalog, self->directory, &self->report);
     if (!flaw)
         return;
     self->unread++;
     sidecar_give_up(&log, report.cause, flaw);
-    owe_directory(self, self->directory);
+    enqueue_directory(self, self->directory);
 }
 
 static bool
@@ -374,7 +375,7 @@ conclude(struct adoption *self, struct report *report)
     LOG(INFO, "adopted",
         "directories=%" PRIu64 " files=%" PRIu64 " logs=%" PRIu64 " owed=%" PRIu64
         " unread=%" PRIu64,
-        self->directories, self->files, self->logs, self->owed, self->unread);
+        self->directories, self->files, self->logs, self->pending, self->unread);
     return outcome;
 }
 
@@ -467,7 +468,9 @@ write_handover(struct journal *journal, const struct sidecar_home *primary, stru
     for (unsigned b = 0; b < journal->backup_count; b++)
         if (journal->backups[b].receives)
             backups[args.backup_count++] = (struct handover_backup){
-                /* A backup that starts empty has no pending paths after a stop.  No row has id 0. */
+                /*
+                 * A backup that starts empty has no pending paths after a stop.  No row has id 0.
+                 */
                 .id = journal->backups[b].is_fresh ? 0 : journal->ids[b],
                 .name = journal->backups[b].name,
             };
@@ -482,7 +485,7 @@ hand_over(struct journal *journal)
     struct sidecar_home primary = { .backend = NULL };
     struct report report;
 
-    if (ledger_save(journal->ledger, SIZE_MAX, &report) != DONE ||
+    if (queues_save(journal->queues, SIZE_MAX, &report) != DONE ||
         catalog_checkpoint(journal->catalog, journal->checkpoint_seq, &report) != DONE) {
         journal_break(journal, &report);
         return;

@@ -115,13 +115,13 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     const struct backend_kind *kind = backup->kind;
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
     if (!self->backups[b] && !self->is_down[b])
         self->is_down[b] = !open_backup(backup, &self->backups[b]);
     if (self->is_down[b])
         return (struct looking){ .outcome = RETRY };
-    if (catalog_lag_get(self->journal->catalog, self->journal->ids[b], path, &lag))
+    if (catalog_pending_get(self->journal->catalog, self->journal->ids[b], path, &pending_row))
         return is_changed(self, path) ? (struct looking){ .outcome = RETRY, .is_old = true }
                                       : (struct looking){ .outcome = REFUSED, .is_missing = true };
     return look(kind, self->backups[b], path);

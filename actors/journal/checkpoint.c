@@ -1,7 +1,7 @@
 /*
  * checkpoint - let the journal release old records.
  *
- *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the ledger, commit the catalog,
+ *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the queue, commit the catalog,
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *
@@ -106,7 +106,7 @@ drop_stages(struct journal *self)
 static enum outcome
 complete(struct journal *self, struct report *report)
 {
-    enum outcome outcome = ledger_save(self->ledger, SIZE_MAX, report);
+    enum outcome outcome = queues_save(self->queues, SIZE_MAX, report);
 
     arrange_commits(self);
     maps_commit(self);

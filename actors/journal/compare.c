@@ -26,7 +26,7 @@ found(struct journal *self, unsigned backup, const struct message_place *place)
     char *path = view_dup(place->path);
 
     if (place->is_directory || !plan_rule(self->conf, backup, path, place->size))
-        ledger_walk_found(self->ledger, backup, path, place->size);
+        queue_walk_found(self->queues, backup, path, place->size);
     free(path);
 }
 
@@ -35,7 +35,7 @@ found_closed(struct journal *self, unsigned backup, const struct message_unliste
 {
     char *path = view_dup(closed->path);
 
-    if (ledger_walk_closed(self->ledger, backup, path, closed->reason))
+    if (queue_walk_closed(self->queues, backup, path, closed->reason))
         log_passed(self, backup, path, closed->reason);
     free(path);
 }
@@ -58,10 +58,10 @@ on_walked(void *arg, struct envelope *envelope)
         return;
     }
     if (backup >= self->backup_count ||
-        ledger_walk_number(self->ledger, backup) != m->ticket / BACKUPS_MAX)
+        queue_walk_number(self->queues, backup) != m->ticket / BACKUPS_MAX)
         return;
     if (m->outcome != DONE) {
-        ledger_walk_failed(self->ledger, backup, m->outcome, m->cause, m->reason);
+        queue_walk_failed(self->queues, backup, m->outcome, m->cause, m->reason);
         return;
     }
     while (message_next(&body, &message)) {
@@ -70,7 +70,7 @@ on_walked(void *arg, struct envelope *envelope)
         else if (message.tag == UNLISTED)
             found_closed(self, backup, &message.unlisted);
     }
-    ledger_walk_paged(self->ledger, backup, m->more, m->next);
+    queue_walk_paged(self->queues, backup, m->more, m->next);
 }
 
 void
@@ -84,7 +84,7 @@ on_passed(void *arg, struct envelope *envelope)
     if (backup >= self->backup_count)
         return;
     path = view_dup(m->path);
-    if (ledger_passed(self->ledger, backup, m->attempt, path, m->is_directory, m->reason))
+    if (queue_passed(self->queues, backup, m->attempt, path, m->is_directory, m->reason))
         log_passed(self, backup, path, m->reason);
     free(path);
 }

@@ -67,7 +67,7 @@ hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t siz
     LOG(WARN, "version_set_aside", "backup=%s as=%s", self->backups[backup].name, log_quote(path));
     catalog_held_put(self->catalog,
         &(struct catalog_held){ .backup = self->ids[backup], .path = path, .size = size });
-    journal_note_owed(self, backup, PUT, path, 0);
+    journal_log_pending(self, backup, PUT, path, 0);
 }
 
 void
@@ -84,12 +84,12 @@ on_extra(void *arg, struct envelope *envelope)
     if (m->set_aside)
         hold_aside(self, backup, path, m->size);
     else if (journal_is_changing(self, path) ||
-        ledger_will_change(self->ledger, backup, m->attempt, path))
-        ledger_overtaken(self->ledger, backup, m->attempt, path);
+        queue_will_change(self->queues, backup, m->attempt, path))
+        queue_overtaken(self->queues, backup, m->attempt, path);
     else if (m->is_newer)
-        ledger_newer(self->ledger, backup, m->attempt);
+        queue_newer(self->queues, backup, m->attempt);
     else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
-        ledger_resync(self->ledger, backup, path, journal_done_seq(self));
+        queue_resync(self->queues, backup, path, journal_done_seq(self));
     else if (!m->is_directory && strchr(path + 1, '/'))
         catalog_held_put(self->catalog,
             &(struct catalog_held){ .backup = self->ids[backup],
@@ -111,7 +111,7 @@ on_unfound(void *arg, struct envelope *envelope)
     if (is_recorded(self, path) && !journal_is_changing(self, path))
         for (unsigned b = 0; b < self->backup_count; b++)
             if (self->backups[b].receives && !catalog_is_held(self->catalog, self->ids[b], path))
-                journal_owe(self, b, PUT, path, 0);
+                journal_enqueue(self, b, PUT, path, 0);
     free(path);
 }
 
@@ -251,8 +251,8 @@ extras_prune(struct journal *self, struct view name)
                   PRUNED_AT_ONCE, take_held, pruning);
         for (size_t i = 0; i < pruning->count; i++) {
             catalog_held_delete(self->catalog, self->ids[backup], pruning->paths[i]);
-            ledger_prune(self->ledger, backup, pruning->paths[i], journal_done_seq(self));
-            journal_note_owed(self, backup, REMOVE, pruning->paths[i], 0);
+            queue_prune(self->queues, backup, pruning->paths[i], journal_done_seq(self));
+            journal_log_pending(self, backup, REMOVE, pruning->paths[i], 0);
             free(pruning->paths[i]);
         }
         pruned += pruning->count;

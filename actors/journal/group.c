@@ -2,7 +2,7 @@
  * group - group commit: make the records of one turn durable together, then apply the changes.
  *
  * If the disk has no space for another segment, the log has no record of the group. The group's
- * changes are refused, and later changes may succeed. But an ABORT or OWED record (a "note")
+ * changes are refused, and later changes may succeed. But an ABORT or PENDING record (a "note")
  * describes an event that has already happened. So the note is appended again, and dependent work
  * keeps waiting: the answer to the client whose write the primary refused, and the sending to
  * backups.
@@ -150,7 +150,7 @@ group_commit(struct journal *self)
     durations_add(&self->sync_times, clock_ns() - began_ns);
     fault_point("committed");
     self->noted_ms = self->full_until_ms = 0;
-    self->has_owed = false;
+    self->has_pending_record = false;
     group_forget_notes(self);
     DL_FOREACH_SAFE(self->aborted, op, next)
     {

@@ -179,16 +179,16 @@ backup_applied(struct journal *self, const struct message_applied *m)
 
     silence_broken(self, backup);
     if (m->outcome == RETRY && m->cause == CAUSE_CONFLICT &&
-        ledger_differs(self->ledger, backup, m->attempt, &path, &size)) {
+        queue_differs(self->queues, backup, m->attempt, &path, &size)) {
         if (path)
-            journal_note_owed(self, backup, PUT, path, size);
+            journal_log_pending(self, backup, PUT, path, size);
         return;
     }
     if (m->outcome == DONE && self->moves.due_ms != UINT64_MAX)
         moves_soon(self);
-    if (m->outcome != DONE && ledger_is_fault(self->ledger, backup, m->attempt, m->cause))
+    if (m->outcome != DONE && queue_is_fault(self->queues, backup, m->attempt, m->cause))
         journal_log_failure(self, backup, m);
-    seq = ledger_ended(self->ledger, backup, m->attempt, m->outcome, m->cause, m->reason);
+    seq = queue_ended(self->queues, backup, m->attempt, m->outcome, m->cause, m->reason);
     if (seq > 0)
         journal_append_noted(self, backup, seq);
 }
@@ -240,15 +240,15 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
         .apply = {
             .attempt = order->attempt,
             .seq = order->seq,
-            .kind = order->kind == LAG_PRUNE ? APPLY_PRUNE
-                : order->kind == LAG_PATH    ? PUT
+            .kind = order->kind == SYNC_PRUNE ? APPLY_PRUNE
+                : order->kind == SYNC_PATH    ? PUT
                                              : order->kind | sealed,
             .path = view_of(order->path),
             .to = view_of(order->to ? order->to : ""),
             .size = order->size,
             .mode = order->mode,
             .mtime_ns = order->mtime_ns,
-            .inlined = order->kind != LAG_PATH &&
+            .inlined = order->kind != SYNC_PATH &&
                 (order->body || order->kind != PUT || order->size == 0),
             .barrier = order->is_barrier,
             .awaited = order->is_awaited,
@@ -264,7 +264,7 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
     body_init(&body);
     if (order->body)
         body_share(&body, order->body);
-    else if (order->kind == LAG_PRUNE)
+    else if (order->kind == SYNC_PRUNE)
         message.apply.removes = order->removes && extras_tell(self, backup, order->path, &body);
     else if (order->grows && version_tell_exact(self, order->path, order->seq, &body))
         message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
@@ -282,14 +282,14 @@ send_to(struct journal *self, unsigned backup)
     gate_update(self, backup);
     while (gate_next(self, backup, &order))
         tell_apply(self, backup, &order);
-    if (ledger_walk(self->ledger, backup, &path, &after))
+    if (queue_walk(self->queues, backup, &path, &after))
         host_post(self->host, "reader",
             &(struct message){
                 .tag = WALK,
-                .walk = { .ticket = ledger_walk_number(self->ledger, backup) * BACKUPS_MAX + backup,
+                .walk = { .ticket = queue_walk_number(self->queues, backup) * BACKUPS_MAX + backup,
                     .path = view_of(path),
                     .after = view_of(after),
-                    .limit = ledger_walk_limit(self->ledger, backup) },
+                    .limit = queue_walk_limit(self->queues, backup) },
             },
             NULL);
 }
@@ -333,11 +333,11 @@ earlier(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
-/* Do not send before the OWED records are durable: a crash could forget these pending paths. */
+/* Do not send before the PENDING records are durable: a crash could forget these pending paths. */
 static bool
 may_send(const struct journal *self)
 {
-    return !self->redo && !self->is_broken && !self->has_owed;
+    return !self->redo && !self->is_broken && !self->has_pending_record;
 }
 
 static void
@@ -350,7 +350,7 @@ journal_settled(void *arg)
     ask_rename(self);
     for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
         send_to(self, b);
-    ledger_primary_is_at(self->ledger, self->next_seq - 1, journal_done_seq(self));
+    queues_primary_is_at(self->queues, self->next_seq - 1, journal_done_seq(self));
     due = answer_waits(self);
     due = earlier(due, older_work(self));
     due = earlier(due, silence_work(self));
@@ -397,7 +397,7 @@ journal_close(void *arg)
     free_ops(&self->deferred);
     free_ops(&self->moves.later);
     op_free(&self->renaming);
-    ledger_free(&self->ledger);
+    queues_free(&self->queues);
     DL_FOREACH_SAFE(self->waits, wait, next)
     {
         DL_DELETE(self->waits, wait);
@@ -459,7 +459,7 @@ static const struct handler handlers[] = {
     { FINISH, on_finish },
     { RECONFIGURE, on_reconfigure },
     { RECONFIGURED, on_reconfigured },
-    { REVIVE, on_revive },
+    { RETRY_PATHS, on_retry_paths },
     { RETURNED, on_returned },
     { REACHED, on_reached },
     { LEFT, on_left },

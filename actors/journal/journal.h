@@ -4,7 +4,7 @@
 /*
  * journal - the actor that makes changes durable and gets them applied everywhere.
  *
- *     receives  COMMIT AWAIT REVIVE SURVEY    from the router
+ *     receives  COMMIT AWAIT RETRY_PATHS SURVEY    from the router
  *               ROUTE RECALL                  from the router
  *               APPLIED FLUSHED               from the stores
  *               WALKED LOCATE                 from the reader
@@ -20,12 +20,12 @@
  *                                                   │ APPLIED
  *                   COMMITTED (async, or at the k-th ack) ◀──┤
  *                                                   ▼
- *                                     ledger ──▶ APPLY to the backups
+ *                                     queue ──▶ APPLY to the backups
  *
  * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
  * an ABORT record is made durable before the client gets the error. So recovery never repeats the
  * change. Records are needed until a checkpoint has flushed the primary and saved the backups'
- * queues (the ledger) in the catalog.
+ * queues (the queue) in the catalog.
  *
  * Applying a record again is harmless. A record describes a state, not an action, and its content
  * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,

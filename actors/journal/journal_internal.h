@@ -6,7 +6,7 @@
  *
  *     journal.c         the actor: group commit, sending
  *     group.c           records that are made durable together
- *     promises.c        from a COMMIT to its record, and the primary's answer
+ *     changes.c        from a COMMIT to its record, and the primary's answer
  *     checkpoint.c      releasing old records
  *     rollback.c        older copies of places
  *     recovery_open.c   opening the journal's state at a start
@@ -29,7 +29,7 @@
  *     records.c         the records of files, for a repair
  */
 
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "actors/backup/wait.h"
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
@@ -40,7 +40,7 @@
 
 #include <uthash.h>
 
-enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_OWED = 4 };
+enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_PENDING = 4 };
 
 enum { RECORD_HEADER_ROOM = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
 
@@ -130,10 +130,10 @@ struct moves {
     uint64_t doubted; /* an open file up to this change may have an unknown keeper */
     struct errand *errands;
     size_t recalls;                         /* errands that bring a file back */
-    uint64_t resting_until_ms[BACKUPS_MAX]; /* backoff after a failed errand */
+    uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed errand */
     uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other errands may go */
     uint64_t due_ms;              /* time of the next check; UINT64_MAX: no file is open */
-    uint64_t rest_ms;             /* the last delay between checks */
+    uint64_t backoff_ms;          /* the last delay between checks */
     uint64_t after, litter_after; /* where to continue */
     uint64_t tidy_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
     struct map *maps;             /* directories whose map is out of date */
@@ -150,7 +150,7 @@ struct arranging {
     size_t checks;        /* checks of backups in progress */
     uint64_t moved;
     uint64_t request; /* the router's request, answered when the wish is durable; or 0 */
-    uint64_t due_ms, rest_ms;
+    uint64_t due_ms, backoff_ms;
     unsigned failures; /* consecutive failures to get the next page */
     uint64_t since;    /* the last change before this pass */
     uint64_t closed;   /* directories that this pass could not list */
@@ -201,7 +201,7 @@ struct journal {
     uint64_t checkpoint_began_ns, recovery_began_ns, recovery_ns;
     struct wal *wal;
     struct catalog *catalog;
-    struct ledger *ledger;
+    struct queues *queues;
     uint64_t next_seq;
     uint64_t durable_seq; /* the highest change that a start would find */
     uint64_t next_own;
@@ -217,10 +217,10 @@ struct journal {
     struct stage_left *stages;
     bool is_broken;
 
-    uint64_t noted_ms;      /* time of the oldest NOTED that is not durable; 0: none */
-    bool has_owed;          /* a record of journal_owe is not durable yet */
-    struct note *notes;     /* the ABORT and OWED records that are not durable yet */
-    uint64_t full_until_ms; /* retry time after no space for a new segment; 0: not full */
+    uint64_t noted_ms;       /* time of the oldest NOTED that is not durable; 0: none */
+    bool has_pending_record; /* a record of journal_enqueue is not durable yet */
+    struct note *notes;      /* the ABORT and PENDING records that are not durable yet */
+    uint64_t full_until_ms;  /* retry time after no space for a new segment; 0: not full */
 
     uint64_t checkpoint_seq; /* of the last checkpoint */
     bool is_checkpointing;   /* a checkpoint is in progress */
@@ -265,7 +265,7 @@ void gates_close(struct journal *);
 void gates_committed(struct journal *);
 void on_set_gate(void *, struct envelope *);
 void gate_update(struct journal *, unsigned backup); /* follow the limits and the time of day */
-bool gate_next(struct journal *, unsigned backup, struct order *); /* as ledger_next, if allowed */
+bool gate_next(struct journal *, unsigned backup, struct order *); /* as queue_next, if allowed */
 uint64_t gate_due_ms(const struct journal *, unsigned backup);     /* includes the backup's queue */
 bool gate_is_paused(const struct journal *, unsigned backup);
 /* Why the gate delays changes, in the report; or "". */
@@ -286,7 +286,7 @@ bool journal_is_full(const struct journal *, const struct report *);
 void journal_append_note(struct journal *, enum record_type, const struct message *);
 void journal_append_noted(struct journal *, unsigned backup, uint64_t seq);
 
-/* promises.c */
+/* changes.c */
 void op_free(struct op **);
 void op_set_attributes(struct op *, struct view);
 struct view op_attributes(const struct op *);
@@ -297,12 +297,12 @@ void ask_rename(struct journal *);
 void rename_flushed(struct journal *, const struct message_flushed *);
 /*
  * Enqueue a path where a backup differs from the primary, although recovery would find no such
- * change in the journal. `kind` as for ledger_compare: PUT, or REMOVE_TREE to include the subtree.
+ * change in the journal. `kind` as for queue_compare: PUT, or REMOVE_TREE to include the subtree.
  */
-void journal_owe(struct journal *, unsigned backup, enum change_kind, const char *path,
+void journal_enqueue(struct journal *, unsigned backup, enum change_kind, const char *path,
     uint64_t size);
-/* Like journal_owe, but only append the record: the ledger already has the path. */
-void journal_note_owed(struct journal *, unsigned backup, enum change_kind, const char *path,
+/* Like journal_enqueue, but only append the record: the queue already has the path. */
+void journal_log_pending(struct journal *, unsigned backup, enum change_kind, const char *path,
     uint64_t size);
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
@@ -463,7 +463,7 @@ void on_survey(void *, struct envelope *);
 void on_gather(void *, struct envelope *);
 void on_await(void *, struct envelope *);
 void on_give_up(void *, struct envelope *);
-void on_revive(void *, struct envelope *);
+void on_retry_paths(void *, struct envelope *);
 void on_returned(void *, struct envelope *);
 void on_reached(void *, struct envelope *);
 void tell_waited(struct journal *, struct wait *, bool is_late);

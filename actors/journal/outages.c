@@ -18,9 +18,9 @@ enum { LOOK_MS = 1000 };
 static uint64_t
 applied_by(struct journal *self, unsigned backup)
 {
-    struct ledger_state is;
+    struct queue_state is;
 
-    ledger_state(self->ledger, backup, &is);
+    queue_state(self->queues, backup, &is);
     return is.applied;
 }
 
@@ -33,7 +33,7 @@ begin(struct journal *self, unsigned backup, const char *reason, uint64_t now)
 
 /* Paths that back off for another reason do not count. */
 static bool
-has_caught_up(const struct ledger_state *is, uint64_t up_for_ms)
+has_caught_up(const struct queue_state *is, uint64_t up_for_ms)
 {
     return is->pending <= is->dead + is->quarantined || is->lag_ms <= up_for_ms;
 }
@@ -42,10 +42,10 @@ static void
 end(struct journal *self, unsigned backup, uint64_t now)
 {
     struct outage *outage = &self->outages[backup];
-    struct ledger_state is;
+    struct queue_state is;
 
     outage->look_ms = now + LOOK_MS;
-    ledger_state(self->ledger, backup, &is);
+    queue_state(self->queues, backup, &is);
     if (!has_caught_up(&is, now - outage->up_ms))
         return;
     LOG(INFO, "backup_up", "backup=%s after=%" PRIu64 "s caught_up=%" PRIu64,
@@ -60,7 +60,7 @@ outages_work(struct journal *self)
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         struct outage *outage = &self->outages[b];
-        const char *reason = ledger_down_by(self->ledger, b);
+        const char *reason = queue_down_by(self->queues, b);
 
         if (reason && outage->since_ms == 0)
             begin(self, b, reason, now);

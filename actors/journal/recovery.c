@@ -26,7 +26,7 @@
  *                                   the old name
  *     STUB                        repeat: remove the content     nothing: they have it
  *     any other PROMISE           repeat                         enqueue again
- *     OWED                        nothing                        compare
+ *     PENDING                        nothing                        compare
  *     NOTED                       nothing                        no longer pending
  *     any, and no catalog         as above                       compare the whole tree
  *
@@ -54,7 +54,7 @@ struct again {         /* a change found in the journal */
     size_t ids_length;
     char *compared_ids;
     size_t compared_ids_length;
-    bool is_aborted, is_owed;
+    bool is_aborted, is_enqueued;
     bool is_void;              /* an append to a file that has left the path */
     struct again *prev, *next; /* in redo->owed */
 };
@@ -117,12 +117,12 @@ forget(struct redo *redo, struct again *again)
     again_free(again);
 }
 
-/* An OWED record has no seq of its own, but the seq of the last PROMISE before it. */
+/* An PENDING record has no seq of its own, but the seq of the last PROMISE before it. */
 static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
 {
-    const bool is_owed = record->type == RECORD_OWED;
+    const bool is_enqueued = record->type == RECORD_PENDING;
     struct redo *redo = self->redo;
     struct again *again;
 
@@ -131,7 +131,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
             record->segment);
-    if (record->seq <= self->checkpoint_seq && !is_owed)
+    if (record->seq <= self->checkpoint_seq && !is_enqueued)
         return DONE;
     again = memory_new(sizeof *again);
     again->op = op_of_promise(&m->promise, record->seq, body);
@@ -140,9 +140,9 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     again->ids = memory_copy(m->promise.targets.at, again->ids_length);
     again->compared_ids_length = m->promise.compared.length;
     again->compared_ids = memory_copy(m->promise.compared.at, again->compared_ids_length);
-    again->is_owed = is_owed;
-    if (is_owed) {
-        DL_APPEND(redo->owed, again);
+    again->is_enqueued = is_enqueued;
+    if (is_enqueued) {
+        DL_APPEND(redo->pending, again);
         return DONE;
     }
     HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
@@ -174,7 +174,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
             " is of a kind this version does not know",
             record->seq, record->segment);
     switch ((enum record_type) record->type) {
-    case RECORD_OWED:
+    case RECORD_PENDING:
     case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
     case RECORD_ABORT:
         again = find(self->redo, message.abort.seq);
@@ -189,13 +189,13 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
 /* ---- pending changes of backups ---------------------------------------------------- */
 
 static void
-owe_again(struct journal *self, const struct again *again)
+enqueue_again(struct journal *self, const struct again *again)
 {
     uint64_t targets = journal_targets(self, (struct view){ again->ids, again->ids_length });
     uint64_t compared =
         journal_targets(self, (struct view){ again->compared_ids, again->compared_ids_length });
     const struct op *op = again->op;
-    struct promise p = {
+    struct update p = {
         .seq = op->seq,
         .kind = op->kind,
         .path = op->path,
@@ -204,7 +204,7 @@ owe_again(struct journal *self, const struct again *again)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .is_directory = op->inode != 0,
-        .is_applied = !again->is_aborted && !again->is_owed,
+        .is_applied = !again->is_aborted && !again->is_enqueued,
     };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
@@ -214,9 +214,9 @@ owe_again(struct journal *self, const struct again *again)
             !((targets | compared) & backup))
             continue;
         if (again->is_aborted || (compared & backup))
-            ledger_compare(self->ledger, b, &p, NULL);
+            queue_compare(self->queues, b, &p, NULL);
         else
-            ledger_promise_again(self->ledger, b, &p);
+            queue_add_again(self->queues, b, &p);
     }
 }
 
@@ -229,21 +229,21 @@ believe_noted(struct journal *self, const struct noted *noted)
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->ids[b] == noted->backup && !self->backups[b].is_fresh)
-            ledger_was_applied(self->ledger, b, again->op->path, noted->seq);
+            queue_was_applied(self->queues, b, again->op->path, noted->seq);
 }
 
 /*
  * The resync gets its own seq. A change with the same seq would count as part of the resync,
- * although the resync may have read the path earlier. At a reload, the seq must be below the changes
- * in progress instead. One checkpoint saves both the mark (the queue entry) and the catalog number,
- * and fails if either cannot be saved.
+ * although the resync may have read the path earlier. At a reload, the seq must be below the
+ * changes in progress instead. One checkpoint saves both the item (the queue entry) and the catalog
+ * number, and fails if either cannot be saved.
  */
 static void
-owe_whole(struct journal *self, unsigned b)
+enqueue_whole(struct journal *self, unsigned b)
 {
     struct report report;
 
-    ledger_resync(self->ledger, b, "/", self->redo ? self->next_seq++ : journal_done_seq(self));
+    queue_resync(self->queues, b, "/", self->redo ? self->next_seq++ : journal_done_seq(self));
     recovery_set_whole(self, b, IS_WHOLE, &report);
 }
 
@@ -252,12 +252,12 @@ owe_whole(struct journal *self, unsigned b)
  * copy of a file that the primary seems to lack. The comparison waits until a start knows more.
  */
 static void
-owe_whole_or_spare(struct journal *self, unsigned b)
+enqueue_whole_or_spare(struct journal *self, unsigned b)
 {
     struct report report;
 
     if (!maps_are_frozen(self)) {
-        owe_whole(self, b);
+        enqueue_whole(self, b);
         return;
     }
     self->spared |= UINT64_C(1) << b;
@@ -270,9 +270,9 @@ recovery_compare(struct journal *self, unsigned b)
     const bool forgot = self->redo && self->redo->forgot;
 
     if (self->backups[b].is_fresh && self->backups[b].refills)
-        owe_whole(self, b);
+        enqueue_whole(self, b);
     else if ((forgot || (self->returned >> b & 1)) && self->backups[b].receives)
-        owe_whole_or_spare(self, b);
+        enqueue_whole_or_spare(self, b);
 }
 
 /* Load the stubs in their state before the first repeated change. */
@@ -284,7 +284,7 @@ load_stubs(struct journal *self, struct report *report)
 }
 
 static enum outcome
-owe_all_again(struct journal *self, struct report *report)
+enqueue_all_again(struct journal *self, struct report *report)
 {
     struct redo *redo = self->redo;
     enum outcome outcome = DONE;
@@ -298,18 +298,18 @@ owe_all_again(struct journal *self, struct report *report)
             version_note(self, again->op);
             away_note(self, again->op);
         }
-        owe_again(self, again);
+        enqueue_again(self, again);
     }
     if (!redo->has_stubs)
         outcome = load_stubs(self, report);
     for (size_t i = 0; i < redo->noted_count; i++)
         believe_noted(self, &redo->noted[i]);
-    while (redo->owed) {
-        struct again *owed = redo->owed;
+    while (redo->pending) {
+        struct again *pending = redo->pending;
 
-        DL_DELETE(redo->owed, owed);
-        owe_again(self, owed);
-        again_free(owed);
+        DL_DELETE(redo->pending, pending);
+        enqueue_again(self, pending);
+        again_free(pending);
     }
     for (unsigned b = 0; b < self->backup_count; b++)
         recovery_compare(self, b);
@@ -465,7 +465,7 @@ recovery_begin(struct journal *self, struct report *report)
     enum outcome outcome = find_begin(self, report);
 
     if (outcome == DONE)
-        outcome = owe_all_again(self, report);
+        outcome = enqueue_all_again(self, report);
     if (outcome == DONE)
         apply_all_again(self);
     return outcome;
@@ -477,9 +477,9 @@ tell_serving(struct journal *self)
     uint64_t pending = 0;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
-        struct ledger_state state;
+        struct queue_state state;
 
-        ledger_state(self->ledger, b, &state);
+        queue_state(self->queues, b, &state);
         pending += state.pending;
     }
     self->recovery_ns = clock_ns() - self->recovery_began_ns;
@@ -547,7 +547,7 @@ recovery_close(struct journal *self)
     {
         forget(self->redo, again);
     }
-    DL_FOREACH_SAFE(self->redo->owed, again, next)
+    DL_FOREACH_SAFE(self->redo->pending, again, next)
     {
         again_free(again);
     }

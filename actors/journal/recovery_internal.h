@@ -4,7 +4,7 @@
 /*
  * The state of a recovery, shared by
  *
- *     recovery_open.c   opens the catalog, the ledger and the journal
+ *     recovery_open.c   opens the catalog, the queue and the journal
  *     recovery.c        replays the journal
  *     adopt.c           takes over OpenViking's state
  *     adopt_map.c       takes over OpenViking's redirected files
@@ -17,8 +17,8 @@ struct again;
 struct noted;
 
 struct redo {
-    struct again *found; /* PROMISE records, in seq order */
-    struct again *owed;  /* OWED records, in order: paths found wrong at a backup */
+    struct again *found;   /* PROMISE records, in seq order */
+    struct again *pending; /* PENDING records, in order: paths found wrong at a backup */
     struct noted *noted;
     size_t noted_count, noted_room;
     uint64_t begin_seq; /* the first change to repeat on the primary */
@@ -48,7 +48,7 @@ enum whole {
 enum outcome recovery_set_whole(struct journal *, unsigned backup, enum whole, struct report *);
 enum outcome recovery_doubt_whole(struct journal *, unsigned backup, struct report *);
 /* The steps for the backups, at a start and at a reload.  A backup needs its name first. */
-void recovery_open_ledger(struct journal *);
+void recovery_open_queues(struct journal *);
 enum outcome recovery_name_backup(struct journal *, unsigned backup, struct report *);
 enum outcome recovery_know_backup(struct journal *, unsigned backup, struct report *);
 void recovery_open_queue(struct journal *, unsigned backup);

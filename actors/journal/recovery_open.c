@@ -1,6 +1,6 @@
 /*
  * Before recovery, a start opens the catalog and the journal's directory, and takes a new epoch.
- * Then the start opens the ledger (the queues of the backups) and the journal. Opening the journal
+ * Then the start opens the queue (the queues of the backups) and the journal. Opening the journal
  * reads the records.
  */
 
@@ -141,7 +141,7 @@ on_placed(void *arg, struct envelope *envelope)
     if (!began_anew || !self->backups[backup].receives)
         return;
     LOG(INFO, "backup_began_anew", "backup=%s", name);
-    journal_owe(self, backup, REMOVE_TREE, "/", 0); /* enqueue the primary's whole tree */
+    journal_enqueue(self, backup, REMOVE_TREE, "/", 0); /* enqueue the primary's whole tree */
 }
 
 /* A retired backup is active again, but may have missed changes. */
@@ -169,10 +169,10 @@ void
 recovery_open_queue(struct journal *self, unsigned b)
 {
     if (self->backups[b].is_fresh || !self->backups[b].receives)
-        catalog_lag_delete_all(self->catalog, self->ids[b]);
-    ledger_add(self->ledger, self->ids[b], self->backups[b].name);
+        catalog_pending_delete_all(self->catalog, self->ids[b]);
+    queues_add(self->queues, self->ids[b], self->backups[b].name);
     if (!(self->backups[b].kind->traits & KEEPS_OVER_RESTART))
-        ledger_is_cache(self->ledger, b);
+        queue_is_cache(self->queues, b);
 }
 
 struct leaving {
@@ -204,7 +204,7 @@ recovery_retire_others(struct journal *self, struct report *report)
     catalog_backups(self->catalog, find_leaving, &leaving);
     for (unsigned i = 0; i < leaving.count && outcome == DONE; i++) {
         leaving.rows[i].retired = true;
-        catalog_lag_delete_all(self->catalog, leaving.rows[i].id);
+        catalog_pending_delete_all(self->catalog, leaving.rows[i].id);
         outcome = catalog_backup_update(self->catalog, &leaving.rows[i], report);
         LOG(WARN, "backup_left_out", "backup=%s", leaving.rows[i].name);
     }
@@ -245,11 +245,11 @@ in_flight(const struct conf *conf)
 }
 
 void
-recovery_open_ledger(struct journal *self)
+recovery_open_queues(struct journal *self)
 {
     const struct conf *conf = self->conf;
 
-    self->ledger = ledger_new(&(struct ledger_args){
+    self->queues = queues_new(&(struct queues_args){
         .catalog = self->catalog,
         .window_items = conf->settings.backup_window_items,
         .window_bytes = conf->settings.backup_window_bytes,
@@ -395,7 +395,7 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
         return outcome;
     self->redo->is_restored = catalog_number(self->catalog, RESTORED) > 0;
     self->epoch = epoch;
-    recovery_open_ledger(self);
+    recovery_open_queues(self);
     self->next_own = epoch << 32;
     outcome = open_known(self, epoch, args, report);
     away_open(self);

@@ -84,7 +84,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
     *store = *queue = BACKUPS_MAX;
     if (!was || !catalog_backup_find(self->catalog, is->name, &row) || row.id != self->ids[b])
         return;
-    if (conf_same_place(was, is) && !row.retired && !ledger_down_by(self->ledger, b) &&
+    if (conf_same_place(was, is) && !row.retired && !queue_down_by(self->queues, b) &&
         (!old->keys || keys_count(old->keys) == keys_count(old->next->keys)))
         *store = *queue = b;
     else if (was->receives && is->receives && !backup->is_fresh && !self->backups[b].is_fresh)
@@ -149,8 +149,8 @@ reload_replan(struct journal *self, struct op *op)
 
 /*
  * New policies may exclude the file from an awaited backup, even if the backup already has the
- * file.  The file may then be removed from the backup, and a removal is no acknowledgement.  Without
- * any remaining backup, the wait fails, as for a change that no backup gets.
+ * file.  The file may then be removed from the backup, and a removal is no acknowledgement.
+ * Without any remaining backup, the wait fails, as for a change that no backup gets.
  */
 static struct wait *
 replan_wait(const struct journal *self, struct wait *old)
@@ -198,21 +198,21 @@ replan_all(struct journal *self)
 static void
 move_queues(struct journal *self)
 {
-    struct ledger *old = self->ledger;
+    struct queues *old = self->queues;
 
-    recovery_open_ledger(self);
+    recovery_open_queues(self);
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->reload.was[b] < BACKUPS_MAX)
-            ledger_take(self->ledger, old, self->reload.was[b]);
+            queues_take(self->queues, old, self->reload.was[b]);
         else
             recovery_open_queue(self, b);
-    ledger_free(&old);
+    queues_free(&old);
     replan_all(self);
 }
 
 /*
  * As at a start, except for the queues that continue.  A failure breaks the journal.  Naming and
- * retiring commit the catalog, so they must not happen while marks are unsaved.
+ * retiring commit the catalog, so they must not happen while items are unsaved.
  */
 static void
 open_backups(struct journal *self, const unsigned stores[])
@@ -228,11 +228,11 @@ open_backups(struct journal *self, const unsigned stores[])
         if (recovery_know_backup(self, b, &report) != DONE)
             journal_break(self, &report);
         if (self->reload.was[b] != stores[b])
-            ledger_restart(self->ledger, b);
+            queue_restart(self->queues, b);
         if (stores[b] == BACKUPS_MAX || !self->backups[b].is_fresh)
             recovery_compare(self, b);
     }
-    if (self->is_broken || ledger_save(self->ledger, SIZE_MAX, &report) != DONE ||
+    if (self->is_broken || queues_save(self->queues, SIZE_MAX, &report) != DONE ||
         recovery_retire_others(self, &report) != DONE ||
         catalog_set_number(self->catalog, "epoch", self->epoch, &report) != DONE ||
         catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)

@@ -1,8 +1,8 @@
 /*
  * rollback - notices that an older copy has replaced the files of a place, or `.knarr`.
  *
- * Lives in the markers tell two runs of the server apart (actors/place/marker.h).  Within a run, only the
- * highest change tells.  The place and the catalog both store that number:
+ * Lives in the markers tell two runs of the server apart (actors/place/marker.h).  Within a run,
+ * only the highest change tells.  The place and the catalog both store that number:
  *
  *     place        file                  written              a lower number than in the catalog
  *     the primary  /.knarr-place-seq     by each checkpoint   stops the start (actors/place/judge.c)
@@ -89,5 +89,5 @@ rollback_check_backup(struct journal *self, unsigned backup, uint64_t marked_seq
     LOG(WARN, "backup_set_back", "backup=%s had=%" PRIu64 " has=%" PRIu64, b->name, known_seq,
         marked_seq);
     if (b->has_history && !(self->spared & (UINT64_C(1) << backup)))
-        journal_owe(self, backup, REMOVE_TREE, "/", 0); /* compares, and removes nothing */
+        journal_enqueue(self, backup, REMOVE_TREE, "/", 0); /* compares, and removes nothing */
 }

@@ -17,7 +17,7 @@
 
 #include <string.h>
 
-enum { LACK_BYTES = 48 }; /* size of a packed LACK */
+enum { STALE_BYTES = 48 }; /* size of a packed STALE */
 
 static bool
 is_at_or_below(const char *path, const char *tree)
@@ -53,17 +53,17 @@ struct route {
     const char *path;
     uint64_t stale_ms, min_seq, seq;
     bool is_settled;
-    char lacks[BACKUPS_MAX * LACK_BYTES];
+    char lacks[BACKUPS_MAX * STALE_BYTES];
     size_t used;
 };
 
 static void
-tell_lack(struct route *self, unsigned backup, uint64_t stale_ms, uint64_t seq)
+pack_stale(struct route *self, unsigned backup, uint64_t stale_ms, uint64_t seq)
 {
     self->used += message_pack(
         &(struct message){
-            .tag = LACK,
-            .lack = { .backup = backup,
+            .tag = STALE,
+            .stale = { .backup = backup,
                 .stale_ms = stale_ms,
                 .seq = seq < self->seq ? seq : self->seq },
         },
@@ -76,7 +76,7 @@ may_serve_own(struct route *self, unsigned backup)
 {
     if (self->min_seq > 0)
         return false;
-    tell_lack(self, backup, UINT64_MAX, 0);
+    pack_stale(self, backup, UINT64_MAX, 0);
     return true;
 }
 
@@ -96,23 +96,23 @@ is_excluded(const struct route *self, unsigned backup)
 static bool
 may_serve(struct route *self, unsigned backup)
 {
-    struct ledger *ledger = self->journal->ledger;
-    struct lack lack;
+    struct queues *queues = self->journal->queues;
+    struct staleness stale;
     uint64_t age_ms;
 
-    if (self->stale_ms == 0 && (!self->is_settled || ledger_is_down(ledger, backup)))
+    if (self->stale_ms == 0 && (!self->is_settled || queue_is_down(queues, backup)))
         return false;
     if (catalog_is_held(self->journal->catalog, self->journal->ids[backup], self->path))
         return false; /* at any age: a held file is no version of the primary's file */
     if (is_excluded(self, backup))
         return false;
-    if (!ledger_lacks(ledger, backup, self->path, &lack))
+    if (!queue_is_pending(queues, backup, self->path, &stale))
         return true;
-    age_ms = lack.since_ms > 0 ? clock_ms() - lack.since_ms : UINT64_MAX;
+    age_ms = stale.since_ms > 0 ? clock_ms() - stale.since_ms : UINT64_MAX;
     if (self->stale_ms == 0 || age_ms > self->stale_ms ||
-        (self->min_seq > 0 && lack.seq <= self->min_seq))
+        (self->min_seq > 0 && stale.seq <= self->min_seq))
         return false;
-    tell_lack(self, backup, age_ms, lack.seq > 0 ? lack.seq - 1 : 0);
+    pack_stale(self, backup, age_ms, stale.seq > 0 ? stale.seq - 1 : 0);
     return true;
 }
 
@@ -175,11 +175,11 @@ routes_fresh(struct journal *self, const char *path, uint64_t serials[BACKUPS_MA
 {
     const uint64_t seq = settled_seq(self, path);
     size_t count = 0;
-    struct lack lack;
+    struct staleness stale;
 
     for (unsigned b = 0; b < self->backup_count && seq == self->next_seq - 1; b++)
         if (self->backups[b].receives && !(self->spared >> b & 1) &&
-            !ledger_is_down(self->ledger, b) && !ledger_lacks(self->ledger, b, path, &lack))
+            !queue_is_down(self->queues, b) && !queue_is_pending(self->queues, b, path, &stale))
             serials[count++] = self->conf->backups[b].serial;
     return count;
 }
@@ -194,6 +194,6 @@ on_mend(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path);
 
     if (backup < self->backup_count && self->backups[backup].receives)
-        journal_owe(self, backup, PUT, path, 0);
+        journal_enqueue(self, backup, PUT, path, 0);
     free(path);
 }

@@ -40,7 +40,7 @@ tell(struct journal *self, unsigned backup, uint64_t silent_ms)
 
     report_set(&report, RETRY, CAUSE_TIMEOUT, "%.200s does not answer since %" PRIu64 " s",
         self->backups[backup].args.place, silent_ms / 1000);
-    ledger_reached(self->ledger, backup, view_of(report.text));
+    queue_reached(self->queues, backup, view_of(report.text));
 }
 
 uint64_t

@@ -41,15 +41,15 @@ pack(struct packing *p, const struct message *message)
 /* ---- retries ------------------------------------------------------------------- */
 
 void
-on_revive(void *arg, struct envelope *envelope)
+on_retry_paths(void *arg, struct envelope *envelope)
 {
-    const struct message_revive *m = &envelope_message(envelope)->revive;
+    const struct message_retry_paths *m = &envelope_message(envelope)->retry_paths;
     struct journal *self = arg;
     uint64_t revived = m->holder.length > 0 ? extras_prune(self, m->holder) : 0;
     char *path = view_dup(m->path);
 
     for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++)
-        revived += ledger_revive(self->ledger, b, path);
+        revived += queue_retry(self->queues, b, path);
     free(path);
     host_post(self->host, "router",
         &(struct message){
@@ -67,7 +67,7 @@ on_returned(void *arg, struct envelope *envelope)
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if (view_is(name, self->backups[b].name))
-            ledger_revive(self->ledger, b, "");
+            queue_retry(self->queues, b, "");
 }
 
 void
@@ -80,7 +80,7 @@ on_reached(void *arg, struct envelope *envelope)
     if (backup == self->backup_count)
         return;
     silence_broken(self, backup);
-    ledger_reached(self->ledger, backup, m->reason);
+    queue_reached(self->queues, backup, m->reason);
     if (m->reason.length == 0)
         rollback_check_backup(self, backup, m->seq);
 }
@@ -110,10 +110,10 @@ pack_lag(struct packing *p, unsigned b)
     const struct message_reads reads = reads_of(p->reads, p->journal->backups[b].name);
     struct journal *self = p->journal;
     char uri[URI_BYTES_MAX + 1] = "";
-    struct ledger_state state;
+    struct queue_state state;
     struct report limited, both;
 
-    ledger_state(self->ledger, b, &state);
+    queue_state(self->queues, b, &state);
     if (gate_is_paused(self, b) && strcmp(state.state, "down") == 0) {
         report_set(&both, RETRY, CAUSE_NONE, "also paused (%s); %s", gate_reason(self, b, &limited),
             state.reason);
@@ -173,9 +173,9 @@ static const char *
 kind_name(unsigned kind)
 {
     switch (kind) {
-    case LAG_TREE: return "tree";
-    case LAG_PRUNE: return "prune";
-    case LAG_PATH: return "path";
+    case SYNC_TREE: return "tree";
+    case SYNC_PRUNE: return "prune";
+    case SYNC_PATH: return "path";
     default: return change_name((enum change_kind) kind);
     }
 }
@@ -237,12 +237,12 @@ pack_path(struct packing *p, const struct catalog_version *version)
                 .size = version->size,
                 .reason = "",
             };
-        struct lack lack; /* the path may be pending as part of a parent directory */
-        const bool lacks = ledger_target(self->ledger, b, version->path, &lacking);
+        struct staleness stale; /* the path may be pending as part of a parent directory */
+        const bool lacks = queue_target(self->queues, b, version->path, &lacking);
 
         if (!self->backups[b].receives ||
             pack_target(p, self->backups[b].name, lacks ? &lacking : &is,
-                !lacks && !ledger_lacks(self->ledger, b, version->path, &lack),
+                !lacks && !queue_is_pending(self->queues, b, version->path, &stale),
                 rule_of(self, b, version, lacks)))
             continue;
         p->used = used; /* all backups of a path, or none */
@@ -321,7 +321,7 @@ pack_targets(struct packing *p, const struct message_survey *m)
 
     for (unsigned b = 0; b < p->journal->backup_count && m->after.length == 0; b++) {
         p->backup = p->journal->backups[b].name;
-        ledger_targets(p->journal->ledger, b, path, "", limit, pack_gone, p);
+        queue_targets(p->journal->queues, b, path, "", limit, pack_gone, p);
     }
     has_more = limit > 0 && pack_paths(p, path, after, limit);
     free(path);
@@ -345,7 +345,7 @@ on_gather(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
     struct bytes packed = { NULL, 0, 0 };
-    struct ledger_state state;
+    struct queue_state state;
     struct message counter;
     struct body body;
 
@@ -359,7 +359,7 @@ on_gather(void *arg, struct envelope *envelope)
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        ledger_state(self->ledger, b, &state);
+        queue_state(self->queues, b, &state);
         pack_counter(&p, "sent_bytes", self->backups[b].name, state.applied_bytes);
         pack_counter(&p, "rate_limit", self->backups[b].name, self->gates[b].rate.bytes_per_s);
     }

@@ -32,7 +32,7 @@ reason_of(const struct journal *self, const struct wait *wait, unsigned backup, 
 {
     const char *reason = wait_reason(wait, backup);
     const bool is_pending = wait->pending & (UINT64_C(1) << backup);
-    const char *down = *reason || !is_pending ? NULL : ledger_down_by(self->ledger, backup);
+    const char *down = *reason || !is_pending ? NULL : queue_down_by(self->queues, backup);
 
     if (is_pending && gate_is_paused(self, backup))
         return gate_reason(self, backup, room);
@@ -161,7 +161,7 @@ on_await(void *arg, struct envelope *envelope)
     path = view_dup(m->path);
     for (unsigned b = 0; b < self->backup_count; b++)
         if (set & (UINT64_C(1) << b))
-            ledger_await(self->ledger, b, m->seq, path, wait);
+            queue_await(self->queues, b, m->seq, path, wait);
     free(path);
     DL_APPEND(self->waits, wait);
 }

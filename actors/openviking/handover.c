@@ -76,16 +76,16 @@ add_directory(struct handover *self, struct view path)
 
 /* A comparison of the root is no pending change, and a list of all files would take too long. */
 static void
-add_directories_of(void *context, const struct catalog_lag *lag)
+add_directories_of(void *context, const struct catalog_pending *pending_row)
 {
     struct handover *self = context;
 
-    strcpy(self->last, lag->path);
-    if (!lag->path[1])
+    strcpy(self->last, pending_row->path);
+    if (!pending_row->path[1])
         return;
-    add_directory(self, path_parent(view_of(lag->path)));
-    if (lag->kind == LAG_TREE)
-        add_directory(self, view_of(lag->path));
+    add_directory(self, path_parent(view_of(pending_row->path)));
+    if (pending_row->kind == SYNC_TREE)
+        add_directory(self, view_of(pending_row->path));
 }
 
 /* False: the time is over. */
@@ -97,7 +97,7 @@ find_directories(struct handover *self)
 
     for (unsigned b = 0; b < args->backup_count; b++) {
         after[0] = '\0';
-        while (catalog_lag_by_path(args->catalog, args->backups[b].id, "/", after, PAGE_ROWS,
+        while (catalog_pending_by_path(args->catalog, args->backups[b].id, "/", after, PAGE_ROWS,
                    add_directories_of, self) == PAGE_ROWS) {
             if (is_late(self))
                 return false;
@@ -113,16 +113,17 @@ find_whole(struct handover *self)
 {
     const struct handover_args *args = self->args;
     char *path = view_dup(view_of(self->log.directory));
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
     self->whole = self->whole_seq = 0;
     for (size_t length = strlen(path); length > 1; length = path_parent(view_of(path)).length) {
         path[length] = '\0';
         for (unsigned b = 0; b < args->backup_count; b++)
-            if (catalog_lag_get(args->catalog, args->backups[b].id, path, &lag) &&
-                lag.kind == LAG_TREE) {
+            if (catalog_pending_get(args->catalog, args->backups[b].id, path, &pending_row) &&
+                pending_row.kind == SYNC_TREE) {
                 self->whole |= UINT64_C(1) << b;
-                self->whole_seq = lag.seq > self->whole_seq ? lag.seq : self->whole_seq;
+                self->whole_seq =
+                    pending_row.seq > self->whole_seq ? pending_row.seq : self->whole_seq;
             }
     }
     free(path);
@@ -142,19 +143,19 @@ static bool
 find_pending(const struct handover *self, const char *path, struct pending *pending)
 {
     const struct handover_args *args = self->args;
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
     for (unsigned b = 0; b < args->backup_count; b++) {
-        if (!catalog_lag_get(args->catalog, args->backups[b].id, path, &lag))
+        if (!catalog_pending_get(args->catalog, args->backups[b].id, path, &pending_row))
             continue;
         if (b < self->source)
             return false;
-        pending->seq = lag.seq > pending->seq ? lag.seq : pending->seq;
+        pending->seq = pending_row.seq > pending->seq ? pending_row.seq : pending->seq;
         pending->backups |= UINT64_C(1) << b;
-        pending->is_tree |= lag.kind != LAG_PATH;
-        pending->removes |= lag.removes;
-        pending->copies[b].retry_failures = lag.failures;
-        pending->copies[b].is_quarantined = lag.rest_until_ms > 0;
+        pending->is_tree |= pending_row.kind != SYNC_PATH;
+        pending->removes |= pending_row.removes;
+        pending->copies[b].retry_failures = pending_row.failures;
+        pending->copies[b].is_quarantined = pending_row.backoff_until_ms > 0;
     }
     if (!pending->backups)
         pending->seq = self->whole_seq;
@@ -219,7 +220,7 @@ goes_on(struct handover *self)
 }
 
 static void
-on_row(void *context, const struct catalog_lag *lag)
+on_row(void *context, const struct catalog_pending *pending_row)
 {
     struct handover *self = context;
     const struct sidecar_home *primary = self->args->primary;
@@ -228,16 +229,16 @@ on_row(void *context, const struct catalog_lag *lag)
     struct entry found;
     enum outcome outcome;
 
-    if (!goes_on(self) || !find_pending(self, lag->path, &pending))
+    if (!goes_on(self) || !find_pending(self, pending_row->path, &pending))
         return;
-    outcome = backend_look(primary->kind, primary->backend, lag->path, &found, &report);
+    outcome = backend_look(primary->kind, primary->backend, pending_row->path, &found, &report);
     if (outcome == DONE) {
-        write_entry(self, lag->path, &found, &pending);
+        write_entry(self, pending_row->path, &found, &pending);
     } else if (outcome == RETRY) {
         self->outcome = outcome;
         self->report = report;
     } else if (is_missing(&report)) { /* after another refusal, the file may exist */
-        write_entry(self, lag->path, NULL, &pending);
+        write_entry(self, pending_row->path, NULL, &pending);
     }
 }
 
@@ -270,8 +271,8 @@ write_entries(struct handover *self)
     for (self->source = 0; self->source < args->backup_count; self->source++) {
         from[0] = '\0';
         do
-            catalog_lag_in(args->catalog, args->backups[self->source].id, self->log.directory, from,
-                PAGE_ROWS, on_row, self);
+            catalog_pending_in(args->catalog, args->backups[self->source].id, self->log.directory,
+                from, PAGE_ROWS, on_row, self);
         while (from[0] && goes_on(self));
     }
     /* REFUSED: the path is no directory, or OpenViking cannot list the directory either. */
@@ -317,7 +318,9 @@ write_log(struct handover *self, const char *directory)
 
 /* ---- all logs -------------------------------------------------------------------------------- */
 
-/* The next start needs a request for each recorded directory of a bucket, so a batch has only one. */
+/*
+ * The next start needs a request for each recorded directory of a bucket, so a batch has only one.
+ */
 static enum outcome
 record_batch(const struct handover_args *args, const struct directory *directory, size_t *count,
     struct report *report)

@@ -15,7 +15,7 @@ enum {
     LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
     OPENING_MS = 3000,        /* after a start, places may not be open yet */
     CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
-    REST_MS = 20,             /* delay between attempts during that time */
+    BACKOFF_MS = 20,          /* delay between attempts during that time */
 };
 
 struct errand {
@@ -25,7 +25,7 @@ struct errand {
     uint64_t keepers[BACKUPS_MAX]; /* serial numbers; not asked yet */
     size_t keeper_count;
     uint64_t due_ms;
-    bool is_resting;
+    bool is_backing_off;
     struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
     enum outcome outcome;
     bool is_damaged; /* the primary has the file, but damaged */
@@ -52,7 +52,7 @@ static void
 locate(struct couriers *self, struct errand *errand)
 {
     errand->due_ms = UINT64_MAX; /* the journal always answers */
-    errand->is_resting = false;
+    errand->is_backing_off = false;
     number(self, errand);
     host_post(self->host, "journal",
         &(struct message){
@@ -153,8 +153,8 @@ ask_next(struct couriers *self, struct errand *errand)
     char name[REPLICA_NAME_BYTES];
 
     if (errand->keeper_count == 0 && clock_ms() < self->opening_until_ms) {
-        errand->is_resting = true;
-        errand->due_ms = clock_ms() + REST_MS;
+        errand->is_backing_off = true;
+        errand->due_ms = clock_ms() + BACKOFF_MS;
         host_wake_at(self->host, errand->due_ms);
         return;
     }
@@ -289,7 +289,7 @@ couriers_woken(struct couriers *self)
 
     HASH_ITER(hh, self->errands, errand, next)
     {
-        if (errand->due_ms <= now && errand->is_resting) {
+        if (errand->due_ms <= now && errand->is_backing_off) {
             HASH_DEL(self->errands, errand);
             locate(self, errand);
         } else if (errand->due_ms <= now) {

@@ -87,7 +87,7 @@ is_current(const struct request *r, const struct copy *copy)
     struct message message;
 
     while (message_next(&lacks, &message))
-        if (message.lack.backup == copy->backup)
+        if (message.stale.backup == copy->backup)
             return false;
     return true;
 }

@@ -25,8 +25,8 @@
 #include <utlist.h>
 
 enum {
-    REST_MIN_MS = 250,
-    REST_MAX_MS = 30000,
+    BACKOFF_MIN_MS = 250,
+    BACKOFF_MAX_MS = 30000,
     NAMED_MS = 30000, /* for a backup that the client names; longer than any store's retries */
 };
 
@@ -71,11 +71,11 @@ copies_open(struct router *self)
 static void
 note_failure(struct request *r, struct copy *copy)
 {
-    uint64_t longer = copy->rest_ms ? 2 * copy->rest_ms : REST_MIN_MS;
+    uint64_t longer = copy->backoff_ms ? 2 * copy->backoff_ms : BACKOFF_MIN_MS;
 
     copy->failures++;
-    copy->rest_ms = longer < REST_MAX_MS ? longer : REST_MAX_MS;
-    copy->rest_until_ms = clock_ms() + copy->rest_ms;
+    copy->backoff_ms = longer < BACKOFF_MAX_MS ? longer : BACKOFF_MAX_MS;
+    copy->backoff_until_ms = clock_ms() + copy->backoff_ms;
     if (copy->is_own)
         r->doubted = copy;
 }
@@ -123,7 +123,7 @@ is_ready(struct request *r, struct copy *copy)
         copy->stale++;
         return false;
     }
-    if (!copy->is_stuck && clock_ms() >= copy->rest_until_ms)
+    if (!copy->is_stuck && clock_ms() >= copy->backoff_until_ms)
         return true;
     copy->rested++;
     if (copy->is_own)
@@ -354,7 +354,7 @@ answer_from_copy(struct request *r, struct copy *copy, struct found *found, stru
     struct message message;
 
     copy->hits++;
-    copy->rest_ms = 0;
+    copy->backoff_ms = 0;
     if (copy->is_cache)
         r->router->tally.cache++;
     else
@@ -362,9 +362,9 @@ answer_from_copy(struct request *r, struct copy *copy, struct found *found, stru
     found->source = copy->name;
     found->seq = r->seq;
     while (message_next(&lacks, &message))
-        if (message.lack.backup == copy->backup) {
-            found->stale_ms = message.lack.stale_ms;
-            found->seq = message.lack.seq;
+        if (message.stale.backup == copy->backup) {
+            found->stale_ms = message.stale.stale_ms;
+            found->seq = message.stale.seq;
         }
     read_answer(r, found, take_body);
 }

@@ -468,8 +468,8 @@ on_retry_sync(void *arg, struct envelope *envelope)
     if (r && optional_path(r, m->uri))
         tell_journal(r->router,
             &(struct message){
-                .tag = REVIVE,
-                .revive = { .request = r->number, .path = view_of(r->path ? r->path : "") },
+                .tag = RETRY_PATHS,
+                .retry_paths = { .request = r->number, .path = view_of(r->path ? r->path : "") },
             },
             NULL);
 }
@@ -501,8 +501,8 @@ on_prune(void *arg, struct envelope *envelope)
     if (r && is_backup(r, m->backup))
         tell_journal(r->router,
             &(struct message){
-                .tag = REVIVE,
-                .revive = { .request = r->number, .holder = m->backup },
+                .tag = RETRY_PATHS,
+                .retry_paths = { .request = r->number, .holder = m->backup },
             },
             NULL);
 }

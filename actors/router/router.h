@@ -12,7 +12,7 @@
  *               CONSULTED                            from the replicas
  *               CONFIGURED                           from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE       to clients
- *               COMMIT AWAIT REVIVE SURVEY ROUTE     to the journal
+ *               COMMIT AWAIT RETRY_PATHS SURVEY ROUTE     to the journal
  *               RECALL RECONFIGURED                  to the journal
  *               STAGE STAGE_DATA                     to the primary's store
  *               SEEK                                 to the reader

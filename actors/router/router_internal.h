@@ -162,7 +162,7 @@ struct copy {
     bool is_cache;       /* loses its files at a restart */
     uint64_t unanswered; /* number of CONSULTs */
     bool is_stuck;       /* was too slow, and still has not answered */
-    uint64_t rest_ms, rest_until_ms;
+    uint64_t backoff_ms, backoff_until_ms;
     uint64_t hits, misses, failures, stale, rested; /* a READ at its turn adds to one counter */
 };
 

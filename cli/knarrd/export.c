@@ -194,7 +194,7 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
     if (!place_is_kept(backup))
         return;
     if (catalog_backup_find(catalog, backup->name, &row)) {
-        catalog_lag_sum(catalog, row.id, &pending, &bytes);
+        catalog_pending_sum(catalog, row.id, &pending, &bytes);
         catalog_held_count(catalog, row.id, &held, &missing);
     }
     if (pending > 0)

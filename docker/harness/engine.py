@@ -153,7 +153,7 @@ def oldest():
     with open(os.path.join(ROOT, source)) as file:
         number = re.search(r"PROTOCOL = \d+,", file.read()).group()
     first = git("log", "-1", "--format=%H", "--find-renames", "--pickaxe-regex", "-S", number + "|REMOVES = 256",
-                "--", "actors/*hub_session.c", "actors/*catalog_lag.c")
+                "--", "actors/*hub_session.c", "actors/*catalog_*.c")
     return "" if first == git("rev-parse", "HEAD") else first
 
 

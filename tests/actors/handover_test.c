@@ -52,14 +52,14 @@ end(void)
 static void
 enqueue(uint32_t backup, const char *path, unsigned kind, bool removes)
 {
-    const struct catalog_lag lag = { .backup = backup,
+    const struct catalog_pending pending_row = { .backup = backup,
         .path = path,
         .seq = 7,
         .kind = kind,
         .removes = removes,
         .failures = 2 };
 
-    check(catalog_lag_put(catalog, &lag, &report) == DONE);
+    check(catalog_pending_put(catalog, &pending_row, &report) == DONE);
 }
 
 static enum outcome
@@ -110,11 +110,11 @@ static void
 a_log_has_each_pending_name_once(void)
 {
     begin("mkdir -p x/d && printf 12345 >x/a.txt && touch x/complete && chmod 755 x/d");
-    enqueue(1, "/x/a.txt", LAG_PATH, false);
-    enqueue(2, "/x/a.txt", LAG_PATH, false);
-    enqueue(1, "/x/d", LAG_PATH, false);
-    enqueue(1, "/x/gone", LAG_PATH, true);
-    enqueue(1, "/x/\xff", LAG_PATH, true);
+    enqueue(1, "/x/a.txt", SYNC_PATH, false);
+    enqueue(2, "/x/a.txt", SYNC_PATH, false);
+    enqueue(1, "/x/d", SYNC_PATH, false);
+    enqueue(1, "/x/gone", SYNC_PATH, true);
+    enqueue(1, "/x/\xff", SYNC_PATH, true);
     check(stop_by(UINT64_MAX) == DONE);
     check(has("x/.sync_log.json",
         LOG_OF(ENTRY("a.txt", FIVE_BYTES, BOTH) "," ENTRY("d", DIRECTORY,
@@ -128,8 +128,8 @@ static void
 a_start_removes_the_logs(void)
 {
     begin("mkdir x && touch x/a b");
-    enqueue(1, "/x/a", LAG_PATH, false);
-    enqueue(2, "/b", LAG_PATH, false);
+    enqueue(1, "/x/a", SYNC_PATH, false);
+    enqueue(2, "/b", SYNC_PATH, false);
     check(stop_by(UINT64_MAX) == DONE);
     run("test -f x/.sync_log.json && test -f .sync_log.json");
     reopen_catalog();
@@ -143,8 +143,8 @@ static void
 only_a_recorded_removal_is_listed(void)
 {
     begin("mkdir x");
-    enqueue(1, "/x/gone", LAG_PATH, false);
-    enqueue(1, "/x/tree", LAG_TREE, false);
+    enqueue(1, "/x/gone", SYNC_PATH, false);
+    enqueue(1, "/x/tree", SYNC_TREE, false);
     check(stop_by(UINT64_MAX) == DONE);
     check(has("x/.sync_log.json", NULL));
     end();
@@ -154,7 +154,7 @@ static void
 a_pending_tree_is_listed_with_all_names(void)
 {
     begin("mkdir -p x/d && chmod 755 x/d && printf 12345 >x/d/a.txt && touch x/.path.ovlock");
-    enqueue(1, "/x", LAG_TREE, false);
+    enqueue(1, "/x", SYNC_TREE, false);
     check(stop_by(UINT64_MAX) == DONE);
     check(has("x/.sync_log.json", LOG_OF(ENTRY("d", DIRECTORY, ONLY_B1("0")))));
     check(has("x/d/.sync_log.json", LOG_OF(ENTRY("a.txt", FIVE_BYTES, ONLY_B1("0")))));
@@ -165,9 +165,9 @@ static void
 a_removed_directory_is_not_created(void)
 {
     begin("mkdir y && touch file");
-    enqueue(1, "/gone/a", LAG_PATH, true);
-    enqueue(1, "/file/a", LAG_PATH, true);
-    enqueue(1, "/y/a", LAG_PATH, true);
+    enqueue(1, "/gone/a", SYNC_PATH, true);
+    enqueue(1, "/file/a", SYNC_PATH, true);
+    enqueue(1, "/y/a", SYNC_PATH, true);
     check(stop_by(UINT64_MAX) == DONE);
     run("test ! -e gone && test -f file && test -f y/.sync_log.json");
     end();
@@ -182,9 +182,9 @@ a_long_queue_is_listed_completely(void)
     begin("mkdir x && mkdir $(seq 0 299)");
     for (int i = 0; i < 3000; i++) {
         snprintf(path, sizeof path, "/x/%d", i);
-        enqueue(1, path, LAG_PATH, true);
+        enqueue(1, path, SYNC_PATH, true);
         snprintf(path, sizeof path, "/%d/a", i % 300);
-        enqueue(2, path, LAG_PATH, true);
+        enqueue(2, path, SYNC_PATH, true);
     }
     check(stop_by(UINT64_MAX) == DONE);
     run("test $(grep -o Remove x/.sync_log.json | wc -l) = 3000");
@@ -199,7 +199,7 @@ static void
 a_late_stop_leaves_the_number(void)
 {
     begin("mkdir x && touch x/a");
-    enqueue(1, "/x/a", LAG_PATH, false);
+    enqueue(1, "/x/a", SYNC_PATH, false);
     check(stop_by(0) == RETRY);
     check(has("x/.sync_log.json", NULL) && has(GLOBAL, NULL));
     end();
@@ -209,7 +209,7 @@ static void
 a_directory_with_the_name_of_the_log_is_set_aside(void)
 {
     begin("mkdir -p x/.sync_log.json/x");
-    enqueue(1, "/x/a", LAG_PATH, true);
+    enqueue(1, "/x/a", SYNC_PATH, true);
     check(stop_by(UINT64_MAX) == DONE);
     run("test -f x/.sync_log.json && test -d x/.knarr-unread.sync_log.json/x");
     end();
@@ -243,9 +243,9 @@ a_failed_lookup_is_no_removal(void)
     bucket.lookup = fail_for_one_path;
     bare.directory = NULL;
     begin_on("mkdir x y && printf 12345 >y/a", &bucket, &bare);
-    enqueue(1, "/x/a", LAG_PATH, true);
-    enqueue(1, "/x/unknown", LAG_PATH, true);
-    enqueue(1, "/y/a", LAG_PATH, false);
+    enqueue(1, "/x/a", SYNC_PATH, true);
+    enqueue(1, "/x/unknown", SYNC_PATH, true);
+    enqueue(1, "/y/a", SYNC_PATH, false);
     check(stop_by(UINT64_MAX) == RETRY);
     check(has("x/.sync_log.json", NULL) && has(GLOBAL, NULL));
     check(has("y/.sync_log.json", LOG_OF(ENTRY("a", FIVE_BYTES, ONLY_B1("2")))));

@@ -131,7 +131,7 @@ gate_next(struct journal *self, unsigned backup, struct order *order)
     struct gate *gate = &self->gates[backup];
 
     gate->is_holding = !is_open(self, backup);
-    if (gate->is_holding || !ledger_next(self->ledger, backup, order))
+    if (gate->is_holding || !queue_next(self->queues, backup, order))
         return false;
     if (order->body && gate->rate.bytes_per_s > 0)
         rate_charge(&gate->rate, body_view(order->body).length, clock_ms());
@@ -145,7 +145,7 @@ gate_due_ms(const struct journal *self, unsigned backup)
     const struct gate *gate = &self->gates[backup];
     const uint64_t due_ms = gate_is_paused(self, backup) ? UINT64_MAX
         : gate->is_holding                               ? rate_due_ms(&gate->rate)
-                                                         : ledger_due_ms_of(self->ledger, backup);
+                                                         : queue_due_ms(self->queues, backup);
 
     return due_ms < gate->update_ms ? due_ms : gate->update_ms;
 }

@@ -25,15 +25,15 @@ struct page {
     char next[PATH_BYTES_MAX + 1];
 };
 
-/* For ledger_lacks(), a held file is always pending. No attempt has the number 0. */
+/* For queue_is_pending(), a held file is always pending. No attempt has the number 0. */
 static bool
 is_pending(struct journal *self, unsigned backup, const char *path)
 {
-    struct lack lack;
+    struct staleness stale;
 
     return catalog_is_held(self->catalog, self->ids[backup], path)
-        ? ledger_will_change(self->ledger, backup, 0, path)
-        : ledger_lacks(self->ledger, backup, path, &lack);
+        ? queue_will_change(self->queues, backup, 0, path)
+        : queue_is_pending(self->queues, backup, path, &stale);
 }
 
 static void
@@ -155,9 +155,9 @@ enqueue(struct journal *self, unsigned backup, const char *path, const struct me
 {
     LOG(INFO, "repairing", "backup=%s path=%s", self->backups[backup].name, log_quote(path));
     if (m->compares)
-        ledger_compare_file(self->ledger, backup, path, journal_done_seq(self), m->size);
+        queue_compare_file(self->queues, backup, path, journal_done_seq(self), m->size);
     else
-        journal_owe(self, backup, PUT, path, m->size);
+        journal_enqueue(self, backup, PUT, path, m->size);
 }
 
 /*
@@ -169,14 +169,14 @@ on_enqueue(void *arg, struct envelope *envelope)
 {
     const struct message_enqueue *m = &envelope_message(envelope)->enqueue;
     struct journal *self = arg;
-    struct lack lack;
+    struct staleness stale;
     unsigned backup;
     char *path;
 
     if (!journal_find_receiver(self, m->request, m->backup, &backup))
         return;
     path = view_dup(m->path);
-    if (!journal_is_changing(self, path) && !ledger_lacks(self->ledger, backup, path, &lack))
+    if (!journal_is_changing(self, path) && !queue_is_pending(self->queues, backup, path, &stale))
         enqueue(self, backup, path, m);
     free(path);
     journal_answer(self, m->request, DONE, &(struct report){ CAUSE_NONE, "" });

@@ -42,8 +42,8 @@
 enum {
     CHECKS_MAX = ERRANDS_MAX / 2, /* for one page of the tree */
     RECALLS_MAX = 64,             /* in progress; more recalls delay the next page */
-    REST_MIN_MS = 100,            /* delay before the next pass; grows each time */
-    REST_MAX_MS = 10 * 60 * 1000,
+    BACKOFF_MIN_MS = 100,         /* delay before the next pass; grows each time */
+    BACKOFF_MAX_MS = 10 * 60 * 1000,
     DOUBLINGS = 6, /* of the delay before a failed page is requested again */
 };
 
@@ -134,7 +134,7 @@ on_rearrange(void *arg, struct envelope *envelope)
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
         self->arranging.is_right = false;
-        self->arranging.rest_ms = 0;
+        self->arranging.backoff_ms = 0;
         self->arranging.due_ms = 0;
     }
     tell(self, m->request);
@@ -170,7 +170,7 @@ static void
 note_wrong(struct journal *self)
 {
     self->arranging.is_right = false;
-    self->arranging.moved += self->arranging.rest_ms == 0;
+    self->arranging.moved += self->arranging.backoff_ms == 0;
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
 }
@@ -195,7 +195,7 @@ arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
         if (targets->set >> b & 1)
-            journal_owe(self, b, PUT, path, size);
+            journal_enqueue(self, b, PUT, path, size);
     put(self,
         &(struct catalog_away){ .path = path,
             .kept = kept_made_up(self),
@@ -292,18 +292,18 @@ static void
 ask_backup(struct journal *self, unsigned backup, const char *path,
     const struct message_place *place)
 {
-    struct target owed;
-    struct lack lack;
+    struct target pending;
+    struct staleness stale;
 
     if (!self->backups[backup].receives)
         return;
-    if (ledger_target(self->ledger, backup, path, &owed)) { /* already pending */
-        if (has_retired_key(self) && owed.is_sent && owed.seq <= self->arranging.since)
+    if (queue_target(self->queues, backup, path, &pending)) { /* already pending */
+        if (has_retired_key(self) && pending.is_sent && pending.seq <= self->arranging.since)
             self->arranging.is_right = false; /* but maybe with the old key */
         return;
     }
     /* A pending parent may stand for that directory alone, without this path. */
-    if (!ledger_lacks(self->ledger, backup, path, &lack) && errand_may_go(self, backup))
+    if (!queue_is_pending(self->queues, backup, path, &stale) && errand_may_go(self, backup))
         ask_store(self, backup + 1, path, place);
     else
         self->arranging.is_right = false; /* the state is unknown */
@@ -338,7 +338,7 @@ arrange_checked(struct journal *self, const struct errand *errand, const struct 
     }
     if (errand->is_directory) {
         if (!has_directory) /* no further pass: some object stores have no directories */
-            journal_owe(self, backup, PUT, errand->path, 0);
+            journal_enqueue(self, backup, PUT, errand->path, 0);
         return;
     }
     is_wanted = !plan_rule(self->conf, backup, errand->path, errand->size);
@@ -349,7 +349,7 @@ arrange_checked(struct journal *self, const struct errand *errand, const struct 
         return;
     }
     note_wrong(self);
-    journal_owe(self, backup, PUT, errand->path, errand->size);
+    journal_enqueue(self, backup, PUT, errand->path, errand->size);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
@@ -397,7 +397,7 @@ note_closed(struct journal *self, const struct message_unlisted *closed)
     free(arranging->closed_last);
     arranging->closed_last = view_dup(closed->path);
     arranging->closed++;
-    if (arranging->rest_ms == 0) /* log only in the first pass */
+    if (arranging->backoff_ms == 0) /* log only in the first pass */
         LOG(WARN, "not_arranged", "path=%s", log_quote(arranging->closed_last));
 }
 
@@ -413,7 +413,7 @@ arrange_walked(struct journal *self, const struct message_walked *m, struct view
     if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
         if (arranging->failures == 0)
             LOG(WARN, "arranging_waits", "reason=%.*s", VIEW(m->reason));
-        arranging->due_ms = clock_ms() + (REST_MIN_MS << arranging->failures);
+        arranging->due_ms = clock_ms() + (BACKOFF_MIN_MS << arranging->failures);
         arranging->failures += arranging->failures < DOUBLINGS;
         return;
     }
@@ -445,10 +445,10 @@ conclude(struct journal *self)
     arranging->is_right = true;
     arranging->closed = 0;
     arranging->since = self->next_seq - 1;
-    arranging->rest_ms = arranging->rest_ms ? 2 * arranging->rest_ms : REST_MIN_MS;
-    if (arranging->rest_ms > REST_MAX_MS)
-        arranging->rest_ms = REST_MAX_MS;
-    arranging->due_ms = clock_ms() + arranging->rest_ms;
+    arranging->backoff_ms = arranging->backoff_ms ? 2 * arranging->backoff_ms : BACKOFF_MIN_MS;
+    if (arranging->backoff_ms > BACKOFF_MAX_MS)
+        arranging->backoff_ms = BACKOFF_MAX_MS;
+    arranging->due_ms = clock_ms() + arranging->backoff_ms;
 }
 
 uint64_t

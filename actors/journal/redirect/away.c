@@ -411,7 +411,7 @@ order_keepers(struct journal *self, struct view keepers, uint64_t order[BACKUPS_
             uint64_t set = journal_targets(self, (struct view){ keepers.at + i, 4 });
             unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
 
-            if (set && ledger_is_down(self->ledger, b) == down && count < BACKUPS_MAX)
+            if (set && queue_is_down(self->queues, b) == down && count < BACKUPS_MAX)
                 order[count++] = self->conf->backups[b].serial;
         }
     return count;

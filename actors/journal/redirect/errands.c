@@ -61,15 +61,15 @@ moves_forget_backups(struct journal *self)
             errand_end(self, errand);
     }
     self->moves.swept = 0;
-    memset(self->moves.resting_until_ms, 0, sizeof self->moves.resting_until_ms);
+    memset(self->moves.backoff_until_ms, 0, sizeof self->moves.backoff_until_ms);
     memset(self->moves.unfit_until_ms, 0, sizeof self->moves.unfit_until_ms);
 }
 
 bool
 errand_may_go(const struct journal *self, unsigned backup)
 {
-    return HASH_COUNT(self->moves.errands) < ERRANDS_MAX && !ledger_is_down(self->ledger, backup) &&
-        !gate_is_paused(self, backup) && clock_ms() >= self->moves.resting_until_ms[backup];
+    return HASH_COUNT(self->moves.errands) < ERRANDS_MAX && !queue_is_down(self->queues, backup) &&
+        !gate_is_paused(self, backup) && clock_ms() >= self->moves.backoff_until_ms[backup];
 }
 
 bool

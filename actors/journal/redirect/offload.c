@@ -32,11 +32,11 @@
 #include <string.h>
 
 enum {
-    REST_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
-    REST_MAX_MS = 5000,
-    FAILED_REST_MS = 500,   /* backoff of a backup after a failed errand */
-    UNFIT_REST_MS = 300000, /* for a backup without KEEP support; its place may be replaced */
-    ASK_AGAIN_MS = 10000,   /* repeat OFFLOAD, because the router need not answer */
+    BACKOFF_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
+    BACKOFF_MAX_MS = 5000,
+    FAILED_BACKOFF_MS = 500,   /* backoff of a backup after a failed errand */
+    UNFIT_BACKOFF_MS = 300000, /* for a backup without KEEP support; its place may be replaced */
+    ASK_AGAIN_MS = 10000,      /* repeat OFFLOAD, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
 
@@ -44,7 +44,7 @@ void
 moves_soon(struct journal *self)
 {
     self->moves.due_ms = 0;
-    self->moves.rest_ms = 0;
+    self->moves.backoff_ms = 0;
 }
 
 void
@@ -151,13 +151,13 @@ keeping_ended(struct journal *self, const struct errand *errand, const struct me
         return;
     }
     if (m->outcome == REFUSED && m->cause == CAUSE_UNSUPPORTED)
-        self->moves.unfit_until_ms[errand->backup] = clock_ms() + UNFIT_REST_MS;
+        self->moves.unfit_until_ms[errand->backup] = clock_ms() + UNFIT_BACKOFF_MS;
     if (m->outcome == RETRY && errand->kept > self->moves.doubted)
         self->moves.doubted = errand->kept;
     if (errand->kept < self->next_seq &&
         (m->cause == CAUSE_CONFLICT ||
             m->cause == CAUSE_NOT_FOUND)) { /* the backup's copy is not as expected */
-        journal_owe(self, errand->backup, REMOVE_TREE, errand->path, 0);
+        journal_enqueue(self, errand->backup, REMOVE_TREE, errand->path, 0);
         if (catalog_away_get(self->catalog, errand->path, &away) && away.kept == errand->kept)
             ask_router(self, &away); /* or the primary has a different version */
     }
@@ -211,12 +211,12 @@ may_keep(const struct journal *self, unsigned backup)
 static void
 ask_missing(struct journal *self, const struct catalog_away *away, uint64_t missing)
 {
-    struct lack lack;
+    struct staleness stale;
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((missing >> b & 1) && may_keep(self, b) &&
             !errand_is_under_way(self, KEEPING, b, away->kept) &&
-            (is_adopted(away) || !ledger_lacks(self->ledger, b, away->path, &lack)))
+            (is_adopted(away) || !queue_is_pending(self->queues, b, away->path, &stale)))
             ask_to_keep(self, b, away);
 }
 
@@ -416,7 +416,7 @@ errand_failed(struct journal *self, const struct errand *errand, const struct me
     unsigned backup = (unsigned) m->store - 1;
 
     if (m->outcome == RETRY)
-        self->moves.resting_until_ms[backup] = clock_ms() + FAILED_REST_MS;
+        self->moves.backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
     if (m->outcome == RETRY || errand->kind != CHECKING) /* for a check, REFUSED is normal */
         journal_log_failure(self, backup, m);
 }
@@ -471,9 +471,9 @@ moves_work(struct journal *self)
     litter_sweep(self);
     has_more = consider_some(self);
     has_more = litter_work(self) || has_more;
-    moves->rest_ms = moves->rest_ms ? 2 * moves->rest_ms : REST_MIN_MS;
-    if (moves->rest_ms > REST_MAX_MS)
-        moves->rest_ms = REST_MAX_MS;
-    moves->due_ms = clock_ms() + (has_more ? 1 : moves->rest_ms);
+    moves->backoff_ms = moves->backoff_ms ? 2 * moves->backoff_ms : BACKOFF_MIN_MS;
+    if (moves->backoff_ms > BACKOFF_MAX_MS)
+        moves->backoff_ms = BACKOFF_MAX_MS;
+    moves->due_ms = clock_ms() + (has_more ? 1 : moves->backoff_ms);
     return moves->due_ms;
 }

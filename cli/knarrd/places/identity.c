@@ -206,7 +206,7 @@ retire(struct catalog *catalog, struct catalog_backup *row, struct report *repor
     char retired[sizeof row->name];
 
     snprintf(retired, sizeof retired, "%.100s retired as %u", row->name, row->id);
-    catalog_lag_delete_all(catalog, row->id);
+    catalog_pending_delete_all(catalog, row->id);
     memcpy(row->name, retired, sizeof row->name);
     row->retired = true;
     row->place_id[0] = '\0';
@@ -285,8 +285,8 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
 }
 
 /*
- * The backup is marked as retired.  A start or a reload finds it in the configuration, uses it again,
- * and compares all files.
+ * The backup is marked as retired.  A start or a reload finds it in the configuration, uses it
+ * again, and compares all files.
  */
 enum outcome
 acceptance_note(const struct acceptance *self, struct catalog *catalog, struct report *report)

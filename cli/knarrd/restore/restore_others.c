@@ -27,7 +27,7 @@ struct other {
 /* The nearest change in the catalog that is pending for the path at this backup. */
 static bool
 find_pending(const struct restore *self, const struct conf_backend *backup, const char *path,
-    struct catalog_lag *lag)
+    struct catalog_pending *pending_row)
 {
     char at[PATH_BYTES_MAX + 1];
     struct catalog_backup row;
@@ -35,11 +35,12 @@ find_pending(const struct restore *self, const struct conf_backend *backup, cons
     if (!self->catalog || !catalog_backup_find(self->catalog, backup->name, &row))
         return false;
     snprintf(at, sizeof at, "%s", path);
-    if (catalog_lag_get(self->catalog, row.id, at, lag))
+    if (catalog_pending_get(self->catalog, row.id, at, pending_row))
         return true;
     while (at[1]) { /* a change of a whole tree above */
         at[path_parent(view_of(at)).length] = '\0';
-        if (catalog_lag_get(self->catalog, row.id, at, lag) && lag->kind != LAG_PATH)
+        if (catalog_pending_get(self->catalog, row.id, at, pending_row) &&
+            pending_row->kind != SYNC_PATH)
             return true;
     }
     return false;
@@ -48,9 +49,9 @@ find_pending(const struct restore *self, const struct conf_backend *backup, cons
 bool
 restore_is_removed(const struct restore *self, const char *path)
 {
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
-    return find_pending(self, self->backup, path, &lag) && lag.removes;
+    return find_pending(self, self->backup, path, &pending_row) && pending_row.removes;
 }
 
 static bool
@@ -58,9 +59,10 @@ is_lacking(const struct restore *self, const struct conf_backend *backup, const 
     uint64_t size)
 {
     const unsigned number = (unsigned) (backup - self->conf->backups);
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
-    return plan_rule(self->conf, number, path, size) || find_pending(self, backup, path, &lag);
+    return plan_rule(self->conf, number, path, size) ||
+        find_pending(self, backup, path, &pending_row);
 }
 
 static bool
@@ -125,7 +127,7 @@ may_lack(const struct restore *self)
     struct catalog_backup row;
 
     if (self->catalog && catalog_backup_find(self->catalog, self->backup->name, &row))
-        catalog_lag_sum(self->catalog, row.id, &rows, &bytes);
+        catalog_pending_sum(self->catalog, row.id, &rows, &bytes);
     return rows > 0 || self->backup->excludes || (self->catalog && self->conf->redirects);
 }
 

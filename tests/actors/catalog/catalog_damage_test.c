@@ -47,7 +47,7 @@ a_crash_goes_back_to_the_checkpoint(void)
             snprintf(path, sizeof path, "/after/%d", i);
             put_lag(1, path, 2, 8);
         }
-        catalog_lag_delete(catalog, 1, "/before");
+        catalog_pending_delete(catalog, 1, "/before");
         _exit(0);
     }
     check(waitpid(child, &status, 0) == child && status == 0);
@@ -86,7 +86,7 @@ static void
 a_page_that_is_damaged_is_never_taken_for_no_rows(void)
 {
     char junk[4096];
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
     memset(junk, 0xff, sizeof junk);
     begin_catalog();
@@ -106,7 +106,7 @@ a_page_that_is_damaged_is_never_taken_for_no_rows(void)
             char path[64];
 
             snprintf(path, sizeof path, "/some/directory/or/other/%d", i);
-            catalog_lag_get(catalog, 1, path, &lag);
+            catalog_pending_get(catalog, 1, path, &pending_row);
         }
         check(catalog_checkpoint(catalog, 9999, &catalog_report) == REFUSED);
     }
@@ -191,10 +191,10 @@ a_failure_that_ends_the_transaction_is_final(void)
         check(setrlimit(RLIMIT_FSIZE, &little) == 0);
         for (int i = 0; i < 200000 && outcome == DONE; i++) {
             char path[64];
-            struct catalog_lag lag = { .backup = 1, .path = path, .seq = 2 };
+            struct catalog_pending pending_row = { .backup = 1, .path = path, .seq = 2 };
 
             snprintf(path, sizeof path, "/refused/%d", i);
-            outcome = catalog_lag_put(catalog, &lag, &catalog_report);
+            outcome = catalog_pending_put(catalog, &pending_row, &catalog_report);
         }
         check(outcome == RETRY);
         check(catalog_checkpoint(catalog, 2, &catalog_report) == RETRY);
@@ -232,7 +232,7 @@ the_format_before_is_read_and_becomes_the_newest(void)
 {
     struct catalog_backup backup;
     struct catalog_version version;
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
     begin_catalog();
     catalog_close(&catalog);
@@ -243,9 +243,11 @@ the_format_before_is_read_and_becomes_the_newest(void)
         check(catalog_checkpoint_seq(catalog) == 77 && sums_to(3, 1, 99));
         check(catalog_backup_find(catalog, "b1", &backup) && backup.id == 3);
         check(catalog_version_get(catalog, "/v", &version) && version.seq == 5);
-        check(catalog_lag_get(catalog, 3, "/a", &lag) && lag.seq == 12 && lag.kind == LAG_PRUNE);
-        check(lag.mode == 0640 && lag.since_ms == 5 && lag.failures == 4 && lag.is_dead);
-        check(lag.rest_until_ms == 9 && strcmp(lag.reason, "why") == 0);
+        check(catalog_pending_get(catalog, 3, "/a", &pending_row) && pending_row.seq == 12 &&
+            pending_row.kind == SYNC_PRUNE);
+        check(pending_row.mode == 0640 && pending_row.since_ms == 5 && pending_row.failures == 4 &&
+            pending_row.is_dead);
+        check(pending_row.backoff_until_ms == 9 && strcmp(pending_row.reason, "why") == 0);
         reopen_catalog();
     }
     end_catalog();

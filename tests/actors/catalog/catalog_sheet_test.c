@@ -7,12 +7,12 @@
 static char gathered[4096];
 
 static void
-gather(void *context, const struct catalog_lag *lag)
+gather(void *context, const struct catalog_pending *pending_row)
 {
     size_t used = strlen(gathered);
 
     (void) context;
-    snprintf(gathered + used, sizeof gathered - used, "%s ", lag->path);
+    snprintf(gathered + used, sizeof gathered - used, "%s ", pending_row->path);
 }
 
 /* Read all pages of a directory, with at most `limit` rows per page. */
@@ -24,7 +24,7 @@ rows_in(const char *directory, size_t limit)
 
     gathered[0] = '\0';
     do
-        catalog_lag_in(catalog, 1, directory, from, limit, gather, NULL);
+        catalog_pending_in(catalog, 1, directory, from, limit, gather, NULL);
     while (from[0] && ++pages < 1000);
     check(pages < 1000);
     return gathered;
@@ -63,7 +63,7 @@ a_tree_below_is_passed_over_at_once(void)
     }
     put_lag(1, "/a/z", 6000, 0);
     gathered[0] = '\0';
-    catalog_lag_in(catalog, 1, "/a", from, 3, gather, NULL);
+    catalog_pending_in(catalog, 1, "/a", from, 3, gather, NULL);
     check(strcmp(gathered, "/a/z ") == 0 && !from[0]);
     end_catalog();
 }
@@ -71,7 +71,7 @@ a_tree_below_is_passed_over_at_once(void)
 static void
 note_sheet(void *context, const char *directory)
 {
-    gather(context, &(struct catalog_lag){ .path = directory });
+    gather(context, &(struct catalog_pending){ .path = directory });
 }
 
 static void

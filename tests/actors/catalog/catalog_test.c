@@ -8,10 +8,10 @@
 static char gathered[4096];
 
 static void
-gather_lag(void *context, const struct catalog_lag *lag)
+gather_lag(void *context, const struct catalog_pending *pending_row)
 {
     (void) context;
-    strcat(strcat(gathered, lag->path), " ");
+    strcat(strcat(gathered, pending_row->path), " ");
 }
 
 static void
@@ -25,7 +25,7 @@ static bool
 by_path(const char *path, const char *after, size_t limit, const char *expected)
 {
     gathered[0] = '\0';
-    catalog_lag_by_path(catalog, 1, path, after, limit, gather_lag, NULL);
+    catalog_pending_by_path(catalog, 1, path, after, limit, gather_lag, NULL);
     return strcmp(gathered, expected) == 0;
 }
 
@@ -33,7 +33,7 @@ static bool
 by_seq(uint64_t after, const char *after_path, size_t limit, const char *expected)
 {
     gathered[0] = '\0';
-    catalog_lag_by_seq(catalog, 1, after, after_path, limit, gather_lag, NULL);
+    catalog_pending_by_seq(catalog, 1, after, after_path, limit, gather_lag, NULL);
     return strcmp(gathered, expected) == 0;
 }
 
@@ -42,29 +42,29 @@ by_seq(uint64_t after, const char *after_path, size_t limit, const char *expecte
 static void
 a_lag_comes_back_as_it_was(void)
 {
-    struct catalog_lag got,
+    struct catalog_pending got,
         given = { .backup = 7,
             .path = "/a",
             .seq = 12,
-            .kind = LAG_TREE,
+            .kind = SYNC_TREE,
             .mode = 0640,
             .size = UINT64_MAX,
             .since_ms = 1764000000000,
             .failures = 3,
-            .rest_until_ms = 1764000009999,
+            .backoff_until_ms = 1764000009999,
             .is_dead = true,
             .reason = "no route to it" };
 
     begin_catalog();
-    check(catalog_lag_put(catalog, &given, &catalog_report) == DONE);
+    check(catalog_pending_put(catalog, &given, &catalog_report) == DONE);
     check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
     reopen_catalog();
-    check(!catalog_lag_get(catalog, 6, "/a", &got));
-    check(catalog_lag_get(catalog, 7, "/a", &got));
+    check(!catalog_pending_get(catalog, 6, "/a", &got));
+    check(catalog_pending_get(catalog, 7, "/a", &got));
     check(got.backup == 7 && strcmp(got.path, "/a") == 0 && got.seq == 12);
-    check(got.kind == LAG_TREE && got.mode == 0640 && got.size == UINT64_MAX);
+    check(got.kind == SYNC_TREE && got.mode == 0640 && got.size == UINT64_MAX);
     check(got.since_ms == given.since_ms && got.failures == 3 && got.is_dead);
-    check(got.rest_until_ms == given.rest_until_ms && strcmp(got.reason, given.reason) == 0);
+    check(got.backoff_until_ms == given.backoff_until_ms && strcmp(got.reason, given.reason) == 0);
     check(sums_to(7, 1, UINT64_MAX));
     end_catalog();
 }
@@ -158,12 +158,12 @@ a_subtree_is_neither_more_nor_less(void)
     check(catalog_versions(catalog, "/a", "/a", 2, gather_version, NULL) == 2);
     check(strcmp(gathered, "/a/b /a/b/c ") == 0);
 
-    catalog_lag_delete_below(catalog, 1, "/a");
+    catalog_pending_delete_below(catalog, 1, "/a");
     check(by_path("/", "", 100, "/ /a /a! /a-b /a0 /ab /b "));
     check(sums_to(1, 7, 7) && sums_to(2, 10, 10));
-    catalog_lag_delete_below(catalog, 1, "/");
+    catalog_pending_delete_below(catalog, 1, "/");
     check(by_path("/", "", 100, "/ "));
-    catalog_lag_delete_all(catalog, 2);
+    catalog_pending_delete_all(catalog, 2);
     check(sums_to(1, 1, 1) && sums_to(2, 0, 0));
     end_catalog();
 }
@@ -206,7 +206,7 @@ any_bytes_make_a_path(void)
     check(!lacks(1, longest));
     longest[3999] = 'p';
     gathered[0] = '\0';
-    check(catalog_lag_by_path(catalog, 1, longest, "", 9, gather_lag, NULL) == 1);
+    check(catalog_pending_by_path(catalog, 1, longest, "", 9, gather_lag, NULL) == 1);
     check(strlen(gathered) == PATH_BYTES_MAX + 1);
     end_catalog();
 }
@@ -222,8 +222,8 @@ the_sums_follow_every_change(void)
     check(sums_to(1, 2, 110) && sums_to(2, 1, 5));
     put_lag(1, "/a", 3, 1);
     check(sums_to(1, 2, 11));
-    catalog_lag_delete(catalog, 1, "/b");
-    catalog_lag_delete(catalog, 1, "/b");
+    catalog_pending_delete(catalog, 1, "/b");
+    catalog_pending_delete(catalog, 1, "/b");
     check(sums_to(1, 1, 1));
     check(catalog_checkpoint(catalog, 3, &catalog_report) == DONE);
     reopen_catalog();

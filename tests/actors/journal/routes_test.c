@@ -32,7 +32,7 @@ begin(void)
 
 /* Commit a change. Returns the attempt that the primary receives. */
 static uint64_t
-promise(enum change_kind kind, const char *path, const char *to)
+enqueue(enum change_kind kind, const char *path, const char *to)
 {
     journal_say((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
@@ -56,7 +56,7 @@ applied(uint64_t store, uint64_t attempt)
 static uint64_t
 change(enum change_kind kind, const char *path, const char *to)
 {
-    applied(0, promise(kind, path, to));
+    applied(0, enqueue(kind, path, to));
     check(journal_hear(to_router)->tag == COMMITTED);
     return envelope_message(journal_heard)->committed.seq;
 }
@@ -94,16 +94,16 @@ who(const char *path, uint64_t stale_ms, uint64_t min_seq)
 }
 
 /* The backup's pending change according to the last answer, or NULL. */
-static const struct message_lack *
-lack_of(unsigned number)
+static const struct message_stale *
+staleness_of(unsigned number)
 {
     static struct message message;
     struct view body = body_view(envelope_body(journal_heard));
 
     while (message_next(&body, &message)) {
-        check(message.tag == LACK);
-        if (message.lack.backup == number)
-            return &message.lack;
+        check(message.tag == STALE);
+        if (message.stale.backup == number)
+            return &message.stale;
     }
     return NULL;
 }
@@ -145,7 +145,7 @@ who_lacks_what_the_primary_may_show_may_not_answer(void)
         begin();
         change(MKDIR, "/x", "");
         catch_up();
-        promise(rows[i].kind, rows[i].path, rows[i].to);
+        enqueue(rows[i].kind, rows[i].path, rows[i].to);
         routed = ask(rows[i].asked, 0, 0);
         check(!(routed.copies & BACKUP) == rows[i].is_concerned);
         check(routed.seq == (rows[i].is_concerned ? 1 : 2));
@@ -177,12 +177,12 @@ who_may_be_older_says_how_old(void)
     catch_up();
     second = change(PUT, "/a", "");
     check(who("/a", LATER_MS, 0) == (BACKUP | OPERATORS));
-    check(lack_of(0)->seq == first && lack_of(0)->stale_ms < LATER_MS);
-    check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && lack_of(0)->seq == first);
+    check(staleness_of(0)->seq == first && staleness_of(0)->stale_ms < LATER_MS);
+    check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && staleness_of(0)->seq == first);
     while (who("/a", 1, 0) != OPERATORS)
         ; /* until the change is 1 ms old */
     catch_up();
-    check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && !lack_of(0));
+    check(who("/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && !staleness_of(0));
     check(ask("/a", 0, 0).seq == second);
     journal_end();
 }
@@ -204,7 +204,7 @@ a_change_that_is_asked_for_is_in_every_answer(void)
     journal_end();
 }
 
-/* Even if a newer change has replaced the change in the ledger. */
+/* Even if a newer change has replaced the change in the queue. */
 static void
 a_change_that_is_on_its_way_is_lacking(void)
 {
@@ -216,7 +216,7 @@ a_change_that_is_on_its_way_is_lacking(void)
     attempt = envelope_message(journal_heard)->apply.attempt;
     change(PUT, "/d/a", "");
     check(who("/d/a", UINT64_MAX, first) == 0);
-    check(who("/d/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && lack_of(0)->seq == first - 1);
+    check(who("/d/a", UINT64_MAX, 0) == (BACKUP | OPERATORS) && staleness_of(0)->seq == first - 1);
     applied(1, attempt);
     check(who("/d/a", UINT64_MAX, first) == BACKUP);
     journal_end();
@@ -235,7 +235,7 @@ a_change_that_a_later_one_covers_is_lacking(void)
     check(who("/d/a", UINT64_MAX, first) == 0);
     check(who("/d/a", LATER_MS, 0) == OPERATORS);
     check(who("/d/a", UINT64_MAX, 0) == (BACKUP | OPERATORS));
-    check(lack_of(0)->seq == 0 && lack_of(0)->stale_ms == UINT64_MAX);
+    check(staleness_of(0)->seq == 0 && staleness_of(0)->stale_ms == UINT64_MAX);
     journal_end();
 }
 
@@ -247,7 +247,7 @@ a_change_that_nobody_made_yet_is_told(void)
     begin();
     made = change(PUT, "/a", "");
     check(!ask("/a", 0, made).ahead && ask("/a", 0, made + 1).ahead);
-    attempt = promise(PUT, "/a", "");
+    attempt = enqueue(PUT, "/a", "");
     check(ask("/a", 0, made + 1).ahead && !ask("/a", 0, made).ahead);
     change(PUT, "/b", "");
     check(!ask("/a", 0, made + 2).ahead); /* the previous change is still in progress */
@@ -263,7 +263,7 @@ an_operators_own_copy_answers_whatever_it_has(void)
     begin();
     change(PUT, "/a", "");
     check(who("/a", 0, 0) == OPERATORS);
-    check(lack_of(1)->seq == 0 && lack_of(1)->stale_ms == UINT64_MAX);
+    check(staleness_of(1)->seq == 0 && staleness_of(1)->stale_ms == UINT64_MAX);
     journal_end();
 }
 
@@ -337,7 +337,7 @@ only_a_newer_file_that_no_change_explains_is_set_aside(void)
     check(is_set_aside(begin_comparison()));
     journal_end();
     attempt = begin_comparison();
-    promise(RENAME, "/old", "/a");
+    enqueue(RENAME, "/old", "/a");
     check(!is_set_aside(attempt));
     journal_end();
     attempt = begin_comparison();
@@ -355,7 +355,7 @@ a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
     begin();
     change(PUT, "/a", "");
     catch_up();
-    attempt = promise(PUT, "/a", "");
+    attempt = enqueue(PUT, "/a", "");
     journal_say((struct message){ .tag = MEND, .mend = { .backup = 0, .path = view_of("/a") } });
     check(journal_hear(to_backup)->tag == APPLY);
     copying = envelope_message(journal_heard)->apply.attempt;

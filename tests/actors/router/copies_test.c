@@ -4,7 +4,7 @@
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
-enum { LATE_MS = 500, REST_MS = 250 };
+enum { LATE_MS = 500, BACKOFF_MS = 250 };
 
 /* ---- the order of copies --------------------------------------------------------------------- */
 
@@ -53,7 +53,7 @@ who_failed_is_left_alone_for_a_while(void)
     read_from_all();
     fails(FIRST);
     last_answers();
-    still_clock_pass_ms(REST_MS - 1);
+    still_clock_pass_ms(BACKOFF_MS - 1);
     read_from_all();
     last_answers();
     still_clock_pass_ms(1);
@@ -76,7 +76,7 @@ who_is_late_is_left_alone_until_it_has_answered(void)
     check(!inbox_wait(scene_replicas[LAST], -1, LATE_MS));
     still_clock_pass_ms(1);
     last_answers();
-    still_clock_pass_ms(10 * REST_MS);
+    still_clock_pass_ms(10 * BACKOFF_MS);
     read_from_all();
     last_answers();
     reply(late, FIRST, DONE, CAUSE_NONE, "late");
@@ -180,7 +180,7 @@ a_change_that_is_not_made_yet_is_refused(void)
 static void
 an_answer_tells_how_old_it_may_be(void)
 {
-    struct message lack = { .tag = LACK, .lack = { .backup = LAST, .stale_ms = 70, .seq = 3 } };
+    struct message stale = { .tag = STALE, .stale = { .backup = LAST, .stale_ms = 70, .seq = 3 } };
     struct message routed = { .tag = ROUTED, .routed = { .copies = 7, .seq = 8 } };
     const struct message_content *content;
     char packed[64];
@@ -189,7 +189,7 @@ an_answer_tells_how_old_it_may_be(void)
     client_wants((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100 } });
     routed.routed.request = envelope_message(scene_next(scene_journal))->route.request;
-    scene_say(routed, (struct view){ packed, message_pack(&lack, packed, sizeof packed) });
+    scene_say(routed, (struct view){ packed, message_pack(&stale, packed, sizeof packed) });
     has_none(FIRST);
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     check(client_gets("last", "last"));

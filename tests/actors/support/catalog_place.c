@@ -37,17 +37,20 @@ end_catalog(void)
 void
 put_lag(uint32_t backup, const char *path, uint64_t seq, uint64_t size)
 {
-    struct catalog_lag lag = { .backup = backup, .path = path, .seq = seq, .size = size };
+    struct catalog_pending pending_row = { .backup = backup,
+        .path = path,
+        .seq = seq,
+        .size = size };
 
-    check(catalog_lag_put(catalog, &lag, &catalog_report) == DONE);
+    check(catalog_pending_put(catalog, &pending_row, &catalog_report) == DONE);
 }
 
 bool
 lacks(uint32_t backup, const char *path)
 {
-    struct catalog_lag lag;
+    struct catalog_pending pending_row;
 
-    return catalog_lag_get(catalog, backup, path, &lag);
+    return catalog_pending_get(catalog, backup, path, &pending_row);
 }
 
 bool
@@ -55,6 +58,6 @@ sums_to(uint32_t backup, uint64_t rows, uint64_t bytes)
 {
     uint64_t has_rows, has_bytes;
 
-    catalog_lag_sum(catalog, backup, &has_rows, &has_bytes);
+    catalog_pending_sum(catalog, backup, &has_rows, &has_bytes);
     return has_rows == rows && has_bytes == bytes;
 }

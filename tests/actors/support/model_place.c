@@ -269,16 +269,16 @@ model_check_same(struct backend *primary, struct backend *backup, const struct m
 }
 
 void
-model_check_fresh(struct ledger *ledger, struct backend *primary, struct backend *backup)
+model_check_fresh(struct queues *queues, struct backend *primary, struct backend *backup)
 {
     struct model_paths *paths = memory_new(sizeof *paths);
     struct entry entry;
-    struct lack lack;
+    struct staleness stale;
 
     model_collect(backup, "/", paths);
     for (size_t i = 0; i < paths->count; i++)
         check(!model_look(backup, paths->at[i], &entry) || entry.is_directory ||
-            ledger_lacks(ledger, 0, paths->at[i], &lack) ||
+            queue_is_pending(queues, 0, paths->at[i], &stale) ||
             model_is_same(primary, backup, paths->at[i]));
     model_paths_free(paths);
 }
@@ -370,36 +370,36 @@ model_prune(struct backend *primary, struct backend *backup, const char *path, u
 }
 
 static void
-tell_found(struct ledger *ledger, struct backend *primary, const char *path)
+tell_found(struct queues *queues, struct backend *primary, const char *path)
 {
     struct entry entry;
 
     if (model_is_closed(path_parent(view_of(path))) || !model_wants(primary, path, &entry))
         return;
-    ledger_walk_found(ledger, 0, path, entry.size);
+    queue_walk_found(queues, 0, path, entry.size);
     if (entry.is_directory && model_is_closed(view_of(path)))
-        ledger_walk_closed(ledger, 0, path, view_of("it is closed"));
+        queue_walk_closed(queues, 0, path, view_of("it is closed"));
 }
 
 void
-model_walk(struct ledger *ledger, struct backend *primary)
+model_walk(struct queues *queues, struct backend *primary)
 {
     struct model_paths *paths = memory_new(sizeof *paths);
     const char *path, *after;
     struct entry entry;
 
-    if (ledger_walk(ledger, 0, &path, &after)) {
+    if (queue_walk(queues, 0, &path, &after)) {
         if (model_is_closed(path_parent(view_of(path)))) {
-            ledger_walk_failed(ledger, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("closed"));
+            queue_walk_failed(queues, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("closed"));
         } else if (!model_look(primary, path, &entry)) {
-            ledger_walk_failed(ledger, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
+            queue_walk_failed(queues, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
         } else {
             paths->at[paths->count++] = memory_copy(path, strlen(path));
             if (entry.is_directory)
                 model_collect(primary, path, paths);
             for (size_t i = 0; i < paths->count; i++)
-                tell_found(ledger, primary, paths->at[i]);
-            ledger_walk_paged(ledger, 0, false, view_of(""));
+                tell_found(queues, primary, paths->at[i]);
+            queue_walk_paged(queues, 0, false, view_of(""));
         }
     }
     model_paths_free(paths);

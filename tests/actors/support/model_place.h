@@ -6,7 +6,7 @@
  * be compared with its primary, or made equal to the primary.
  */
 
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "backends/backend.h"
 #include "conf/policy.h"
 #include "tests/actors/support/model_change.h"
@@ -42,8 +42,8 @@ bool model_parents_fit(struct backend *, const char *path);
 bool model_is_same(struct backend *primary, struct backend *backup, const char *path);
 void model_check_same(struct backend *primary, struct backend *backup, const struct model_paths *);
 
-/* Files that are not pending in the ledger must equal the primary's files. */
-void model_check_fresh(struct ledger *, struct backend *primary, struct backend *backup);
+/* Files that are not pending in the queue must equal the primary's files. */
+void model_check_fresh(struct queues *, struct backend *primary, struct backend *backup);
 
 /* Copy the current state of the path from the primary, including a removal. */
 enum outcome model_path_by_state(struct backend *primary, struct backend *backup, const char *path,
@@ -59,7 +59,7 @@ extern char model_closed[MODEL_PATH_BYTES];
 bool model_is_closed(struct view path);
 void model_close_something(struct backend *primary); /* has no effect half of the time */
 
-/* Deliver a page of the walk, if the ledger wants a page. */
-void model_walk(struct ledger *, struct backend *primary);
+/* Deliver a page of the walk, if the queue wants a page. */
+void model_walk(struct queues *, struct backend *primary);
 
 #endif

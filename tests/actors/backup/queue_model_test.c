@@ -1,5 +1,5 @@
 /*
- * Test the ledger against a model. The model has a primary and a backup in memory, and random
+ * Test the queue against a model. The model has a primary and a backup in memory, and random
  * changes. The backup fails before or after applying a change, and reorders changes where allowed.
  * The server restarts from its last checkpoint. A restart may leave torn copies, and may compare
  * the whole backup.
@@ -7,10 +7,10 @@
  * In every case, a path that is not pending equals the path on the primary. After the faults end,
  * the backup becomes equal to the primary, except for excluded files.
  *
- *     ledger_model_test [SEED [ROUNDS]]     repeat one seed
+ *     queue_model_test [SEED [ROUNDS]]     repeat one seed
  */
 
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "actors/backup/wait.h"
 #include "actors/policy/plan.h"
 #include "base/memory.h"
@@ -35,7 +35,7 @@ enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, OWED_MAX = 4096, ID
 /* ---- the world ------------------------------------------------------------------- */
 
 struct promised { /* the content of a journal record */
-    struct promise promise;
+    struct update enqueue;
     char *path, *to;
     struct body body;
     struct model_gone *gone; /* of a REMOVE_TREE */
@@ -55,10 +55,10 @@ struct world {
     struct conf conf;
     char directory[64];
     struct catalog *catalog;
-    struct ledger *ledger;
+    struct queues *queues;
     uint64_t epoch, next_seq, checkpoint_seq;
     struct promised promised[PROMISES_MAX];
-    size_t promised_count, answered; /* the ledger knows only the answered changes */
+    size_t promised_count, answered; /* the queue knows only the answered changes */
     struct order_copy sent[SENT_MAX];
     size_t sent_count;
     unsigned failing;               /* percent of applies that fail */
@@ -70,13 +70,13 @@ struct world {
 };
 
 static void
-open_ledger(struct world *w)
+open_queues(struct world *w)
 {
     struct report report;
 
     check(catalog_open(&w->catalog, w->directory, &report) == DONE);
     w->checkpoint_seq = catalog_checkpoint_seq(w->catalog);
-    w->ledger = ledger_new(&(struct ledger_args){
+    w->queues = queues_new(&(struct queues_args){
         .catalog = w->catalog,
         .window_items = 2 + model_draw(w->refusing > 50 ? 6 : 64), /* failed paths fill it */
         .window_bytes = model_draw(2) ? 1 << 20 : 20 << 10,
@@ -90,7 +90,7 @@ open_ledger(struct world *w)
         .first_attempt = ++w->epoch << 32 | 1,
         .seed = model_draw(UINT32_MAX),
     });
-    ledger_add(w->ledger, 7, "backup");
+    queues_add(w->queues, 7, "backup");
 }
 
 static void
@@ -105,9 +105,9 @@ drop_sent(struct world *w, size_t i)
 }
 
 static void
-close_ledger(struct world *w)
+close_queues(struct world *w)
 {
-    ledger_free(&w->ledger);
+    queues_free(&w->queues);
     if (w->wait)
         wait_free(w->wait);
     w->wait = NULL;
@@ -133,7 +133,7 @@ checkpoint(struct world *w)
 
     while (w->answered < w->promised_count)
         answer(w);
-    check(ledger_save(w->ledger, SIZE_MAX, &report) == DONE);
+    check(queues_save(w->queues, SIZE_MAX, &report) == DONE);
     check(catalog_checkpoint(w->catalog, w->next_seq - 1, &report) == DONE);
     w->checkpoint_seq = w->next_seq - 1;
     forget_owed(w);
@@ -149,7 +149,7 @@ cut_power(struct world *w)
         const struct order_copy *copy = &w->sent[i];
         enum cause cause = CAUSE_NONE;
 
-        if ((copy->order.kind == PUT || copy->order.kind == LAG_PATH) && !copy->order.compares &&
+        if ((copy->order.kind == PUT || copy->order.kind == SYNC_PATH) && !copy->order.compares &&
             model_draw(2) && carry_out(w, copy, &cause) == DONE)
             model_tear(w->backup, copy->path, copy->order.attempt);
         if (copy->order.is_barrier)
@@ -161,24 +161,24 @@ static void
 restart(struct world *w)
 {
     cut_power(w);
-    close_ledger(w);
-    open_ledger(w);
+    close_queues(w);
+    open_queues(w);
     w->answered = w->promised_count;
     for (size_t i = 0; i < w->promised_count; i++) {
-        if (w->promised[i].promise.seq <= w->checkpoint_seq)
+        if (w->promised[i].enqueue.seq <= w->checkpoint_seq)
             continue;
         if (w->promised[i].is_refused || w->promised[i].is_compared)
-            ledger_compare(w->ledger, 0, &w->promised[i].promise, NULL);
+            queue_compare(w->queues, 0, &w->promised[i].enqueue, NULL);
         else
-            ledger_promise_again(w->ledger, 0, &w->promised[i].promise);
+            queue_add_again(w->queues, 0, &w->promised[i].enqueue);
     }
     for (size_t i = 0; i < w->promised_count; i++)
-        if (w->promised[i].promise.seq > w->checkpoint_seq && w->promised[i].was_noted)
-            ledger_was_applied(w->ledger, 0, w->promised[i].path, w->promised[i].promise.seq);
+        if (w->promised[i].enqueue.seq > w->checkpoint_seq && w->promised[i].was_noted)
+            queue_was_applied(w->queues, 0, w->promised[i].path, w->promised[i].enqueue.seq);
     for (size_t i = 0; i < w->owed_count; i++)
-        ledger_compare(w->ledger, 0, &w->owed[i].promise, NULL);
+        queue_compare(w->queues, 0, &w->owed[i].enqueue, NULL);
     if (model_draw(4) == 0)
-        ledger_resync(w->ledger, 0, "/", w->next_seq++);
+        queue_resync(w->queues, 0, "/", w->next_seq++);
 }
 
 /* ---- clients --------------------------------------------------------------------- */
@@ -187,7 +187,7 @@ restart(struct world *w)
 static bool
 plan(struct world *w, struct promised *p, const struct entry *old, bool *gets_it)
 {
-    const struct promise *m = &p->promise;
+    const struct update *m = &p->enqueue;
     struct subject subject = { .kind = m->kind,
         .path = m->path,
         .to = m->to,
@@ -207,7 +207,7 @@ plan(struct world *w, struct promised *p, const struct entry *old, bool *gets_it
 static struct wait *
 wait_for(struct world *w, const struct promised *promised)
 {
-    const struct promise *p = &promised->promise;
+    const struct update *p = &promised->enqueue;
 
     if (w->wait || (p->kind != RENAME && p->kind != REMOVE_TREE) || !promised->gets_it)
         return NULL;
@@ -222,16 +222,16 @@ answer(struct world *w)
 {
     struct promised *p = &w->promised[w->answered++];
 
-    if (p->promise.seq == 0)
+    if (p->enqueue.seq == 0)
         return;
     if (p->is_refused || p->is_compared) {
-        ledger_compare(w->ledger, 0, &p->promise, p->is_refused ? NULL : wait_for(w, p));
+        queue_compare(w->queues, 0, &p->enqueue, p->is_refused ? NULL : wait_for(w, p));
         return;
     }
-    if (p->promise.kind == PUT && model_draw(2))
-        p->promise.body = &p->body;
-    ledger_promise(w->ledger, 0, &p->promise, wait_for(w, p));
-    p->promise.body = NULL;
+    if (p->enqueue.kind == PUT && model_draw(2))
+        p->enqueue.body = &p->body;
+    queue_add(w->queues, 0, &p->enqueue, wait_for(w, p));
+    p->enqueue.body = NULL;
 }
 
 /*
@@ -264,7 +264,7 @@ change_something(struct world *w)
         answer(w);
     p->path = memory_copy(path, strlen(path));
     p->to = change.to ? memory_copy(to, strlen(to)) : NULL;
-    p->promise = (struct promise){
+    p->enqueue = (struct update){
         .seq = w->next_seq++,
         .kind = change.kind,
         .path = p->path,
@@ -276,8 +276,8 @@ change_something(struct world *w)
     };
     body_copy(&p->body, (struct view){ bytes, (size_t) change.size });
     if (!plan(w, p, &entry, &p->gets_it))
-        p->promise.seq = 0; /* no record names this backup */
-    p->promise.is_applied = p->is_compared;
+        p->enqueue.seq = 0; /* no record names this backup */
+    p->enqueue.is_applied = p->is_compared;
     p->is_refused = model_draw(12) == 0;
     if (change.kind == REMOVE_TREE)
         p->gone = model_gone_note(w->primary, path);
@@ -293,7 +293,7 @@ take_order(struct world *w)
     struct order_copy *copy = &w->sent[w->sent_count];
     struct order order;
 
-    if (w->sent_count == SENT_MAX || !ledger_next(w->ledger, 0, &order))
+    if (w->sent_count == SENT_MAX || !queue_next(w->queues, 0, &order))
         return;
     *copy = (struct order_copy){ .order = order };
     copy->path = memory_copy(order.path, strlen(order.path));
@@ -311,13 +311,13 @@ on_passed(void *context, uint64_t seq, const char *path, bool is_directory)
 {
     struct world *w = context;
 
-    ledger_passed(w->ledger, 0, seq, path, is_directory, view_of("it is closed"));
+    queue_passed(w->queues, 0, seq, path, is_directory, view_of("it is closed"));
 }
 
 static bool
 copies_by_state(const struct order_copy *copy)
 {
-    return copy->order.kind == LAG_PATH ||
+    return copy->order.kind == SYNC_PATH ||
         (copy->order.kind == PUT && !copy->has_body && copy->order.size > 0);
 }
 
@@ -336,7 +336,7 @@ carry_out(struct world *w, const struct order_copy *copy, enum cause *cause)
 
     if (copy->order.compares)
         return model_compare(w->primary, w->backup, copy->path, copy->order.attempt, cause);
-    if (copy->order.kind == LAG_PRUNE)
+    if (copy->order.kind == SYNC_PRUNE)
         return model_prune(w->primary, w->backup, copy->path, copy->order.attempt,
             copy->order.removes, cause, on_passed, w);
     if (copies_by_state(copy))
@@ -365,11 +365,12 @@ report_extras(struct world *w, const struct order_copy *copy)
     struct model_paths *paths;
     struct entry entry;
 
-    if (order->removes || order->compares || !(copies_by_state(copy) || order->kind == LAG_PRUNE))
+    if (order->removes || order->compares || !(copies_by_state(copy) || order->kind == SYNC_PRUNE))
         return;
     paths = memory_new(sizeof *paths);
     paths->at[paths->count++] = memory_copy(copy->path, strlen(copy->path));
-    if (order->kind == LAG_PRUNE && model_look(w->backup, copy->path, &entry) && entry.is_directory)
+    if (order->kind == SYNC_PRUNE && model_look(w->backup, copy->path, &entry) &&
+        entry.is_directory)
         model_collect(w->backup, copy->path, paths);
     for (size_t i = 0; i < paths->count; i++) {
         const char *path = paths->at[i];
@@ -377,8 +378,8 @@ report_extras(struct world *w, const struct order_copy *copy)
         if (!model_look(w->backup, path, &entry) || entry.is_directory ||
             model_look(w->primary, path, &entry))
             continue;
-        check(is_changing(w, path) || ledger_will_change(w->ledger, 0, order->attempt, path));
-        ledger_overtaken(w->ledger, 0, order->attempt, path);
+        check(is_changing(w, path) || queue_will_change(w->queues, 0, order->attempt, path));
+        queue_overtaken(w->queues, 0, order->attempt, path);
     }
     model_paths_free(paths);
 }
@@ -390,7 +391,7 @@ carry_out_and_keep(struct world *w, const struct order_copy *copy, enum cause *c
     struct model_paths *same = model_note_same(w->primary, w->backup);
     enum outcome outcome = carry_out(w, copy, cause);
 
-    if (copy->order.kind >= LAG_TREE)
+    if (copy->order.kind >= SYNC_TREE)
         model_check_kept(w->primary, w->backup, same);
     report_extras(w, copy);
     model_paths_free(same);
@@ -413,14 +414,14 @@ pick_sent(const struct world *w)
 static void
 check_acknowledged(struct world *w)
 {
-    ledger_primary_is_at(w->ledger, w->promised_count, w->answered);
+    queues_primary_is_at(w->queues, w->promised_count, w->answered);
     if (!w->wait || w->wait->links)
         return;
     wait_free(w->wait);
     w->wait = NULL;
     if (w->waited->gone)
         model_gone_check(w->waited->gone, w->backup);
-    else if (w->waited->promise.seq == w->next_seq - 1) /* later changes may alter the path */
+    else if (w->waited->enqueue.seq == w->next_seq - 1) /* later changes may alter the path */
         model_check_all_there(w->primary, w->backup, w->waited->to);
 }
 
@@ -432,13 +433,13 @@ owes_copy(struct world *w, const struct order_copy *copy)
     const char *path;
     uint64_t size;
 
-    if (!ledger_differs(w->ledger, 0, copy->order.attempt, &path, &size))
+    if (!queue_differs(w->queues, 0, copy->order.attempt, &path, &size))
         return false;
     if (!path)
         return true;
     check(w->owed_count < OWED_MAX);
     owed->path = memory_copy(path, strlen(path));
-    owed->promise = (struct promise){ .seq = w->promised_count > 0 ? w->next_seq - 1 : 0,
+    owed->enqueue = (struct update){ .seq = w->promised_count > 0 ? w->next_seq - 1 : 0,
         .kind = PUT,
         .path = owed->path,
         .size = size };
@@ -470,10 +471,10 @@ end_order(struct world *w)
         drop_sent(w, i);
         return;
     }
-    seq = ledger_ended(w->ledger, 0, copy->order.attempt, outcome, cause,
+    seq = queue_ended(w->queues, 0, copy->order.attempt, outcome, cause,
         view_of("as the test wants"));
     for (size_t p = 0; seq > 0 && p < w->promised_count; p++)
-        if (w->promised[p].promise.seq == seq)
+        if (w->promised[p].enqueue.seq == seq)
             w->promised[p].was_noted = true;
     drop_sent(w, i);
     check_acknowledged(w);
@@ -485,9 +486,9 @@ end_order(struct world *w)
 static void
 check_adds_up(struct world *w)
 {
-    struct ledger_state is;
+    struct queue_state is;
 
-    ledger_state(w->ledger, 0, &is);
+    queue_state(w->queues, 0, &is);
     check(is.promised == is.applied + is.superseded + is.pending);
     check(is.dead + is.quarantined <= is.pending);
 }
@@ -495,7 +496,7 @@ check_adds_up(struct world *w)
 static void
 check_converges(struct world *w)
 {
-    struct ledger_state is;
+    struct queue_state is;
     unsigned steps = 0;
 
     w->failing = 0;
@@ -504,10 +505,10 @@ check_converges(struct world *w)
         answer(w);
     do {
         take_order(w);
-        model_walk(w->ledger, w->primary);
+        model_walk(w->queues, w->primary);
         end_order(w);
         still_clock_pass_ms(100);
-        ledger_state(w->ledger, 0, &is);
+        queue_state(w->queues, 0, &is);
         check_adds_up(w);
         check(++steps < IDLE_STEPS);
     } while (is.pending > 0);
@@ -525,7 +526,7 @@ take_step(struct world *w, unsigned step)
     if (model_draw(2))
         take_order(w);
     if (model_draw(3) == 0)
-        model_walk(w->ledger, w->primary);
+        model_walk(w->queues, w->primary);
     if (model_draw(2))
         end_order(w);
     if (model_draw(30) == 0) {
@@ -538,10 +539,10 @@ take_step(struct world *w, unsigned step)
     if (w->failing && model_draw(50) == 0)
         model_close_something(w->primary);
     if (model_draw(100) == 0)
-        ledger_revive(w->ledger, 0, model_draw(2) ? "" : "/a");
+        queue_retry(w->queues, 0, model_draw(2) ? "" : "/a");
     check_adds_up(w);
     if (step % 4 == 0 && w->answered == w->promised_count)
-        model_check_fresh(w->ledger, w->primary, w->backup);
+        model_check_fresh(w->queues, w->primary, w->backup);
     still_clock_pass_ms(model_draw(20));
 }
 
@@ -565,11 +566,11 @@ run_seed(uint64_t seed)
     w->refusing = model_draw(3) ? model_draw(30) : 80;
     snprintf(w->directory, sizeof w->directory, "/tmp/knarr-ledger-XXXXXX");
     check(mkdtemp(w->directory));
-    open_ledger(w);
+    open_queues(w);
     for (unsigned step = 0; step < STEPS; step++)
         take_step(w, step);
     check_converges(w);
-    close_ledger(w);
+    close_queues(w);
     forget_owed(w);
     model_close(&w->primary);
     model_close(&w->backup);

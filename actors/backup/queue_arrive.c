@@ -6,7 +6,7 @@
  *
  * A pruned tree keeps each name that exists again on the primary. A separate change brings the new
  * content. Until then the name has the old content, which may be exactly the content to be removed.
- * So the waiter of the tree also waits for all marks that are pending in the tree at that time.
+ * So the waiter of the tree also waits for all items that are pending in the tree at that time.
  *
  * But a change on the primary may not be enqueued yet, because the primary's answer is still in
  * transit. So the waiter stays until the primary has answered all changes that were logged before
@@ -18,7 +18,7 @@
  * name.
  */
 
-#include "actors/backup/ledger_internal.h"
+#include "actors/backup/queue_internal.h"
 
 #include "base/memory.h"
 
@@ -28,27 +28,27 @@
 struct arrival {
     struct arrival *prev, *next;
     struct wait_link *links;
-    uint64_t promised_seq; /* the last logged change at that time; 0: not known yet */
+    uint64_t logged_seq; /* the last logged change at that time; 0: not known yet */
     char path[];
 };
 
 void
-ledger_arrived(struct backup *b, const char *path, struct wait_link **links)
+queue_arrived(struct queue *q, const char *path, struct wait_link **links)
 {
     size_t length = strlen(path);
     struct arrival *arrival = memory_new(sizeof *arrival + length + 1);
 
     memcpy(arrival->path, path, length + 1);
     wait_pass_on(links, &arrival->links);
-    DL_APPEND(b->arrivals, arrival);
+    DL_APPEND(q->arrivals, arrival);
 }
 
 bool
-ledger_has_arrivals(const struct backup *b, const char *path)
+queue_has_arrivals(const struct queue *q, const char *path)
 {
     const struct arrival *arrival;
 
-    DL_FOREACH(b->arrivals, arrival)
+    DL_FOREACH(q->arrivals, arrival)
     {
         if (path_overlaps(view_of(arrival->path), view_of(path)))
             return true;
@@ -57,57 +57,57 @@ ledger_has_arrivals(const struct backup *b, const char *path)
 }
 
 static void
-forget(struct ledger *ledger, struct backup *b, struct arrival *arrival)
+forget(struct queues *queues, struct queue *q, struct arrival *arrival)
 {
-    DL_DELETE(b->arrivals, arrival);
-    wait_release(&arrival->links, ledger_index(ledger, b));
+    DL_DELETE(q->arrivals, arrival);
+    wait_release(&arrival->links, queue_index(queues, q));
     free(arrival);
 }
 
 void
-ledger_forget_arrivals(struct ledger *ledger, struct backup *b)
+queue_forget_arrivals(struct queues *queues, struct queue *q)
 {
-    while (b->arrivals)
-        forget(ledger, b, b->arrivals);
+    while (q->arrivals)
+        forget(queues, q, q->arrivals);
 }
 
 void
-ledger_await_arrivals(struct ledger *ledger, struct backup *b, struct wait *wait)
+queue_await_arrivals(struct queues *queues, struct queue *q, struct wait *wait)
 {
     struct arrival *arrival;
 
-    DL_FOREACH(b->arrivals, arrival)
+    DL_FOREACH(q->arrivals, arrival)
     {
-        wait_hold(wait, ledger_index(ledger, b), &arrival->links);
+        wait_hold(wait, queue_index(queues, q), &arrival->links);
     }
 }
 
 static void
-wait_on(struct ledger *ledger, struct backup *b, struct arrival *arrival)
+wait_on(struct queues *queues, struct queue *q, struct arrival *arrival)
 {
     for (struct wait_link *link = arrival->links; link; link = link->next) {
-        ledger_hold_below(ledger, b, arrival->path, link->wait);
-        if (b->has_rows || ledger_has_sleepers_in(ledger, b, arrival->path))
-            ledger_hold(ledger, b, NULL, link->wait);
+        queue_hold_below(queues, q, arrival->path, link->wait);
+        if (q->has_rows || queue_has_parked_in(queues, q, arrival->path))
+            queue_hold(queues, q, NULL, link->wait);
     }
-    forget(ledger, b, arrival);
+    forget(queues, q, arrival);
 }
 
 void
-ledger_primary_is_at(struct ledger *ledger, uint64_t promised_seq, uint64_t answered_seq)
+queues_primary_is_at(struct queues *queues, uint64_t logged_seq, uint64_t answered_seq)
 {
-    for (unsigned i = 0; i < ledger->backup_count; i++) {
-        struct backup *b = &ledger->backups[i];
+    for (unsigned i = 0; i < queues->backup_count; i++) {
+        struct queue *q = &queues->of[i];
         struct arrival *arrival, *next;
 
-        if (b->idle_links && !b->has_rows && !b->has_sleepers)
-            ledger_arrived(b, "/", &b->idle_links);
-        DL_FOREACH_SAFE(b->arrivals, arrival, next)
+        if (q->idle_links && !q->has_rows && !q->has_parked)
+            queue_arrived(q, "/", &q->idle_links);
+        DL_FOREACH_SAFE(q->arrivals, arrival, next)
         {
-            if (arrival->promised_seq == 0)
-                arrival->promised_seq = promised_seq;
-            if (arrival->promised_seq <= answered_seq)
-                wait_on(ledger, b, arrival);
+            if (arrival->logged_seq == 0)
+                arrival->logged_seq = logged_seq;
+            if (arrival->logged_seq <= answered_seq)
+                wait_on(queues, q, arrival);
         }
     }
 }

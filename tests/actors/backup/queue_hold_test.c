@@ -1,19 +1,19 @@
-/* Waits for backups when a new ledger replaces the old ledger. */
+/* Waits for backups when a new queue replaces the old queue. */
 
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "actors/backup/wait.h"
 #include "tests/actors/support/catalog_place.h"
 #include "tests/check.h"
 
 enum { WAITS = 4 };
 
-static struct ledger *ledger;
+static struct queues *queues;
 static struct wait *waits[WAITS];
 
-static struct ledger *
-make_ledger(uint64_t window_items)
+static struct queues *
+make_queues(uint64_t window_items)
 {
-    return ledger_new(&(struct ledger_args){
+    return queues_new(&(struct queues_args){
         .catalog = catalog,
         .window_items = window_items,
         .window_bytes = 1 << 20,
@@ -24,38 +24,38 @@ make_ledger(uint64_t window_items)
 }
 
 static void
-begin_ledger(uint64_t window_items)
+begin_queues(uint64_t window_items)
 {
-    ledger = make_ledger(window_items);
-    ledger_add(ledger, 7, "backup");
+    queues = make_queues(window_items);
+    queues_add(queues, 7, "backup");
     for (uint64_t i = 0; i < WAITS; i++)
         waits[i] = wait_new(1, i, 0, 1);
 }
 
 static void
-end_ledger(void)
+end_queues(void)
 {
-    ledger_free(&ledger);
+    queues_free(&queues);
     for (size_t i = 0; i < WAITS; i++)
         wait_free(waits[i]);
 }
 
-/* A reload with a new store.  The next ledger keeps up to `window_items` paths in memory. */
+/* A reload with a new store.  The next queue keeps up to `window_items` paths in memory. */
 static void
 follow(uint64_t window_items)
 {
-    struct ledger *old = ledger;
+    struct queues *old = queues;
 
-    ledger = make_ledger(window_items);
-    ledger_take(ledger, old, 0);
-    ledger_free(&old);
-    ledger_restart(ledger, 0);
+    queues = make_queues(window_items);
+    queues_take(queues, old, 0);
+    queues_free(&old);
+    queue_restart(queues, 0);
 }
 
 static void
-promise(uint64_t seq, enum change_kind kind, const char *path, const char *to, struct wait *wait)
+enqueue(uint64_t seq, enum change_kind kind, const char *path, const char *to, struct wait *wait)
 {
-    ledger_promise(ledger, 0, &(struct promise){ .seq = seq, .kind = kind, .path = path, .to = to },
+    queue_add(queues, 0, &(struct update){ .seq = seq, .kind = kind, .path = path, .to = to },
         wait);
 }
 
@@ -65,9 +65,9 @@ apply(const char *path)
 {
     struct order order;
 
-    while (ledger_next(ledger, 0, &order))
+    while (queue_next(queues, 0, &order))
         if (strcmp(order.path, path) == 0)
-            ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+            queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
 }
 
 static void
@@ -77,17 +77,17 @@ the_next_ledger_holds_whom_the_last_one_held(void)
 
     for (size_t i = 0; i < 2; i++) {
         begin_catalog();
-        begin_ledger(100);
-        promise(1, PUT, "/nobody", NULL, NULL);
-        promise(2, PUT, "/a", NULL, waits[0]);
-        promise(3, PUT, "/b", NULL, waits[1]);
-        promise(4, RENAME, "/c", "/d", waits[2]);
+        begin_queues(100);
+        enqueue(1, PUT, "/nobody", NULL, NULL);
+        enqueue(2, PUT, "/a", NULL, waits[0]);
+        enqueue(3, PUT, "/b", NULL, waits[1]);
+        enqueue(4, RENAME, "/c", "/d", waits[2]);
         follow(windows[i]);
         check(wait_acked(waits[0]) == 0 && wait_acked(waits[1]) == 0 && wait_acked(waits[2]) == 0);
         check(wait_acked(waits[3]) == 1); /* this wait was not held */
         apply("/a");
         check(wait_acked(waits[0]) == 1 && wait_acked(waits[1]) == 0 && wait_acked(waits[2]) == 0);
-        end_ledger();
+        end_queues();
         end_catalog();
     }
 }
@@ -99,17 +99,17 @@ who_waits_for_a_rename_waits_for_both_ends(void)
     int ends = 0;
 
     begin_catalog();
-    begin_ledger(100);
-    promise(1, RENAME, "/c", "/d", waits[0]);
-    check(ledger_next(ledger, 0, &order));
+    begin_queues(100);
+    enqueue(1, RENAME, "/c", "/d", waits[0]);
+    check(queue_next(queues, 0, &order));
     follow(100);
-    while (ledger_next(ledger, 0, &order)) {
+    while (queue_next(queues, 0, &order)) {
         check(wait_acked(waits[0]) == 0);
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
         ends++;
     }
     check(ends == 2 && wait_acked(waits[0]) == 1);
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -120,19 +120,19 @@ who_waits_for_a_row_waits_on(void)
     struct order order;
 
     begin_catalog();
-    begin_ledger(1);
-    promise(1, PUT, "/a", NULL, NULL);
-    promise(2, PUT, "/b", NULL, waits[0]);
+    begin_queues(1);
+    enqueue(1, PUT, "/a", NULL, NULL);
+    enqueue(2, PUT, "/b", NULL, waits[0]);
     follow(100);
-    ledger_primary_is_at(ledger, 2, 2);
+    queues_primary_is_at(queues, 2, 2);
     check(wait_acked(waits[0]) == 0);
     for (int i = 0; i < 2; i++) {
-        while (ledger_next(ledger, 0, &order))
-            ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-        ledger_primary_is_at(ledger, 2, 2);
+        while (queue_next(queues, 0, &order))
+            queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queues_primary_is_at(queues, 2, 2);
     }
     check(wait_acked(waits[0]) == 1);
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -143,15 +143,14 @@ the_removal_of_a_tree_begins_again(void)
     struct order order;
 
     begin_catalog();
-    begin_ledger(100);
-    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = "/d" },
-        NULL);
+    begin_queues(100);
+    queue_compare(queues, 0, &(struct update){ .seq = 1, .kind = REMOVE_TREE, .path = "/d" }, NULL);
     for (int i = 0; i < 2; i++) {
-        check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE);
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
         follow(100);
     }
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -166,19 +165,19 @@ the_removal_of_a_directory_holds_who_waits_for_what_was_in_it(void)
 
     for (unsigned is_sent = 0; is_sent < 2; is_sent++) {
         begin_catalog();
-        begin_ledger(100);
-        promise(1, PUT, "/d/f", NULL, waits[0]);
+        begin_queues(100);
+        enqueue(1, PUT, "/d/f", NULL, waits[0]);
         follow(100);
         if (is_sent)
-            check(ledger_next(ledger, 0, &order));
-        promise(2, REMOVE_TREE, "/d", NULL, NULL);
+            check(queue_next(queues, 0, &order));
+        enqueue(2, REMOVE_TREE, "/d", NULL, NULL);
         follow(100);
         check(wait_acked(waits[0]) == 0);
-        while (ledger_next(ledger, 0, &order))
-            ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-        ledger_primary_is_at(ledger, 2, 2);
+        while (queue_next(queues, 0, &order))
+            queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queues_primary_is_at(queues, 2, 2);
         check(wait_acked(waits[0]) == 1);
-        end_ledger();
+        end_queues();
         end_catalog();
     }
 }
@@ -192,17 +191,17 @@ who_waits_for_what_memory_had_no_room_for_hears_of_it_under_any_load(void)
     uint64_t attempt = 0;
 
     begin_catalog();
-    begin_ledger(2);
+    begin_queues(2);
     for (uint64_t seq = 1; seq < 10; seq++, path[1]++) {
-        promise(seq, PUT, path, NULL, seq == 3 ? waits[0] : NULL);
+        enqueue(seq, PUT, path, NULL, seq == 3 ? waits[0] : NULL);
         if (seq < 3) /* these changes fill the memory */
             continue;
-        for (; ledger_next(ledger, 0, &order); attempt = order.attempt)
-            ledger_ended(ledger, 0, attempt, DONE, CAUSE_NONE, view_of(""));
-        ledger_primary_is_at(ledger, seq, seq);
+        for (; queue_next(queues, 0, &order); attempt = order.attempt)
+            queue_ended(queues, 0, attempt, DONE, CAUSE_NONE, view_of(""));
+        queues_primary_is_at(queues, seq, seq);
     }
     check(wait_acked(waits[0]) == 1);
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -214,7 +213,7 @@ lacks_change(uint64_t seq)
     struct wait *wait = wait_new(1, 1, seq, 1);
     bool is_held;
 
-    ledger_await(ledger, 0, seq, "/", wait);
+    queue_await(queues, 0, seq, "/", wait);
     is_held = wait_acked(wait) == 0;
     wait_free(wait);
     return is_held;
@@ -225,10 +224,10 @@ send_in_vain(void)
 {
     struct order order;
 
-    check(ledger_next(ledger, 0, &order));
-    promise(6, PUT, "/e/a", NULL, NULL);
+    check(queue_next(queues, 0, &order));
+    enqueue(6, PUT, "/e/a", NULL, NULL);
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
-    ledger_ended(ledger, 0, order.attempt, RETRY, CAUSE_IO, view_of("no answer"));
+    queue_ended(queues, 0, order.attempt, RETRY, CAUSE_IO, view_of("no answer"));
 }
 
 static void
@@ -237,14 +236,14 @@ a_change_that_failed_is_lacking_though_a_newer_one_took_its_place(void)
     struct order order;
 
     begin_catalog();
-    begin_ledger(100);
-    promise(5, PUT, "/e/a", NULL, NULL);
+    begin_queues(100);
+    enqueue(5, PUT, "/e/a", NULL, NULL);
     send_in_vain();
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
     follow(100);
-    check(ledger_next(ledger, 0, &order)); /* the ledger has also looked for more rows */
+    check(queue_next(queues, 0, &order)); /* the queue has also looked for more rows */
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -253,9 +252,9 @@ static void
 a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
 {
     begin_catalog();
-    begin_ledger(100);
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = 5,
+    begin_queues(100);
+    queue_add(queues, 0,
+        &(struct update){ .seq = 5,
             .kind = RENAME,
             .path = "/d",
             .to = "/e",
@@ -263,7 +262,7 @@ a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
         NULL);
     send_in_vain();
     check(lacks_change(5) && lacks_change(6) && !lacks_change(7));
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -272,10 +271,10 @@ static void
 a_change_from_before_everything_is_owed_is_lacking(void)
 {
     begin_catalog();
-    begin_ledger(100);
-    ledger_resync(ledger, 0, "/", 9);
+    begin_queues(100);
+    queue_resync(queues, 0, "/", 9);
     check(lacks_change(1) && lacks_change(9) && !lacks_change(10));
-    end_ledger();
+    end_queues();
     end_catalog();
 }
 
@@ -290,27 +289,28 @@ a_tree_that_was_owed_beyond_the_window_stays_owed(void)
 {
     struct report report;
     struct order orders[3], order;
-    bool is_owed = false;
+    bool is_enqueued = false;
 
     begin_catalog();
-    begin_ledger(3);
-    promise(1, REMOVE_TREE, "/d/s", NULL, NULL);
-    check(ledger_next(ledger, 0, &orders[0]));
-    promise(2, MKDIR, "/d/s", NULL, NULL);
-    check(ledger_next(ledger, 0, &orders[1]));
-    check(ledger_save(ledger, SIZE_MAX, &report) == DONE);
-    promise(3, REMOVE_TREE, "/d", NULL, NULL);
-    check(ledger_next(ledger, 0, &orders[2]));
-    promise(4, PUT, "/d/s/f", NULL, NULL);
+    begin_queues(3);
+    enqueue(1, REMOVE_TREE, "/d/s", NULL, NULL);
+    check(queue_next(queues, 0, &orders[0]));
+    enqueue(2, MKDIR, "/d/s", NULL, NULL);
+    check(queue_next(queues, 0, &orders[1]));
+    check(queues_save(queues, SIZE_MAX, &report) == DONE);
+    enqueue(3, REMOVE_TREE, "/d", NULL, NULL);
+    check(queue_next(queues, 0, &orders[2]));
+    enqueue(4, PUT, "/d/s/f", NULL, NULL);
     for (int i = 0; i < 3; i++)
-        ledger_ended(ledger, 0, orders[i].attempt, i < 2 ? RETRY : DONE, CAUSE_IO, view_of(""));
-    while (ledger_next(ledger, 0, &order)) {
-        is_owed |= strcmp(order.path, "/d/s/f") == 0;
-        is_owed |= strcmp(order.path, "/d/s") == 0 && order.kind == LAG_PRUNE; /* with a walk */
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queue_ended(queues, 0, orders[i].attempt, i < 2 ? RETRY : DONE, CAUSE_IO, view_of(""));
+    while (queue_next(queues, 0, &order)) {
+        is_enqueued |= strcmp(order.path, "/d/s/f") == 0;
+        is_enqueued |=
+            strcmp(order.path, "/d/s") == 0 && order.kind == SYNC_PRUNE; /* with a walk */
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
-    check(is_owed);
-    end_ledger();
+    check(is_enqueued);
+    end_queues();
     end_catalog();
 }
 
@@ -325,7 +325,7 @@ static const struct test tests[] = {
         a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking },
     { "a change from before everything is owed is lacking",
         a_change_from_before_everything_is_owed_is_lacking },
-    { "the next ledger holds whom the last one held, for the same paths",
+    { "the next queue holds whom the last one held, for the same paths",
         the_next_ledger_holds_whom_the_last_one_held },
     { "who waits for a rename waits for both its ends",
         who_waits_for_a_rename_waits_for_both_ends },

@@ -1,4 +1,4 @@
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "actors/backup/wait.h"
 #include "base/memory.h"
 #include "tests/check.h"
@@ -9,15 +9,15 @@ enum { WINDOW = 100 };
 
 static char directory[64];
 static struct catalog *catalog;
-static struct ledger *ledger;
+static struct queues *queues;
 
 static void
-open_ledger(void)
+open_queues(void)
 {
     struct report report;
 
     check(catalog_open(&catalog, directory, &report) == DONE);
-    ledger = ledger_new(&(struct ledger_args){ .catalog = catalog,
+    queues = queues_new(&(struct queues_args){ .catalog = catalog,
         .window_items = WINDOW,
         .window_bytes = 1 << 20,
         .in_flight = 16,
@@ -29,7 +29,7 @@ open_ledger(void)
         .quarantine_ms = 5000,
         .first_attempt = 1,
         .seed = 1 });
-    ledger_add(ledger, 7, "backup");
+    queues_add(queues, 7, "backup");
 }
 
 static void
@@ -37,7 +37,7 @@ begin(void)
 {
     strcpy(directory, "/tmp/knarr-ledger-XXXXXX");
     check(mkdtemp(directory));
-    open_ledger();
+    open_queues();
 }
 
 static void
@@ -45,16 +45,16 @@ checkpoint(void)
 {
     struct report report;
 
-    check(ledger_save(ledger, SIZE_MAX, &report) == DONE);
+    check(queues_save(queues, SIZE_MAX, &report) == DONE);
     check(catalog_checkpoint(catalog, 9, &report) == DONE);
 }
 
 static void
 restart(void)
 {
-    ledger_free(&ledger);
+    queues_free(&queues);
     catalog_close(&catalog);
-    open_ledger();
+    open_queues();
 }
 
 static void
@@ -62,17 +62,17 @@ end(void)
 {
     char *remove = memory_print("rm -rf %s", directory);
 
-    ledger_free(&ledger);
+    queues_free(&queues);
     catalog_close(&catalog);
     check(system(remove) == 0);
     free(remove);
 }
 
 static void
-promise_rename(const char *from, const char *to, bool is_directory)
+enqueue_rename(const char *from, const char *to, bool is_directory)
 {
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = 2,
+    queue_add(queues, 0,
+        &(struct update){ .seq = 2,
             .kind = RENAME,
             .path = from,
             .to = to,
@@ -87,7 +87,7 @@ sends_rename(void)
     struct order order;
     bool is_among = false;
 
-    while (ledger_next(ledger, 0, &order))
+    while (queue_next(queues, 0, &order))
         is_among = is_among || order.kind == RENAME;
     return is_among;
 }
@@ -96,7 +96,7 @@ static void
 what_the_backup_has_is_moved(void)
 {
     begin();
-    promise_rename("/a/b", "/c", true);
+    enqueue_rename("/a/b", "/c", true);
     check(sends_rename());
     end();
 }
@@ -112,9 +112,9 @@ what_is_in_a_tree_that_is_still_to_be_compared_is_not(void)
                 struct order order;
 
                 begin();
-                ledger_resync(ledger, 0, trees[i], 1);
-                check(!sent || ledger_next(ledger, 0, &order));
-                promise_rename("/a/b/c", "/d", is_directory);
+                queue_resync(queues, 0, trees[i], 1);
+                check(!sent || queue_next(queues, 0, &order));
+                enqueue_rename("/a/b/c", "/d", is_directory);
                 check(!sends_rename());
                 end();
             }
@@ -127,12 +127,12 @@ what_was_compared_while_the_answer_was_on_its_way_is_not(void)
     struct order order;
 
     begin();
-    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = PUT, .path = "/a/f" }, NULL);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PATH);
-    ledger_primary_is_at(ledger, 2, 1);
-    ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-    ledger_primary_is_at(ledger, 2, 1);
-    promise_rename("/a", "/b", true);
+    queue_compare(queues, 0, &(struct update){ .seq = 1, .kind = PUT, .path = "/a/f" }, NULL);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PATH);
+    queues_primary_is_at(queues, 2, 1);
+    queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queues_primary_is_at(queues, 2, 1);
+    enqueue_rename("/a", "/b", true);
     check(!sends_rename());
     end();
 }
@@ -143,11 +143,11 @@ what_was_compared_before_it_was_promised_is_moved(void)
     struct order order;
 
     begin();
-    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = PUT, .path = "/a/f" }, NULL);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PATH);
-    ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-    ledger_primary_is_at(ledger, 1, 1);
-    promise_rename("/a", "/b", true);
+    queue_compare(queues, 0, &(struct update){ .seq = 1, .kind = PUT, .path = "/a/f" }, NULL);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PATH);
+    queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queues_primary_is_at(queues, 1, 1);
+    enqueue_rename("/a", "/b", true);
     check(sends_rename());
     end();
 }
@@ -159,11 +159,11 @@ compares_tree(const char *path)
     struct order order;
     bool compares = false;
 
-    while (ledger_next(ledger, 0, &order)) {
-        compares = compares || (order.kind == LAG_PRUNE && strcmp(order.path, path) == 0);
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-        if (order.kind == LAG_PRUNE)
-            ledger_walk_failed(ledger, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
+    while (queue_next(queues, 0, &order)) {
+        compares = compares || (order.kind == SYNC_PRUNE && strcmp(order.path, path) == 0);
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        if (order.kind == SYNC_PRUNE)
+            queue_walk_failed(queues, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
     }
     return compares;
 }
@@ -177,11 +177,11 @@ a_rename_that_was_not_sent_is_owed_as_two_trees_whatever_came_since(void)
     for (int which = 0; which < 2; which++)
         for (int saved_before = 0; saved_before < 2; saved_before++) {
             begin();
-            promise_rename("/from", "/to", true);
+            enqueue_rename("/from", "/to", true);
             if (saved_before)
                 checkpoint();
-            ledger_promise(ledger, 0,
-                &(struct promise){ .seq = 3, .kind = kinds[which], .path = names[which] }, NULL);
+            queue_add(queues, 0,
+                &(struct update){ .seq = 3, .kind = kinds[which], .path = names[which] }, NULL);
             checkpoint();
             restart();
             check(compares_tree(names[which]));
@@ -200,13 +200,13 @@ a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first(void)
         struct order removal;
 
         begin();
-        ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = "/to" },
+        queue_add(queues, 0, &(struct update){ .seq = 1, .kind = REMOVE_TREE, .path = "/to" },
             NULL);
-        check(ledger_next(ledger, 0, &removal) && removal.kind == REMOVE_TREE);
-        promise_rename("/from", "/to", true);
+        check(queue_next(queues, 0, &removal) && removal.kind == REMOVE_TREE);
+        enqueue_rename("/from", "/to", true);
         checkpoint();
         if (ends) {
-            ledger_ended(ledger, 0, removal.attempt, DONE, CAUSE_NONE, view_of(""));
+            queue_ended(queues, 0, removal.attempt, DONE, CAUSE_NONE, view_of(""));
             checkpoint();
         }
         restart();
@@ -223,10 +223,10 @@ what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed(void)
         struct order order;
 
         begin();
-        promise_rename("/from/a", "/to", true);
-        check(!sent || ledger_next(ledger, 0, &order));
-        ledger_promise(ledger, 0,
-            &(struct promise){ .seq = 3, .kind = REMOVE_TREE, .path = "/from" }, NULL);
+        enqueue_rename("/from/a", "/to", true);
+        check(!sent || queue_next(queues, 0, &order));
+        queue_add(queues, 0, &(struct update){ .seq = 3, .kind = REMOVE_TREE, .path = "/from" },
+            NULL);
         checkpoint();
         restart();
         check(compares_tree("/to"));
@@ -244,12 +244,12 @@ a_tree_is_owed_where_a_renamed_file_goes(void)
         struct order order;
 
         begin();
-        ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = "/to" },
+        queue_add(queues, 0, &(struct update){ .seq = 1, .kind = REMOVE_TREE, .path = "/to" },
             NULL);
-        promise_rename("/from", "/to", false);
+        enqueue_rename("/from", "/to", false);
         if (fails) {
-            check(ledger_next(ledger, 0, &order) && order.kind == RENAME);
-            ledger_ended(ledger, 0, order.attempt, RETRY, CAUSE_IO, view_of("no"));
+            check(queue_next(queues, 0, &order) && order.kind == RENAME);
+            queue_ended(queues, 0, order.attempt, RETRY, CAUSE_IO, view_of("no"));
         } else {
             checkpoint();
             restart();
@@ -267,12 +267,12 @@ what_a_rename_brings_is_moved_on_when_it_is_there(void)
         struct order order;
 
         begin();
-        promise_rename("/a", "/b", false);
-        promise_rename("/b", "/c", false);
-        promise_rename("/x", "/y", false);
-        check(ledger_next(ledger, 0, &order) && strcmp(order.path, "/a") == 0);
+        enqueue_rename("/a", "/b", false);
+        enqueue_rename("/b", "/c", false);
+        enqueue_rename("/x", "/y", false);
+        check(queue_next(queues, 0, &order) && strcmp(order.path, "/a") == 0);
         check(!sends_rename());
-        ledger_ended(ledger, 0, order.attempt, fails ? REFUSED : DONE,
+        queue_ended(queues, 0, order.attempt, fails ? REFUSED : DONE,
             fails ? CAUSE_NOT_FOUND : CAUSE_NONE, view_of(""));
         check(sends_rename() != fails);
         end();
@@ -283,17 +283,17 @@ what_a_rename_brings_is_moved_on_when_it_is_there(void)
 static void
 what_is_made_again_in_a_removed_tree_is_not_moved(void)
 {
-    const struct promise removal = { .seq = 1, .kind = REMOVE_TREE, .path = "/a" };
+    const struct update removal = { .seq = 1, .kind = REMOVE_TREE, .path = "/a" };
     struct order order;
 
     begin();
-    ledger_promise(ledger, 0, &removal, NULL);
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = MKDIR, .path = "/a/b" }, NULL);
-    promise_rename("/a/b", "/c", true);
-    ledger_promise(ledger, 0, &removal, NULL);
-    while (ledger_next(ledger, 0, &order)) {
+    queue_add(queues, 0, &removal, NULL);
+    queue_add(queues, 0, &(struct update){ .seq = 1, .kind = MKDIR, .path = "/a/b" }, NULL);
+    enqueue_rename("/a/b", "/c", true);
+    queue_add(queues, 0, &removal, NULL);
+    while (queue_next(queues, 0, &order)) {
         check(order.kind != RENAME);
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
     end();
 }
@@ -305,22 +305,22 @@ renames_that_make_room_for_each_other_go_together(void)
     struct order order;
 
     begin();
-    promise_rename("/log.1", "/log.2", false);
-    promise_rename("/log", "/log.1", false);
-    check(ledger_next(ledger, 0, &order) && order.kind == RENAME);
-    check(ledger_next(ledger, 0, &order) && order.kind == RENAME);
+    enqueue_rename("/log.1", "/log.2", false);
+    enqueue_rename("/log", "/log.1", false);
+    check(queue_next(queues, 0, &order) && order.kind == RENAME);
+    check(queue_next(queues, 0, &order) && order.kind == RENAME);
     end();
 }
 
 static void
 a_backlog_of_renames_does_not_grow_for_ever(void)
 {
-    struct ledger_state state;
+    struct queue_state state;
 
     begin();
     for (unsigned i = 0; i < 5000; i++)
-        promise_rename(i % 2 ? "/b" : "/a", i % 2 ? "/a" : "/b", true);
-    ledger_state(ledger, 0, &state);
+        enqueue_rename(i % 2 ? "/b" : "/a", i % 2 ? "/a" : "/b", true);
+    queue_state(queues, 0, &state);
     check(state.pending < 1100);
     check(compares_tree("/a"));
     end();
@@ -332,7 +332,7 @@ a_backlog_of_renames_does_not_grow_for_ever(void)
 static void
 who_waits_for_a_tree_waits_on_when_a_file_of_its_name_is_renamed(void)
 {
-    static const struct promise promises[] = {
+    static const struct update updates[] = {
         { .seq = 1, .kind = PUT, .path = "/a/f" },
         { .seq = 2, .kind = REMOVE_TREE, .path = "/a" },
         { .seq = 3, .kind = PUT, .path = "/a" },
@@ -342,12 +342,12 @@ who_waits_for_a_tree_waits_on_when_a_file_of_its_name_is_renamed(void)
     struct order order;
 
     begin();
-    for (size_t i = 0; i < sizeof promises / sizeof *promises; i++)
-        ledger_promise(ledger, 0, &promises[i], promises[i].seq == 2 ? wait : NULL);
-    while (ledger_next(ledger, 0, &order))
+    for (size_t i = 0; i < sizeof updates / sizeof *updates; i++)
+        queue_add(queues, 0, &updates[i], updates[i].seq == 2 ? wait : NULL);
+    while (queue_next(queues, 0, &order))
         if (strcmp(order.path, "/b") == 0)
-            ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
-    ledger_primary_is_at(ledger, 4, 4);
+            queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queues_primary_is_at(queues, 4, 4);
     check(wait->links);
     wait_free(wait);
     end();
@@ -362,18 +362,18 @@ what_came_since_where_a_failed_rename_goes_is_owed_though_memory_has_no_room(voi
     struct order order;
 
     begin();
-    promise_rename("/a", "/b", false);
-    check(ledger_next(ledger, 0, &order) && order.kind == RENAME);
+    enqueue_rename("/a", "/b", false);
+    check(queue_next(queues, 0, &order) && order.kind == RENAME);
     for (uint64_t seq = 3; seq < 3 + WINDOW; seq++) {
         snprintf(path, sizeof path, "/other/%u", (unsigned) seq);
-        ledger_promise(ledger, 0, &(struct promise){ .seq = seq, .kind = PUT, .path = path }, NULL);
+        queue_add(queues, 0, &(struct update){ .seq = seq, .kind = PUT, .path = path }, NULL);
     }
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 1000, .kind = PUT, .path = "/b" }, NULL);
-    ledger_ended(ledger, 0, order.attempt, REFUSED, CAUSE_NOT_FOUND, view_of("no"));
-    while (ledger_next(ledger, 0, &order)) {
+    queue_add(queues, 0, &(struct update){ .seq = 1000, .kind = PUT, .path = "/b" }, NULL);
+    queue_ended(queues, 0, order.attempt, REFUSED, CAUSE_NOT_FOUND, view_of("no"));
+    while (queue_next(queues, 0, &order)) {
         if (strcmp(order.path, "/b") == 0)
             owed_seq = order.seq;
-        ledger_ended(ledger, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
     check(owed_seq == 1000);
     end();

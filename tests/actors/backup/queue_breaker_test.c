@@ -3,7 +3,7 @@
  */
 
 #include "base/clock.h"
-#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/queue_place.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -14,7 +14,7 @@ enum { WINDOW = 100 };
 static void
 end_order(enum outcome outcome)
 {
-    ledger_ended(ledger, 0, ledger_order.attempt, outcome, outcome == DONE ? CAUSE_NONE : CAUSE_IO,
+    queue_ended(queues, 0, queue_order.attempt, outcome, outcome == DONE ? CAUSE_NONE : CAUSE_IO,
         view_of(outcome == DONE ? "" : "input/output error"));
 }
 
@@ -22,7 +22,7 @@ end_order(enum outcome outcome)
 static void
 fail_until_it_counts_as_down(unsigned probes)
 {
-    while (!ledger_is_down(ledger, 0) || probes-- > 0) {
+    while (!queue_is_down(queues, 0) || probes-- > 0) {
         await_order();
         end_order(RETRY);
     }
@@ -33,34 +33,34 @@ a_file_that_fails_holds_up_no_other(void)
 {
     uint64_t then;
 
-    begin_ledger(WINDOW);
-    promise(1, PUT, "/bad", NULL);
+    begin_queues(WINDOW);
+    enqueue(1, PUT, "/bad", NULL);
     fail_until_it_counts_as_down(8);
     then = clock_ms();
-    promise(2, REMOVE, "/old", NULL);
+    enqueue(2, REMOVE, "/old", NULL);
     await_order();
-    check(strcmp(ledger_order.path, "/old") == 0 && clock_ms() == then);
+    check(strcmp(queue_order.path, "/old") == 0 && clock_ms() == then);
     end_order(DONE);
-    check(!ledger_is_down(ledger, 0));
+    check(!queue_is_down(queues, 0));
     await_order();
-    check(strcmp(ledger_order.path, "/bad") == 0);
+    check(strcmp(queue_order.path, "/bad") == 0);
     end_order(DONE);
-    end_ledger();
+    end_queues();
 }
 
 static void
 files_that_fail_take_turns_with_others(void)
 {
-    begin_ledger(WINDOW);
-    promise(1, PUT, "/bad", NULL);
-    promise(2, PUT, "/worse", NULL);
+    begin_queues(WINDOW);
+    enqueue(1, PUT, "/bad", NULL);
+    enqueue(2, PUT, "/worse", NULL);
     fail_until_it_counts_as_down(8);
-    promise(3, REMOVE, "/old", NULL);
+    enqueue(3, REMOVE, "/old", NULL);
     await_order();
-    check(strcmp(ledger_order.path, "/old") == 0);
+    check(strcmp(queue_order.path, "/old") == 0);
     end_order(DONE);
-    check(!ledger_is_down(ledger, 0));
-    end_ledger();
+    check(!queue_is_down(queues, 0));
+    end_queues();
 }
 
 /* The smallest file is the cheapest probe. */
@@ -70,21 +70,21 @@ the_smallest_file_is_the_probe(void)
     const uint64_t sizes[] = { 900, 800, 700, 600, 500, 4, 300 };
     char path[] = "/0";
 
-    begin_ledger(WINDOW);
-    promise(1, PUT, "/a", NULL);
-    promise(2, PUT, "/b", NULL);
-    promise(3, PUT, "/c", NULL);
-    while (ledger_next(ledger, 0, &ledger_order))
+    begin_queues(WINDOW);
+    enqueue(1, PUT, "/a", NULL);
+    enqueue(2, PUT, "/b", NULL);
+    enqueue(3, PUT, "/c", NULL);
+    while (queue_next(queues, 0, &queue_order))
         end_order(RETRY);
-    check(ledger_is_down(ledger, 0));
+    check(queue_is_down(queues, 0));
     for (uint64_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         path[1] = (char) ('0' + i);
-        promise_file(4 + i, path, sizes[i]);
+        enqueue_file(4 + i, path, sizes[i]);
     }
     await_order();
-    check(strcmp(ledger_order.path, "/5") == 0 && ledger_order.size == 4);
+    check(strcmp(queue_order.path, "/5") == 0 && queue_order.size == 4);
     end_order(DONE);
-    end_ledger();
+    end_queues();
 }
 
 /* The backup may be down. A new file causes at most one more attempt. */
@@ -93,39 +93,39 @@ new_files_do_not_hurry_a_backup_that_is_down(void)
 {
     uint64_t then;
 
-    begin_ledger(WINDOW);
-    promise(1, PUT, "/a", NULL);
+    begin_queues(WINDOW);
+    enqueue(1, PUT, "/a", NULL);
     fail_until_it_counts_as_down(8);
-    promise(2, PUT, "/b", NULL);
+    enqueue(2, PUT, "/b", NULL);
     await_order();
     end_order(RETRY);
     then = clock_ms();
-    promise(3, PUT, "/c", NULL);
-    check(!ledger_next(ledger, 0, &ledger_order) && ledger_due_ms_of(ledger, 0) > clock_ms());
+    enqueue(3, PUT, "/c", NULL);
+    check(!queue_next(queues, 0, &queue_order) && queue_due_ms(queues, 0) > clock_ms());
     await_order();
     check(clock_ms() - then > BREAKER_MAX_MS / 2);
     end_order(DONE);
-    end_ledger();
+    end_queues();
 }
 
-/* Otherwise, the caller of ledger_due_ms_of would not sleep until the walk ends. */
+/* Otherwise, the caller of queue_due_ms would not sleep until the walk ends. */
 static void
 nothing_is_due_while_a_tree_waits_for_another_one(void)
 {
     const char *path, *after;
 
-    begin_ledger(WINDOW);
-    ledger_resync(ledger, 0, "/a", 1);
+    begin_queues(WINDOW);
+    queue_resync(queues, 0, "/a", 1);
     await_order();
-    check(ledger_walk(ledger, 0, &path, &after));
+    check(queue_walk(queues, 0, &path, &after));
     end_order(DONE);
-    promise(2, PUT, "/f", NULL);
+    enqueue(2, PUT, "/f", NULL);
     fail_until_it_counts_as_down(8);
-    ledger_resync(ledger, 0, "/b", 3);
+    queue_resync(queues, 0, "/b", 3);
     still_clock_pass_ms(2 * BREAKER_MAX_MS);
-    check(!ledger_next(ledger, 0, &ledger_order));
-    check(ledger_due_ms_of(ledger, 0) > clock_ms());
-    end_ledger();
+    check(!queue_next(queues, 0, &queue_order));
+    check(queue_due_ms(queues, 0) > clock_ms());
+    end_queues();
 }
 
 /* The mode change is already in progress, and carries no content. */
@@ -135,24 +135,24 @@ a_file_that_differs_is_no_failure_if_it_changes_meanwhile(void)
     const char *path, *after;
     uint64_t compared, size;
 
-    begin_ledger(WINDOW);
-    ledger_resync(ledger, 0, "/d", 1);
+    begin_queues(WINDOW);
+    queue_resync(queues, 0, "/d", 1);
     await_order();
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_found(ledger, 0, "/d/f", 7);
-    ledger_walk_paged(ledger, 0, false, view_of(""));
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_found(queues, 0, "/d/f", 7);
+    queue_walk_paged(queues, 0, false, view_of(""));
     end_order(DONE);
     await_order();
-    check(strcmp(ledger_order.path, "/d/f") == 0 && ledger_order.compares);
-    compared = ledger_order.attempt;
-    promise(2, CHMOD, "/d/f", NULL);
-    check(ledger_differs(ledger, 0, compared, &path, &size));
+    check(strcmp(queue_order.path, "/d/f") == 0 && queue_order.compares);
+    compared = queue_order.attempt;
+    enqueue(2, CHMOD, "/d/f", NULL);
+    check(queue_differs(queues, 0, compared, &path, &size));
     check(strcmp(path, "/d/f") == 0 && size == 7);
-    check(ledger_next(ledger, 0, &ledger_order));
-    check(ledger_order.kind == LAG_PATH && !ledger_order.compares);
+    check(queue_next(queues, 0, &queue_order));
+    check(queue_order.kind == SYNC_PATH && !queue_order.compares);
     end_order(DONE);
-    check(!ledger_next(ledger, 0, &ledger_order));
-    end_ledger();
+    check(!queue_next(queues, 0, &queue_order));
+    end_queues();
 }
 
 static const struct test tests[] = {

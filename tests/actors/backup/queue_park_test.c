@@ -3,7 +3,7 @@
 #include "actors/backup/wait.h"
 #include "base/clock.h"
 #include "tests/actors/support/catalog_place.h"
-#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/queue_place.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -15,7 +15,7 @@ enum { WINDOW = 16, DEAD = 100, IDLE_MAX = DEAD };
 static void
 end_order(enum outcome outcome)
 {
-    ledger_ended(ledger, 0, ledger_order.attempt, outcome,
+    queue_ended(queues, 0, queue_order.attempt, outcome,
         outcome == DONE ? CAUSE_NONE : CAUSE_PERMISSION_DENIED, view_of("no"));
 }
 
@@ -27,23 +27,23 @@ refuse_all(void)
     unsigned idle = 0;
 
     do {
-        for (; ledger_next(ledger, 0, &ledger_order); refused++) {
-            check(strncmp(ledger_order.path, "/dead/", 6) == 0);
+        for (; queue_next(queues, 0, &queue_order); refused++) {
+            check(strncmp(queue_order.path, "/dead/", 6) == 0);
             end_order(REFUSED);
         }
         check(++idle < IDLE_MAX);
-    } while (ledger_due_ms_of(ledger, 0) <= clock_ms());
+    } while (queue_due_ms(queues, 0) <= clock_ms());
     return refused;
 }
 
 static void
-promise_dead_paths(uint64_t count)
+enqueue_dead_paths(uint64_t count)
 {
     char path[32];
 
     for (uint64_t seq = 1; seq <= count; seq++) {
         snprintf(path, sizeof path, "/dead/%u", (unsigned) seq);
-        promise(seq, PUT, path, NULL);
+        enqueue(seq, PUT, path, NULL);
     }
     check(refuse_all() == count);
 }
@@ -51,16 +51,16 @@ promise_dead_paths(uint64_t count)
 static void
 begin_with_dead_paths(void)
 {
-    begin_ledger(WINDOW);
-    promise_dead_paths(DEAD);
+    begin_queues(WINDOW);
+    enqueue_dead_paths(DEAD);
 }
 
 static bool
 lacks_so_many(uint64_t paths)
 {
-    struct ledger_state is;
+    struct queue_state is;
 
-    ledger_state(ledger, 0, &is);
+    queue_state(queues, 0, &is);
     check(is.promised == is.applied + is.superseded + is.pending);
     return is.pending == paths && is.dead == paths;
 }
@@ -74,15 +74,15 @@ others_go_on(void)
     check(lacks_so_many(DEAD));
     for (uint64_t seq = DEAD + 1; seq < DEAD + 10; seq++) {
         wait = wait_new(1, 1, seq, 1);
-        promise(seq, PUT, "/alive", wait);
-        check(ledger_next(ledger, 0, &ledger_order) && strcmp(ledger_order.path, "/alive") == 0);
+        enqueue(seq, PUT, "/alive", wait);
+        check(queue_next(queues, 0, &queue_order) && strcmp(queue_order.path, "/alive") == 0);
         end_order(DONE);
         check(wait_acked(wait) == 1);
-        ledger_await(ledger, 0, seq, "/", wait); /* a later wait works, too */
+        queue_await(queues, 0, seq, "/", wait); /* a later wait works, too */
         check(wait_acked(wait) == 1);
         wait_free(wait);
     }
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -92,30 +92,30 @@ they_are_tried_again_when_their_time_has_come(void)
 
     begin_with_dead_paths();
     for (int round = 0; round < 3; round++) {
-        check(ledger_due_ms_of(ledger, 0) > clock_ms());
+        check(queue_due_ms(queues, 0) > clock_ms());
         still_clock_pass_ms(QUARANTINE_MS / 2);
         tried = refuse_all(); /* probes for the cause, and paths parked at a different time */
         check(tried < DEAD / 2);
         still_clock_pass_ms(QUARANTINE_MS / 2 + 1);
-        check(ledger_due_ms_of(ledger, 0) <= clock_ms());
+        check(queue_due_ms(queues, 0) <= clock_ms());
         check(tried + refuse_all() >= DEAD && lacks_so_many(DEAD));
     }
     still_clock_pass_ms(QUARANTINE_MS + 1);
-    while (ledger_next(ledger, 0, &ledger_order))
+    while (queue_next(queues, 0, &queue_order))
         end_order(DONE);
     check(lacks_so_many(0));
-    end_ledger();
+    end_queues();
 }
 
 static void
 an_operator_has_them_tried_at_once(void)
 {
     begin_with_dead_paths();
-    check(ledger_revive(ledger, 0, "") == DEAD);
+    check(queue_retry(queues, 0, "") == DEAD);
     check(refuse_all() >= DEAD && lacks_so_many(DEAD)); /* some paths twice */
-    check(ledger_revive(ledger, 0, "/dead/1") == 1);
+    check(queue_retry(queues, 0, "/dead/1") == 1);
     check(refuse_all() == 1);
-    end_ledger();
+    end_queues();
 }
 
 /* The primary has the paths only under the new name, not under the old name. */
@@ -126,36 +126,36 @@ a_tree_that_is_renamed_takes_them_along(void)
     bool is_compared = false;
 
     begin_with_dead_paths();
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = DEAD + 1,
+    queue_add(queues, 0,
+        &(struct update){ .seq = DEAD + 1,
             .kind = RENAME,
             .path = "/dead",
             .to = "/new",
             .is_directory = true },
         NULL);
-    while (ledger_next(ledger, 0, &ledger_order)) {
-        check(ledger_order.kind != RENAME);
+    while (queue_next(queues, 0, &queue_order)) {
+        check(queue_order.kind != RENAME);
         end_order(DONE);
-        if (!ledger_walk(ledger, 0, &path, &after))
+        if (!queue_walk(queues, 0, &path, &after))
             continue;
         is_compared |= strcmp(path, "/new") == 0;
-        ledger_walk_paged(ledger, 0, false, view_of(""));
+        queue_walk_paged(queues, 0, false, view_of(""));
     }
     check(is_compared && lacks_so_many(0));
-    end_ledger();
+    end_queues();
 }
 
 static void
 a_start_finds_them_asleep(void)
 {
     begin_with_dead_paths();
-    follow_ledger(WINDOW);
+    follow_queues(WINDOW);
     check(refuse_all() == 0 && lacks_so_many(DEAD));
-    promise(DEAD + 1, PUT, "/dead/1", NULL); /* a new write resets the path */
+    enqueue(DEAD + 1, PUT, "/dead/1", NULL); /* a new write resets the path */
     check(refuse_all() == 1 && lacks_so_many(DEAD));
     still_clock_pass_ms(QUARANTINE_MS + 1);
     check(refuse_all() == DEAD);
-    end_ledger();
+    end_queues();
 }
 
 /* The parked paths fill the first load from the catalog, or even the whole window. */
@@ -168,14 +168,14 @@ a_start_does_not_wait_for_them(void)
     for (size_t i = 0; i < sizeof windows / sizeof *windows; i++) {
         unsigned idle = 0;
 
-        begin_ledger(2 * MANY);
-        promise_dead_paths(MANY);
-        promise(MANY + 1, PUT, "/alive", NULL);
-        follow_ledger(windows[i]);
-        while (!ledger_next(ledger, 0, &ledger_order))
-            check(ledger_due_ms_of(ledger, 0) <= clock_ms() && ++idle < MANY);
-        check(strcmp(ledger_order.path, "/alive") == 0);
-        end_ledger();
+        begin_queues(2 * MANY);
+        enqueue_dead_paths(MANY);
+        enqueue(MANY + 1, PUT, "/alive", NULL);
+        follow_queues(windows[i]);
+        while (!queue_next(queues, 0, &queue_order))
+            check(queue_due_ms(queues, 0) <= clock_ms() && ++idle < MANY);
+        check(strcmp(queue_order.path, "/alive") == 0);
+        end_queues();
     }
 }
 

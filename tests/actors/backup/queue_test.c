@@ -1,6 +1,6 @@
 /* Cases that are too rare in the model: two changes that must not run concurrently. */
 
-#include "actors/backup/ledger.h"
+#include "actors/backup/queue.h"
 #include "actors/backup/wait.h"
 #include "base/clock.h"
 #include "tests/actors/support/catalog_place.h"
@@ -8,14 +8,14 @@
 
 #include <unistd.h>
 
-static struct ledger *ledger;
+static struct queues *queues;
 static struct order order;
 
 static void
-begin_ledger(void)
+begin_queues(void)
 {
     begin_catalog();
-    ledger = ledger_new(&(struct ledger_args){
+    queues = queues_new(&(struct queues_args){
         .catalog = catalog,
         .window_items = 100,
         .window_bytes = 1 << 20,
@@ -23,31 +23,31 @@ begin_ledger(void)
         .first_attempt = 1,
         .seed = 1,
     });
-    ledger_add(ledger, 7, "backup");
+    queues_add(queues, 7, "backup");
 }
 
 static void
-end_ledger(void)
+end_queues(void)
 {
-    ledger_free(&ledger);
+    queues_free(&queues);
     end_catalog();
 }
 
 static void
-promise_put(uint64_t seq, const char *path)
+enqueue_put(uint64_t seq, const char *path)
 {
     struct body body;
 
     body_copy(&body, view_of("content"));
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = seq, .kind = PUT, .path = path, .size = 7, .body = &body }, NULL);
+    queue_add(queues, 0,
+        &(struct update){ .seq = seq, .kind = PUT, .path = path, .size = 7, .body = &body }, NULL);
     body_clear(&body);
 }
 
 static uint64_t
 end_well(uint64_t attempt)
 {
-    return ledger_ended(ledger, 0, attempt, DONE, CAUSE_NONE, view_of(""));
+    return queue_ended(queues, 0, attempt, DONE, CAUSE_NONE, view_of(""));
 }
 
 static void
@@ -55,33 +55,33 @@ two_versions_of_a_path_come_one_after_the_other(void)
 {
     uint64_t first;
 
-    begin_ledger();
-    promise_put(1, "/f");
-    check(ledger_next(ledger, 0, &order) && order.seq == 1 && !order.is_barrier);
+    begin_queues();
+    enqueue_put(1, "/f");
+    check(queue_next(queues, 0, &order) && order.seq == 1 && !order.is_barrier);
     first = order.attempt;
-    promise_put(2, "/f");
-    check(ledger_next(ledger, 0, &order) && order.seq == 2 && order.is_barrier);
+    enqueue_put(2, "/f");
+    check(queue_next(queues, 0, &order) && order.seq == 2 && order.is_barrier);
     check(end_well(first) == 1);
     check(end_well(order.attempt) == 2);
-    end_ledger();
+    end_queues();
 }
 
-/* Otherwise, the caller of ledger_due_ms_of would not sleep until the backup answers. */
+/* Otherwise, the caller of queue_due_ms would not sleep until the backup answers. */
 static void
 nothing_is_due_while_a_probe_is_under_way(void)
 {
-    begin_ledger();
+    begin_queues();
     for (uint64_t seq = 1; seq <= 4; seq++)
-        promise_put(seq, (const char *const[]){ "/a", "/b", "/c", "/d" }[seq - 1]);
+        enqueue_put(seq, (const char *const[]){ "/a", "/b", "/c", "/d" }[seq - 1]);
     for (int failure = 0; failure < 3; failure++) {
-        check(ledger_next(ledger, 0, &order));
-        ledger_ended(ledger, 0, order.attempt, RETRY, CAUSE_IO, view_of("it is down"));
+        check(queue_next(queues, 0, &order));
+        queue_ended(queues, 0, order.attempt, RETRY, CAUSE_IO, view_of("it is down"));
     }
-    check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
-    while (!ledger_next(ledger, 0, &order))
-        check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
-    check(ledger_due_ms_of(ledger, 0) == UINT64_MAX);
-    end_ledger();
+    check(queue_due_ms(queues, 0) < UINT64_MAX);
+    while (!queue_next(queues, 0, &order))
+        check(queue_due_ms(queues, 0) < UINT64_MAX);
+    check(queue_due_ms(queues, 0) == UINT64_MAX);
+    end_queues();
 }
 
 static void
@@ -89,22 +89,22 @@ a_rename_waits_for_what_it_moves(void)
 {
     uint64_t put;
 
-    begin_ledger();
-    promise_put(1, "/d/f");
-    check(ledger_next(ledger, 0, &order) && order.kind == PUT);
+    begin_queues();
+    enqueue_put(1, "/d/f");
+    check(queue_next(queues, 0, &order) && order.kind == PUT);
     put = order.attempt;
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = 2,
+    queue_add(queues, 0,
+        &(struct update){ .seq = 2,
             .kind = RENAME,
             .path = "/d",
             .to = "/e",
             .is_directory = true },
         NULL);
-    check(!ledger_next(ledger, 0, &order));
+    check(!queue_next(queues, 0, &order));
     check(end_well(put) == 1);
-    check(ledger_next(ledger, 0, &order) && order.kind == RENAME && order.is_barrier);
+    check(queue_next(queues, 0, &order) && order.kind == RENAME && order.is_barrier);
     end_well(order.attempt);
-    end_ledger();
+    end_queues();
 }
 
 /* The old name may still have a version from before the unsent write. */
@@ -113,17 +113,17 @@ a_file_renamed_before_it_was_sent_leaves_its_old_name(void)
 {
     bool says_new = false, says_old = false;
 
-    begin_ledger();
-    promise_put(1, "/a");
-    ledger_promise(ledger, 0,
-        &(struct promise){ .seq = 2, .kind = RENAME, .path = "/a", .to = "/b", .size = 7 }, NULL);
-    while (ledger_next(ledger, 0, &order)) {
+    begin_queues();
+    enqueue_put(1, "/a");
+    queue_add(queues, 0,
+        &(struct update){ .seq = 2, .kind = RENAME, .path = "/a", .to = "/b", .size = 7 }, NULL);
+    while (queue_next(queues, 0, &order)) {
         says_new |= strcmp(order.path, "/b") == 0 && order.kind == PUT && order.body;
-        says_old |= strcmp(order.path, "/a") == 0 && order.kind == LAG_PATH;
+        says_old |= strcmp(order.path, "/a") == 0 && order.kind == SYNC_PATH;
         end_well(order.attempt);
     }
     check(says_new && says_old);
-    end_ledger();
+    end_queues();
 }
 
 /* ---- tree walks ------------------------------------------------------------------------------ */
@@ -136,42 +136,42 @@ a_walk_brings_the_content_of_a_file_that_only_gets_a_mode(void)
     uint64_t tree;
     bool says_content = false;
 
-    begin_ledger();
-    ledger_resync(ledger, 0, "/d", 1);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
+    begin_queues();
+    queue_resync(queues, 0, "/d", 1);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE);
     tree = order.attempt;
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 2, .kind = CHMOD, .path = "/d/f" }, NULL);
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_found(ledger, 0, "/d/f", 7);
-    ledger_walk_paged(ledger, 0, false, view_of(""));
+    queue_add(queues, 0, &(struct update){ .seq = 2, .kind = CHMOD, .path = "/d/f" }, NULL);
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_found(queues, 0, "/d/f", 7);
+    queue_walk_paged(queues, 0, false, view_of(""));
     end_well(tree);
-    while (ledger_next(ledger, 0, &order)) {
-        says_content |= strcmp(order.path, "/d/f") == 0 && order.kind == LAG_PATH;
+    while (queue_next(queues, 0, &order)) {
+        says_content |= strcmp(order.path, "/d/f") == 0 && order.kind == SYNC_PATH;
         end_well(order.attempt);
     }
     check(says_content);
-    end_ledger();
+    end_queues();
 }
 
-/* Also, the ledger does not ask the primary repeatedly while the backup's part is in progress. */
+/* Also, the queue does not ask the primary repeatedly while the backup's part is in progress. */
 static void
 a_tree_that_cannot_be_read_stays_owed(void)
 {
     const char *path, *after;
-    struct ledger_state state;
+    struct queue_state state;
 
-    begin_ledger();
-    ledger_resync(ledger, 0, "/", 1);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_failed(ledger, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("/d: not readable"));
-    check(!ledger_walk(ledger, 0, &path, &after));
+    begin_queues();
+    queue_resync(queues, 0, "/", 1);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE);
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_failed(queues, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("/d: not readable"));
+    check(!queue_walk(queues, 0, &path, &after));
     end_well(order.attempt);
-    check(!ledger_walk(ledger, 0, &path, &after) && !ledger_next(ledger, 0, &order));
-    ledger_state(ledger, 0, &state);
+    check(!queue_walk(queues, 0, &path, &after) && !queue_next(queues, 0, &order));
+    queue_state(queues, 0, &state);
     check(state.pending == 1 && strcmp(state.reason, "/d: not readable") == 0);
-    check(ledger_due_ms_of(ledger, 0) < UINT64_MAX);
-    end_ledger();
+    check(queue_due_ms(queues, 0) < UINT64_MAX);
+    end_queues();
 }
 
 /* Every attempt walks the whole tree. */
@@ -181,19 +181,19 @@ a_tree_that_cannot_be_read_is_tried_ever_more_seldom(void)
     const char *path, *after;
 
     for (int reads_it = 0; reads_it < 2; reads_it++) { /* the walk, or the backup's request */
-        begin_ledger();
-        ledger_resync(ledger, 0, "/", 1);
+        begin_queues();
+        queue_resync(queues, 0, "/", 1);
         for (int round = 0; round < 2; round++) {
-            while (!ledger_next(ledger, 0, &order))
+            while (!queue_next(queues, 0, &order))
                 usleep(10000);
-            check(ledger_walk(ledger, 0, &path, &after));
+            check(queue_walk(queues, 0, &path, &after));
             if (reads_it)
-                ledger_walk_failed(ledger, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("no"));
-            ledger_ended(ledger, 0, order.attempt, reads_it ? DONE : REFUSED,
+                queue_walk_failed(queues, 0, REFUSED, CAUSE_PERMISSION_DENIED, view_of("no"));
+            queue_ended(queues, 0, order.attempt, reads_it ? DONE : REFUSED,
                 CAUSE_PERMISSION_DENIED, view_of("no"));
         }
-        check(ledger_due_ms_of(ledger, 0) > clock_ms() + 1500);
-        end_ledger();
+        check(queue_due_ms(queues, 0) > clock_ms() + 1500);
+        end_queues();
     }
 }
 
@@ -202,19 +202,19 @@ only_what_may_not_be_listed_is_tried_again(void)
 {
     const char *path, *after;
 
-    begin_ledger();
-    ledger_resync(ledger, 0, "/", 1);
-    check(ledger_next(ledger, 0, &order) && ledger_walk(ledger, 0, &path, &after));
-    check(ledger_walk_closed(ledger, 0, "/d", view_of("no")));
-    check(!ledger_passed(ledger, 0, order.attempt, "/d", true, view_of("no")));
-    ledger_walk_paged(ledger, 0, false, view_of("")); /* first count, then compare */
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_paged(ledger, 0, false, view_of(""));
+    begin_queues();
+    queue_resync(queues, 0, "/", 1);
+    check(queue_next(queues, 0, &order) && queue_walk(queues, 0, &path, &after));
+    check(queue_walk_closed(queues, 0, "/d", view_of("no")));
+    check(!queue_passed(queues, 0, order.attempt, "/d", true, view_of("no")));
+    queue_walk_paged(queues, 0, false, view_of("")); /* first count, then compare */
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_paged(queues, 0, false, view_of(""));
     end_well(order.attempt);
-    while (!ledger_next(ledger, 0, &order))
+    while (!queue_next(queues, 0, &order))
         usleep(10000);
-    check(order.kind == LAG_PRUNE && strcmp(order.path, "/d") == 0);
-    end_ledger();
+    check(order.kind == SYNC_PRUNE && strcmp(order.path, "/d") == 0);
+    end_queues();
 }
 
 /* ---- waits for a removed tree ---------------------------------------------------------------- */
@@ -226,12 +226,11 @@ only_what_may_not_be_listed_is_tried_again(void)
 static void
 begin_removal(struct wait **wait)
 {
-    begin_ledger();
-    promise_put(1, "/d/f");
+    begin_queues();
+    enqueue_put(1, "/d/f");
     *wait = wait_new(1, 1, 2, 1);
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" },
-        *wait);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
+    queue_add(queues, 0, &(struct update){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" }, *wait);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE);
     end_well(order.attempt);
 }
 
@@ -239,7 +238,7 @@ static void
 end_removal(struct wait *wait)
 {
     wait_free(wait);
-    end_ledger();
+    end_queues();
 }
 
 /* The backup finds no file on the primary, and keeps its old version until the removal arrives. */
@@ -249,18 +248,17 @@ a_copy_that_a_removal_overtook_acknowledges_nothing(void)
     struct wait *wait = wait_new(1, 1, 1, 1);
     uint64_t copy;
 
-    begin_ledger();
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = PUT, .path = "/d/f" }, wait);
-    check(ledger_next(ledger, 0, &order));
+    begin_queues();
+    queue_add(queues, 0, &(struct update){ .seq = 1, .kind = PUT, .path = "/d/f" }, wait);
+    check(queue_next(queues, 0, &order));
     copy = order.attempt;
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" },
-        NULL);
-    check(ledger_next(ledger, 0, &order) && order.is_barrier);
-    ledger_overtaken(ledger, 0, copy, "/d/f");
+    queue_add(queues, 0, &(struct update){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" }, NULL);
+    check(queue_next(queues, 0, &order) && order.is_barrier);
+    queue_overtaken(queues, 0, copy, "/d/f");
     end_well(copy);
     check(wait_acked(wait) == 0);
     end_well(order.attempt);
-    check(ledger_next(ledger, 0, &order) && strcmp(order.path, "/d/f") == 0);
+    check(queue_next(queues, 0, &order) && strcmp(order.path, "/d/f") == 0);
     end_well(order.attempt);
     check(wait_acked(wait) == 1);
     end_removal(wait);
@@ -270,7 +268,7 @@ a_copy_that_a_removal_overtook_acknowledges_nothing(void)
 static void
 an_empty_directory_waits_only_for_older_removals(void)
 {
-    const struct promise empty = { .seq = 2,
+    const struct update empty = { .seq = 2,
         .kind = REMOVE_TREE,
         .path = "/d",
         .is_directory = true,
@@ -280,19 +278,18 @@ an_empty_directory_waits_only_for_older_removals(void)
         const uint64_t seq = is_older ? 1 : 3;
         uint64_t file, directory;
 
-        begin_ledger();
-        ledger_compare(ledger, 0, &empty, NULL);
-        ledger_promise(ledger, 0, &(struct promise){ .seq = seq, .kind = REMOVE, .path = "/d/f" },
-            NULL);
-        check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE && !order.removes);
+        begin_queues();
+        queue_compare(queues, 0, &empty, NULL);
+        queue_add(queues, 0, &(struct update){ .seq = seq, .kind = REMOVE, .path = "/d/f" }, NULL);
+        check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE && !order.removes);
         directory = order.attempt;
-        check(ledger_next(ledger, 0, &order));
+        check(queue_next(queues, 0, &order));
         file = order.attempt;
-        ledger_overtaken(ledger, 0, directory, "/d/f");
+        queue_overtaken(queues, 0, directory, "/d/f");
         end_well(directory);
         end_well(file);
-        check(ledger_will_change(ledger, 0, 0, "/d") == is_older);
-        end_ledger();
+        check(queue_will_change(queues, 0, 0, "/d") == is_older);
+        end_queues();
     }
 }
 
@@ -301,15 +298,15 @@ a_directory_arrives_although_its_removal_was_refused(void)
 {
     const char *path, *after;
 
-    begin_ledger();
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = MKDIR, .path = "/d" }, NULL);
-    ledger_compare(ledger, 0,
-        &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
+    begin_queues();
+    queue_add(queues, 0, &(struct update){ .seq = 1, .kind = MKDIR, .path = "/d" }, NULL);
+    queue_compare(queues, 0,
+        &(struct update){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
         NULL);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE && !order.removes);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE && !order.removes);
     end_well(order.attempt);
-    check(ledger_walk(ledger, 0, &path, &after) && strcmp(path, "/d") == 0);
-    end_ledger();
+    check(queue_walk(queues, 0, &path, &after) && strcmp(path, "/d") == 0);
+    end_queues();
 }
 
 static void
@@ -318,13 +315,13 @@ a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced(void)
     struct wait *wait;
 
     begin_removal(&wait);
-    ledger_primary_is_at(ledger, 3, 2);
+    queues_primary_is_at(queues, 3, 2);
     check(wait_acked(wait) == 0); /* the primary may have change 3 without an answer yet */
-    promise_put(3, "/d/f");
-    promise_put(4, "/e");
-    ledger_primary_is_at(ledger, 5, 4);
+    enqueue_put(3, "/d/f");
+    enqueue_put(4, "/e");
+    queues_primary_is_at(queues, 5, 4);
     check(wait_acked(wait) == 0);
-    check(ledger_next(ledger, 0, &order) && order.seq == 3);
+    check(queue_next(queues, 0, &order) && order.seq == 3);
     end_well(order.attempt);
     check(wait_acked(wait) == 1); /* although other paths are pending and 5 has no answer */
     end_removal(wait);
@@ -336,7 +333,7 @@ a_tree_is_gone_when_nothing_of_it_can_have_been_kept(void)
     struct wait *wait;
 
     begin_removal(&wait);
-    ledger_primary_is_at(ledger, 3, 3);
+    queues_primary_is_at(queues, 3, 3);
     check(wait_acked(wait) == 1);
     end_removal(wait);
 }
@@ -348,20 +345,19 @@ a_tree_that_was_walked_is_there_with_what_came_meanwhile(void)
     const char *path, *after;
     struct wait *wait;
 
-    begin_ledger();
+    begin_queues();
     wait = wait_new(1, 1, 2, 1);
-    ledger_compare(ledger, 0, &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" },
-        wait);
-    check(ledger_next(ledger, 0, &order) && order.kind == LAG_PRUNE);
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_failed(ledger, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
+    queue_compare(queues, 0, &(struct update){ .seq = 2, .kind = REMOVE_TREE, .path = "/d" }, wait);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE);
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_failed(queues, 0, REFUSED, CAUSE_NOT_FOUND, view_of("nothing is there"));
     end_well(order.attempt);
-    ledger_primary_is_at(ledger, 3, 2);
+    queues_primary_is_at(queues, 3, 2);
     check(wait_acked(wait) == 0);
-    promise_put(3, "/d/f");
-    ledger_primary_is_at(ledger, 3, 3);
+    enqueue_put(3, "/d/f");
+    queues_primary_is_at(queues, 3, 3);
     check(wait_acked(wait) == 0);
-    check(ledger_next(ledger, 0, &order) && order.seq == 3);
+    check(queue_next(queues, 0, &order) && order.seq == 3);
     end_well(order.attempt);
     check(wait_acked(wait) == 1);
     end_removal(wait);
@@ -375,13 +371,13 @@ catch_up(uint64_t newest_seq)
 {
     const char *path, *after;
 
-    while (ledger_next(ledger, 0, &order) && order.seq < newest_seq) {
+    while (queue_next(queues, 0, &order) && order.seq < newest_seq) {
         end_well(order.attempt);
-        if (!ledger_walk(ledger, 0, &path, &after))
+        if (!queue_walk(queues, 0, &path, &after))
             continue;
         if (strcmp(path, "/e") == 0)
-            ledger_walk_found(ledger, 0, "/e/f", 7);
-        ledger_walk_paged(ledger, 0, false, view_of(""));
+            queue_walk_found(queues, 0, "/e/f", 7);
+        queue_walk_paged(queues, 0, false, view_of(""));
     }
 }
 
@@ -402,18 +398,18 @@ what_goes_on_while_it_is_copied_is_no_failure(void)
         { PUT, CAUSE_NOT_FOUND, 1 },
         { CHMOD, CAUSE_IO, 1 },
     };
-    struct ledger_state state;
+    struct queue_state state;
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        begin_ledger();
-        ledger_promise(ledger, 0,
-            &(struct promise){ .seq = 1, .kind = rows[i].kind, .path = "/a", .to = "/b" }, NULL);
-        check(ledger_next(ledger, 0, &order));
-        check(ledger_is_fault(ledger, 0, order.attempt, rows[i].cause) == rows[i].failures);
-        ledger_ended(ledger, 0, order.attempt, REFUSED, rows[i].cause, view_of("not so"));
-        ledger_state(ledger, 0, &state);
+        begin_queues();
+        queue_add(queues, 0,
+            &(struct update){ .seq = 1, .kind = rows[i].kind, .path = "/a", .to = "/b" }, NULL);
+        check(queue_next(queues, 0, &order));
+        check(queue_is_fault(queues, 0, order.attempt, rows[i].cause) == rows[i].failures);
+        queue_ended(queues, 0, order.attempt, REFUSED, rows[i].cause, view_of("not so"));
+        queue_state(queues, 0, &state);
         check(state.failures == rows[i].failures && state.pending > 0);
-        end_ledger();
+        end_queues();
     }
 }
 
@@ -421,56 +417,55 @@ what_goes_on_while_it_is_copied_is_no_failure(void)
 static void
 a_backup_that_refuses_is_not_down(void)
 {
-    struct ledger_state state;
+    struct queue_state state;
 
-    begin_ledger();
-    ledger_promise(ledger, 0, &(struct promise){ .seq = 1, .kind = PUT, .path = "/a", .size = 9 },
-        NULL);
-    for (unsigned i = 0; !ledger_is_down(ledger, 0); i++) {
+    begin_queues();
+    queue_add(queues, 0, &(struct update){ .seq = 1, .kind = PUT, .path = "/a", .size = 9 }, NULL);
+    for (unsigned i = 0; !queue_is_down(queues, 0); i++) {
         check(i < 100);
         usleep(10000);
-        if (ledger_next(ledger, 0, &order))
-            ledger_ended(ledger, 0, order.attempt, RETRY, CAUSE_IO, view_of("no answer"));
+        if (queue_next(queues, 0, &order))
+            queue_ended(queues, 0, order.attempt, RETRY, CAUSE_IO, view_of("no answer"));
     }
-    while (!ledger_next(ledger, 0, &order))
+    while (!queue_next(queues, 0, &order))
         usleep(1000);
-    ledger_ended(ledger, 0, order.attempt, REFUSED, CAUSE_TOO_LARGE, view_of("too large"));
-    ledger_state(ledger, 0, &state);
-    check(!ledger_is_down(ledger, 0) && state.dead == 1);
-    end_ledger();
+    queue_ended(queues, 0, order.attempt, REFUSED, CAUSE_TOO_LARGE, view_of("too large"));
+    queue_state(queues, 0, &state);
+    check(!queue_is_down(queues, 0) && state.dead == 1);
+    end_queues();
 }
 
 /* Some path is always pending, but the awaited paths are complete. */
 static void
 a_directory_that_moved_by_state_is_there_under_any_load(bool has_failed)
 {
-    const struct promise rename = { .seq = 2,
+    const struct update rename = { .seq = 2,
         .kind = RENAME,
         .path = "/d",
         .to = "/e",
         .is_directory = true };
     struct wait *wait = wait_new(1, 1, 2, 1);
 
-    begin_ledger();
+    begin_queues();
     if (has_failed) {
-        ledger_promise(ledger, 0, &rename, wait);
-        check(ledger_next(ledger, 0, &order) && order.kind == RENAME);
-        ledger_ended(ledger, 0, order.attempt, REFUSED, CAUSE_NOT_FOUND, view_of("not there"));
+        queue_add(queues, 0, &rename, wait);
+        check(queue_next(queues, 0, &order) && order.kind == RENAME);
+        queue_ended(queues, 0, order.attempt, REFUSED, CAUSE_NOT_FOUND, view_of("not there"));
     } else {
-        ledger_compare(ledger, 0, &rename, wait);
+        queue_compare(queues, 0, &rename, wait);
     }
     for (uint64_t seq = 3; seq < 10; seq++) {
         char other[] = "/other0";
 
         other[6] = (char) ('0' + seq);
-        promise_put(seq, other);
+        enqueue_put(seq, other);
         check(wait_acked(wait) == 0 || seq > 4);
         catch_up(seq);
-        ledger_primary_is_at(ledger, seq, seq);
+        queues_primary_is_at(queues, seq, seq);
     }
     check(wait_acked(wait) == 1);
     wait_free(wait);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -488,37 +483,37 @@ a_directory_whose_rename_failed_is_there_under_any_load(void)
 static void
 a_path_found_while_it_is_sent_leaves_no_row(void)
 {
-    struct promise found = { .seq = 1, .kind = PUT, .path = "/f", .size = 7 };
+    struct update found = { .seq = 1, .kind = PUT, .path = "/f", .size = 7 };
     uint64_t first;
 
-    begin_ledger();
-    promise_put(1, "/f");
-    check(ledger_next(ledger, 0, &order));
+    begin_queues();
+    enqueue_put(1, "/f");
+    check(queue_next(queues, 0, &order));
     first = order.attempt;
-    check(ledger_save(ledger, SIZE_MAX, &catalog_report) == DONE && lacks(7, "/f"));
-    ledger_compare(ledger, 0, &found, NULL);
+    check(queues_save(queues, SIZE_MAX, &catalog_report) == DONE && lacks(7, "/f"));
+    queue_compare(queues, 0, &found, NULL);
     end_well(first);
-    check(ledger_next(ledger, 0, &order));
+    check(queue_next(queues, 0, &order));
     end_well(order.attempt);
     check(!lacks(7, "/f"));
-    end_ledger();
+    end_queues();
 }
 
 /* The previous seq may belong to a different path. A start would then consider that path done. */
 static void
 a_path_found_while_it_is_sent_is_no_change(void)
 {
-    const struct promise found = { .seq = 1, .kind = PUT, .path = "/f", .size = 7 };
+    const struct update found = { .seq = 1, .kind = PUT, .path = "/f", .size = 7 };
     uint64_t second;
 
-    begin_ledger();
-    promise_put(1, "/other");
-    promise_put(2, "/f");
-    check(ledger_next(ledger, 0, &order) && ledger_next(ledger, 0, &order) && order.seq == 2);
+    begin_queues();
+    enqueue_put(1, "/other");
+    enqueue_put(2, "/f");
+    check(queue_next(queues, 0, &order) && queue_next(queues, 0, &order) && order.seq == 2);
     second = order.attempt;
-    ledger_compare(ledger, 0, &found, NULL);
+    queue_compare(queues, 0, &found, NULL);
     check(end_well(second) != 1);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -532,13 +527,13 @@ a_path_is_told_once(void)
 {
     uint64_t seqs = 0;
 
-    begin_ledger();
-    promise_put(1, "/a");
-    check(ledger_next(ledger, 0, &order));
-    promise_put(2, "/a");
-    promise_put(3, "/b");
-    check(ledger_targets(ledger, 0, "/", "", 9, note_target, &seqs) == 2 && seqs == 23);
-    end_ledger();
+    begin_queues();
+    enqueue_put(1, "/a");
+    check(queue_next(queues, 0, &order));
+    enqueue_put(2, "/a");
+    enqueue_put(3, "/b");
+    check(queue_targets(queues, 0, "/", "", 9, note_target, &seqs) == 2 && seqs == 23);
+    end_queues();
 }
 
 static const struct test tests[] = {

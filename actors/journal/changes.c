@@ -171,12 +171,12 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
  * right size and time. No later comparison would find the damage.
  */
 void
-journal_note_owed(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+journal_log_pending(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
     uint64_t size)
 {
     char ids[4];
 
-    journal_append_note(self, RECORD_OWED,
+    journal_append_note(self, RECORD_PENDING,
         &(struct message){
             .tag = PROMISE,
             .promise = { .kind = kind,
@@ -184,25 +184,25 @@ journal_note_owed(struct journal *self, unsigned backup, enum change_kind kind, 
                 .size = size,
                 .compared = { ids, journal_ids(self, UINT64_C(1) << backup, ids) } },
         });
-    self->has_owed = true;
+    self->has_pending_record = true;
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
 }
 
 void
-journal_owe(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
+journal_enqueue(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
     uint64_t size)
 {
-    /* With the seq of a change in progress, the mark would be mistaken for that change. */
-    const struct promise p = {
+    /* With the seq of a change in progress, the item would be mistaken for that change. */
+    const struct update u = {
         .seq = journal_done_seq(self),
         .kind = kind,
         .path = path,
         .size = size,
     };
 
-    ledger_compare(self->ledger, backup, &p, NULL);
-    journal_note_owed(self, backup, kind, path, size);
+    queue_compare(self->queues, backup, &u, NULL);
+    journal_log_pending(self, backup, kind, path, size);
 }
 
 /* ---- committing --------------------------------------------------------------- */
@@ -225,7 +225,7 @@ renames_directory(const struct op *op)
 }
 
 static void
-promise(struct journal *self, struct op *op)
+log_change(struct journal *self, struct op *op)
 {
     struct report report;
 
@@ -252,7 +252,7 @@ admit(struct journal *self, struct op *op)
         self->renaming = op;
         self->rename_asks = true;
     } else {
-        promise(self, op);
+        log_change(self, op);
     }
 }
 
@@ -260,12 +260,12 @@ admit(struct journal *self, struct op *op)
 static void
 compare_less(struct journal *self, struct op *op)
 {
-    struct lack lack;
+    struct staleness stale;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         const uint64_t backup = UINT64_C(1) << b;
 
-        if ((op->compared & backup) && !ledger_lacks(self->ledger, b, op->path, &lack))
+        if ((op->compared & backup) && !queue_is_pending(self->queues, b, op->path, &stale))
             op->compared &= ~backup;
     }
 }
@@ -281,7 +281,7 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         version.kind == MKDIR)
         return DONE;
     backup = (unsigned) __builtin_ctzll(op->targets);
-    journal_owe(self, backup, PUT, op->path, 0); /* the store reports the file as missing */
+    journal_enqueue(self, backup, PUT, op->path, 0); /* the store reports the file as missing */
     if (op->stage)
         journal_keep_stage(self, journal_done_seq(self), op->stage);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
@@ -346,7 +346,7 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
     self->deferred = NULL;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (m->outcome == DONE) {
-        promise(self, op);
+        log_change(self, op);
     } else {
         tell_refused(self, op, RETRY, &report);
         op_free(&op);
@@ -360,11 +360,11 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
 
 /* ---- the primary's answers ------------------------------------------------------ */
 
-/* The op, as the ledger needs it. For a backup, new attributes are a new version of the file. */
-static struct promise
-promise_of(const struct op *op)
+/* The op, as the queue needs it. For a backup, new attributes are a new version of the file. */
+static struct update
+update_of(const struct op *op)
 {
-    return (struct promise){
+    return (struct update){
         .seq = op->seq,
         .kind = op->was_ns ? PUT : op->kind,
         .path = op->path,
@@ -380,22 +380,23 @@ promise_of(const struct op *op)
 }
 
 static void
-owe(struct journal *self, const struct op *op, struct wait *wait)
+enqueue_change(struct journal *self, const struct op *op, struct wait *wait)
 {
-    struct promise p = promise_of(op);
+    struct update u = update_of(op);
 
-    p.is_applied = true;
+    u.is_applied = true;
     for (unsigned b = 0; b < self->backup_count; b++) {
         bool gets_it = op->targets & (UINT64_C(1) << b);
-        struct lack lack;
+        struct staleness stale;
 
         /* With a pending change, size and time do not prove that the backup has the content. */
-        p.was_ns = op->was_ns && !ledger_lacks(self->ledger, b, op->path, &lack) ? op->was_ns : 0;
+        u.was_ns =
+            op->was_ns && !queue_is_pending(self->queues, b, op->path, &stale) ? op->was_ns : 0;
 
         if (op->compared & (UINT64_C(1) << b))
-            ledger_compare(self->ledger, b, &p, gets_it ? wait : NULL);
+            queue_compare(self->queues, b, &u, gets_it ? wait : NULL);
         else if (gets_it)
-            ledger_promise(self->ledger, b, &p, wait);
+            queue_add(self->queues, b, &u, wait);
     }
 }
 
@@ -447,7 +448,7 @@ primary_done(struct journal *self, struct op *op)
     note_excluded(self, op, wait);
     version_note(self, op);
     away_note(self, op);
-    owe(self, op, wait->required > 0 ? wait : NULL);
+    enqueue_change(self, op, wait->required > 0 ? wait : NULL);
     body_init(&copies);
     if (wait->required > 0) {
         begin_wait(self, op, wait);
@@ -467,20 +468,20 @@ primary_done(struct journal *self, struct op *op)
 
 /* The state of the primary is unknown now, so every backup compares the path. */
 static void
-owe_comparison(struct journal *self, const struct op *op)
+enqueue_comparison(struct journal *self, const struct op *op)
 {
-    const struct promise p = promise_of(op);
+    const struct update u = update_of(op);
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((op->targets | op->compared) & (UINT64_C(1) << b))
-            ledger_compare(self->ledger, b, &p, NULL);
+            queue_compare(self->queues, b, &u, NULL);
 }
 
 /* The primary has refused. Answer the client only when recovery can no longer redo the change. */
 static void
 primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
 {
-    owe_comparison(self, op);
+    enqueue_comparison(self, op);
     away_doubt(self, op->to ? op->to : op->path);
     op->outcome = m->outcome;
     op->report.cause = m->cause;

@@ -1,6 +1,6 @@
 /* A new backup gets all files. Later changes are ordinary changes. */
 
-#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/queue_place.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -11,29 +11,29 @@ answer_all(void)
 {
     const char *path, *after;
 
-    while (ledger_next(ledger, 0, &ledger_order)) {
-        while (ledger_walk(ledger, 0, &path, &after)) { /* first count, then compare */
-            ledger_walk_found(ledger, 0, "/a", 1);
-            ledger_walk_paged(ledger, 0, false, view_of(""));
+    while (queue_next(queues, 0, &queue_order)) {
+        while (queue_walk(queues, 0, &path, &after)) { /* first count, then compare */
+            queue_walk_found(queues, 0, "/a", 1);
+            queue_walk_paged(queues, 0, false, view_of(""));
         }
-        ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+        queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
 }
 
 static void
 a_backup_is_filled_once(void)
 {
-    struct ledger_state state;
+    struct queue_state state;
 
-    begin_ledger(100);
-    ledger_resync(ledger, 0, "/", 1);
-    ledger_state(ledger, 0, &state);
+    begin_queues(100);
+    queue_resync(queues, 0, "/", 1);
+    queue_state(queues, 0, &state);
     check(strcmp(state.state, "filling") == 0);
     answer_all(); /* no state query follows the end of the fill */
-    promise_file(2, "/b", 1);
-    ledger_state(ledger, 0, &state);
+    enqueue_file(2, "/b", 1);
+    queue_state(queues, 0, &state);
     check(strcmp(state.state, "syncing") == 0 && state.pending == 1 && state.older == 0);
-    end_ledger();
+    end_queues();
 }
 
 /* A crash may leave a torn file with the right size and time. */
@@ -45,19 +45,19 @@ what_is_under_way_is_not_just_compared_after_a_restart(void)
     for (unsigned i = 0; i < 2; i++) {
         const char *path, *after;
 
-        begin_ledger(100);
-        promise(1, kinds[i], "/d/f", NULL);
+        begin_queues(100);
+        enqueue(1, kinds[i], "/d/f", NULL);
         await_order();
-        ledger_resync(ledger, 0, "/d", 2);
+        queue_resync(queues, 0, "/d", 2);
         await_order();
-        check(ledger_walk(ledger, 0, &path, &after));
-        ledger_walk_found(ledger, 0, "/d/f", 7);
-        follow_ledger(100);
+        check(queue_walk(queues, 0, &path, &after));
+        queue_walk_found(queues, 0, "/d/f", 7);
+        follow_queues(100);
         do
             await_order();
-        while (strcmp(ledger_order.path, "/d/f") != 0);
-        check(ledger_order.kind == LAG_PATH && !ledger_order.compares);
-        end_ledger();
+        while (strcmp(queue_order.path, "/d/f") != 0);
+        check(queue_order.kind == SYNC_PATH && !queue_order.compares);
+        end_queues();
     }
 }
 
@@ -67,19 +67,19 @@ a_comparison_brings_the_new_mode_of_its_directory(void)
 {
     const char *path, *after;
 
-    begin_ledger(100);
-    ledger_resync(ledger, 0, "/d", 1);
-    promise(2, CHMOD, "/d", NULL);
+    begin_queues(100);
+    queue_resync(queues, 0, "/d", 1);
+    enqueue(2, CHMOD, "/d", NULL);
     await_order();
-    check(ledger_order.kind == LAG_PRUNE);
-    check(ledger_walk(ledger, 0, &path, &after));
-    ledger_walk_found(ledger, 0, "/d", 0);
-    ledger_walk_paged(ledger, 0, false, view_of(""));
-    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    check(queue_order.kind == SYNC_PRUNE);
+    check(queue_walk(queues, 0, &path, &after));
+    queue_walk_found(queues, 0, "/d", 0);
+    queue_walk_paged(queues, 0, false, view_of(""));
+    queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     await_order();
-    check(ledger_order.kind == LAG_PATH && strcmp(ledger_order.path, "/d") == 0);
-    check(!ledger_order.compares);
-    end_ledger();
+    check(queue_order.kind == SYNC_PATH && strcmp(queue_order.path, "/d") == 0);
+    check(!queue_order.compares);
+    end_queues();
 }
 
 /*
@@ -92,21 +92,21 @@ interrupt_comparison(const char *tree, const char *changed)
     const bool counts = strcmp(tree, "/") == 0;
     const char *path, *after;
 
-    begin_ledger(100);
-    ledger_compare(ledger, 0, &(struct promise){ .seq = 1, .kind = REMOVE_TREE, .path = changed },
+    begin_queues(100);
+    queue_compare(queues, 0, &(struct update){ .seq = 1, .kind = REMOVE_TREE, .path = changed },
         NULL);
-    ledger_resync(ledger, 0, tree, 2);
+    queue_resync(queues, 0, tree, 2);
     await_order();
-    check(strcmp(ledger_order.path, tree) == 0 && ledger_walk(ledger, 0, &path, &after));
+    check(strcmp(queue_order.path, tree) == 0 && queue_walk(queues, 0, &path, &after));
     if (counts) {
-        ledger_walk_paged(ledger, 0, false, view_of(""));
-        check(ledger_walk(ledger, 0, &path, &after));
+        queue_walk_paged(queues, 0, false, view_of(""));
+        check(queue_walk(queues, 0, &path, &after));
     }
-    ledger_walk_found(ledger, 0, "/t/f", 1);
-    ledger_walk_paged(ledger, 0, true, view_of("/t/f"));
-    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queue_walk_found(queues, 0, "/t/f", 1);
+    queue_walk_paged(queues, 0, true, view_of("/t/f"));
+    queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     await_order();
-    check(strcmp(ledger_order.path, changed) == 0 && ledger_order.removes);
+    check(strcmp(queue_order.path, changed) == 0 && queue_order.removes);
 }
 
 enum { REMOVED = 1, COPIED = 2, STEPS_MAX = 100000 };
@@ -115,26 +115,25 @@ enum { REMOVED = 1, COPIED = 2, STEPS_MAX = 100000 };
 static int
 settle(const char *at)
 {
-    struct ledger_state state = { .pending = 1 };
+    struct queue_state state = { .pending = 1 };
     const char *path, *after;
     int done = 0;
 
     for (unsigned steps = 0; state.pending > 0; steps++) {
         check(steps < STEPS_MAX);
-        while (ledger_walk(ledger, 0, &path, &after)) {
-            ledger_walk_found(ledger, 0, "/t/f", 1);
-            ledger_walk_paged(ledger, 0, false, view_of(""));
+        while (queue_walk(queues, 0, &path, &after)) {
+            queue_walk_found(queues, 0, "/t/f", 1);
+            queue_walk_paged(queues, 0, false, view_of(""));
         }
-        if (ledger_next(ledger, 0, &ledger_order)) {
-            const bool is_there = strcmp(ledger_order.path, at) == 0;
+        if (queue_next(queues, 0, &queue_order)) {
+            const bool is_there = strcmp(queue_order.path, at) == 0;
 
-            done |= is_there && ledger_order.removes ? REMOVED : 0;
-            done |=
-                is_there && ledger_order.kind == LAG_PATH && !ledger_order.compares ? COPIED : 0;
-            ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+            done |= is_there && queue_order.removes ? REMOVED : 0;
+            done |= is_there && queue_order.kind == SYNC_PATH && !queue_order.compares ? COPIED : 0;
+            queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
         }
         still_clock_pass_ms(20);
-        ledger_state(ledger, 0, &state);
+        queue_state(queues, 0, &state);
     }
     return done;
 }
@@ -143,28 +142,28 @@ static void
 a_comparison_goes_on_after_a_tree_that_failed(void)
 {
     interrupt_comparison("/", "/u");
-    ledger_ended(ledger, 0, ledger_order.attempt, RETRY, CAUSE_IO, view_of("input/output error"));
+    queue_ended(queues, 0, queue_order.attempt, RETRY, CAUSE_IO, view_of("input/output error"));
     settle("/");
-    end_ledger();
+    end_queues();
 }
 
 static void
 a_changed_tree_is_copied_where_a_comparison_was_before(void)
 {
     interrupt_comparison("/", "/t");
-    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     check(settle("/t/f") & COPIED);
-    end_ledger();
+    end_queues();
 }
 
 static void
 a_tree_goes_though_its_comparison_was_half_done(void)
 {
     interrupt_comparison("/t", "/u");
-    promise(3, REMOVE_TREE, "/t", NULL);
-    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    enqueue(3, REMOVE_TREE, "/t", NULL);
+    queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     check(settle("/t") & REMOVED);
-    end_ledger();
+    end_queues();
 }
 
 /* A comparison of the whole backup is still pending, and removes no files. */
@@ -172,10 +171,10 @@ static void
 what_a_removal_had_to_pass_over_is_removed_later(void)
 {
     interrupt_comparison("/", "/t");
-    ledger_passed(ledger, 0, ledger_order.attempt, "/t/closed", true, view_of("it is closed"));
-    ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+    queue_passed(queues, 0, queue_order.attempt, "/t/closed", true, view_of("it is closed"));
+    queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
     check(settle("/t/closed") & REMOVED);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -184,23 +183,23 @@ a_new_directory_does_not_cancel_the_removal_of_a_file(void)
     enum { QUEUED, UNDER_WAY, IN_CATALOG, WAYS };
 
     for (int way = 0; way < WAYS; way++) {
-        begin_ledger(way == IN_CATALOG ? 1 : 100);
+        begin_queues(way == IN_CATALOG ? 1 : 100);
         if (way == IN_CATALOG)
-            promise_file(1, "/other", 1);
-        promise(2, REMOVE, "/f", NULL);
+            enqueue_file(1, "/other", 1);
+        enqueue(2, REMOVE, "/f", NULL);
         if (way == UNDER_WAY)
             await_order();
-        promise(3, MKDIR, "/f", NULL);
-        ledger_compare(ledger, 0,
-            &(struct promise){ .seq = 4, .kind = REMOVE_TREE, .path = "/f", .is_directory = true },
+        enqueue(3, MKDIR, "/f", NULL);
+        queue_compare(queues, 0,
+            &(struct update){ .seq = 4, .kind = REMOVE_TREE, .path = "/f", .is_directory = true },
             NULL);
         await_order();
         if (way == IN_CATALOG) {
-            ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+            queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
             await_order();
         }
-        check(ledger_order.kind == LAG_PRUNE && ledger_order.removes);
-        end_ledger();
+        check(queue_order.kind == SYNC_PRUNE && queue_order.removes);
+        end_queues();
     }
 }
 
@@ -213,21 +212,21 @@ a_second_comparison_does_not_stop_the_queue(void)
     for (unsigned i = 0; i < 2; i++) {
         char path[16];
 
-        begin_ledger(1000);
-        ledger_resync(ledger, 0, trees[i], 1);
-        ledger_compare(ledger, 0,
-            &(struct promise){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
+        begin_queues(1000);
+        queue_resync(queues, 0, trees[i], 1);
+        queue_compare(queues, 0,
+            &(struct update){ .seq = 2, .kind = REMOVE_TREE, .path = "/d", .is_directory = true },
             NULL);
-        promise(3, MKDIR, "/d", NULL);
+        enqueue(3, MKDIR, "/d", NULL);
         for (unsigned seq = 4; seq < 100; seq++) {
             snprintf(path, sizeof path, "/f%u", seq);
-            promise_file(seq, path, 1);
+            enqueue_file(seq, path, 1);
         }
         await_order();
-        check(strcmp(ledger_order.path, trees[i]) == 0);
-        ledger_ended(ledger, 0, ledger_order.attempt, DONE, CAUSE_NONE, view_of(""));
+        check(strcmp(queue_order.path, trees[i]) == 0);
+        queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
         settle("/");
-        end_ledger();
+        end_queues();
     }
 }
 

@@ -4,7 +4,7 @@
  */
 
 #include "base/clock.h"
-#include "tests/actors/support/ledger_place.h"
+#include "tests/actors/support/queue_place.h"
 #include "tests/actors/support/still_clock.h"
 #include "tests/check.h"
 
@@ -20,7 +20,7 @@ static bool is_read_only, keeps_all; /* writes fail; removals fail */
 static void
 answer(void)
 {
-    const bool is_removal = ledger_order.kind == REMOVE || ledger_order.kind == LAG_PRUNE;
+    const bool is_removal = queue_order.kind == REMOVE || queue_order.kind == SYNC_PRUNE;
     enum outcome outcome = DONE;
     enum cause cause = CAUSE_NONE;
 
@@ -30,11 +30,11 @@ answer(void)
     } else if (is_removal && keeps_all) {
         outcome = RETRY;
         cause = CAUSE_PERMISSION_DENIED;
-    } else if (ledger_order.size > free_bytes) {
+    } else if (queue_order.size > free_bytes) {
         outcome = RETRY;
         cause = CAUSE_NO_SPACE;
     }
-    ledger_ended(ledger, 0, ledger_order.attempt, outcome, cause, view_of("as it is"));
+    queue_ended(queues, 0, queue_order.attempt, outcome, cause, view_of("as it is"));
 }
 
 /* Answer all due orders. Returns the number of orders. */
@@ -44,9 +44,9 @@ answer_all(void)
     const char *path, *after;
     unsigned orders = 0;
 
-    for (; ledger_next(ledger, 0, &ledger_order); orders++) {
-        if (ledger_walk(ledger, 0, &path, &after)) /* the path is empty on the primary */
-            ledger_walk_paged(ledger, 0, false, view_of(""));
+    for (; queue_next(queues, 0, &queue_order); orders++) {
+        if (queue_walk(queues, 0, &path, &after)) /* the path is empty on the primary */
+            queue_walk_paged(queues, 0, false, view_of(""));
         answer();
     }
     return orders;
@@ -57,21 +57,21 @@ begin_with_files(uint64_t size)
 {
     char path[16];
 
-    begin_ledger(WINDOW);
+    begin_queues(WINDOW);
     is_read_only = keeps_all = false;
     free_bytes = UINT64_MAX;
     for (uint64_t seq = 1; seq <= FILES; seq++) {
         snprintf(path, sizeof path, "/f%u", (unsigned) seq);
-        promise_file(seq, path, size);
+        enqueue_file(seq, path, size);
     }
 }
 
 static uint64_t
 pending(void)
 {
-    struct ledger_state is;
+    struct queue_state is;
 
-    ledger_state(ledger, 0, &is);
+    queue_state(queues, 0, &is);
     return is.pending;
 }
 
@@ -92,10 +92,10 @@ small_files_do_not_wait_for_large_ones(void)
     begin_with_files(LARGE);
     free_bytes = 1 << 20;
     check(answer_all() == 1); /* the other files are equally large and are not sent */
-    promise_file(FILES + 1, "/small", 4);
+    enqueue_file(FILES + 1, "/small", 4);
     check(answer_all() == 1 && pending() == FILES);
-    check(!ledger_is_down(ledger, 0));
-    end_ledger();
+    check(!queue_is_down(queues, 0));
+    end_queues();
 }
 
 static void
@@ -107,7 +107,7 @@ a_full_disk_that_has_room_again_is_filled_soon(void)
     free_bytes = UINT64_MAX;
     pass_ms(SOON_MS);
     check(pending() == 0);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -116,12 +116,12 @@ a_removal_makes_room_for_the_next_file(void)
     begin_with_files(LARGE);
     free_bytes = 0;
     answer_all();
-    promise(FILES + 1, REMOVE, "/old", NULL);
+    enqueue(FILES + 1, REMOVE, "/old", NULL);
     check(answer_all() == 1);
     free_bytes = UINT64_MAX;
-    promise_file(FILES + 2, "/new", LARGE);
+    enqueue_file(FILES + 2, "/new", LARGE);
     check(answer_all() == 1 && pending() == FILES);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -133,7 +133,7 @@ what_was_refused_follows_when_the_rights_are_mended(void)
     is_read_only = false;
     pass_ms(SOON_MS);
     check(pending() == 0);
-    end_ledger();
+    end_queues();
 }
 
 /* One attempt after each wait, regardless of the path. */
@@ -150,7 +150,7 @@ what_is_refused_costs_little(void)
         orders += answer_all();
     }
     check(orders <= 5 && pending() == FILES);
-    end_ledger();
+    end_queues();
 }
 
 static void
@@ -163,15 +163,15 @@ a_backup_that_lets_nobody_remove_gets_new_files(void)
     keeps_all = true;
     for (uint64_t seq = 1; seq <= FILES; seq++) {
         snprintf(path, sizeof path, "/f%u", (unsigned) seq);
-        promise(FILES + seq, REMOVE, path, NULL);
+        enqueue(FILES + seq, REMOVE, path, NULL);
     }
     answer_all();
-    promise_file(3 * FILES, "/new", 1);
+    enqueue_file(3 * FILES, "/new", 1);
     check(answer_all() == 1 && pending() == FILES);
     keeps_all = false;
     pass_ms(SOON_MS);
     check(pending() == 0);
-    end_ledger();
+    end_queues();
 }
 
 static const struct test tests[] = {
