@@ -1,5 +1,5 @@
 /*
- * changes - a client's change, from the request to the claim (the path lock).
+ * changes - a client's change, from the request to the lock (the path lock).
  */
 
 #include "actors/router/router_internal.h"
@@ -93,7 +93,7 @@ has_upload_to_spare(struct request *r)
 }
 
 /*
- * Stage a large body before the claim, with the file's current mode. Reject an impossible upload
+ * Stage a large body before the lock, with the file's current mode. Reject an impossible upload
  * before its data arrives, and check again afterwards.
  */
 static void
@@ -125,7 +125,7 @@ begin_large(struct request *r)
     request_run(r, stage_large);
 }
 
-/* A patch of the old file needs the claim first. DATA may arrive before the claim. */
+/* A patch of the old file needs the lock first. DATA may arrive before the lock. */
 static void
 begin_patch(struct request *r)
 {
@@ -136,7 +136,7 @@ begin_patch(struct request *r)
         r->is_upload = true;
         upload_piece(r, &piece, false);
     }
-    change_claim(r);
+    change_lock(r);
 }
 
 static void
@@ -166,7 +166,7 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
     if (r->how == APPEND || r->how == AT_OFFSET)
         begin_patch(r);
     else if (body_view(&r->body).length == r->size && is_small(r, r->size))
-        change_claim(r);
+        change_lock(r);
     else
         begin_large(r);
 }
@@ -220,7 +220,7 @@ on_truncate(void *arg, struct envelope *envelope)
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->size = m->size;
-    change_claim(r);
+    change_lock(r);
 }
 
 void
@@ -236,10 +236,10 @@ on_delete(void *arg, struct envelope *envelope)
         return;
     r->recursive = m->recursive;
     r->version = m->version;
-    change_claim(r);
+    change_lock(r);
 }
 
-/* Most directories are not empty. The first check needs no claim, and so delays no write. */
+/* Most directories are not empty. The first check needs no lock, and so delays no write. */
 void
 on_delete_empty(void *arg, struct envelope *envelope)
 {
@@ -249,7 +249,7 @@ on_delete_empty(void *arg, struct envelope *envelope)
     if (r && request_paths(r, m->uri, view_of("")) &&
         is_permitted(r, URI_REMOVAL, m->uri, r->path) &&
         set_wishes(r, m->acks, m->wait, m->timeout_ms))
-        request_run(r, claim_if_empty);
+        request_run(r, lock_if_empty);
 }
 
 void
@@ -264,7 +264,7 @@ on_make(void *arg, struct envelope *envelope)
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->mode = (uint32_t) m->mode;
-    change_claim(r);
+    change_lock(r);
 }
 
 void
@@ -287,7 +287,7 @@ on_move(void *arg, struct envelope *envelope)
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
-    change_claim(r);
+    change_lock(r);
 }
 
 static void
@@ -303,7 +303,7 @@ begin_mode(struct router *self, struct envelope *envelope, const struct message_
     r->mode = (uint32_t) m->mode;
     r->mtime_ns = mtime_ns;
     r->tag = MODE;
-    change_claim(r);
+    change_lock(r);
 }
 
 void

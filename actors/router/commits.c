@@ -211,7 +211,8 @@ answer_committed(struct request *r, const struct message_committed *m, struct bo
         hex_write(hash, r->hash, sizeof r->hash);
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->is_committed && m->outcome != DONE && m->seq == 0)
-        word_failure(r, &report, false); /* reword the primary's message for the client */
+        client_error_of_failure(r, &report,
+            false); /* reword the primary's message for the client */
     request_end(r,
         &(struct message){
             .tag = ANSWER,
@@ -236,9 +237,9 @@ on_committed(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    if (r->has_claim) {
-        r->has_claim = false;
-        claim_drop(r->router->claims, &r->claim);
+    if (r->has_lock) {
+        r->has_lock = false;
+        path_lock_release(r->router->locks, &r->lock);
     }
     if (m->is_final)
         answer_committed(r, m, envelope_body(envelope));

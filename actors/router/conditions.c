@@ -67,7 +67,7 @@ conditions_hold(struct request *r, const struct entry *old, struct report *repor
     const uint32_t mode = r->mode ? r->mode : old ? old->mode : MODE_FILE;
 
     if (!old && (r->version != 0 || r->how == HOW_ATTRIBUTES))
-        return word_cause(report, CAUSE_NOT_FOUND, r->uri);
+        return client_error_of_cause(report, CAUSE_NOT_FOUND, r->uri);
     if (r->version != 0 && r->version != old->version &&
         r->version != read_version(old->size, old->mtime_ns))
         return report_set(report, REFUSED, CAUSE_CONFLICT,

@@ -116,8 +116,8 @@ request_forget(struct request *request)
     struct router *self = request->router;
 
     request->has_ended = true;
-    if (request->has_claim)
-        claim_drop(self->claims, &request->claim);
+    if (request->has_lock)
+        path_lock_release(self->locks, &request->lock);
     HASH_DELETE(hh, self->requests, request);
     request_detach(request);
     copies_forget(request);
@@ -174,17 +174,17 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 {
     struct report worded = *report;
 
-    if (report->cause == CAUSE_DAMAGED && request->has_claim && !request->is_committed &&
+    if (report->cause == CAUSE_DAMAGED && request->has_lock && !request->is_committed &&
         request->tag != OFFLOAD) /* the change builds on the file, and may succeed later */
         mend_primary(request->router, view_of(request->path));
-    word_failure(request, &worded, false);
+    client_error_of_failure(request, &worded, false);
     request_answer(request, outcome, &worded);
 }
 
 void
 request_abandon(struct request *request)
 {
-    bool waits = request->tag == WAIT_SYNC || (request->is_committed && !request->has_claim);
+    bool waits = request->tag == WAIT_SYNC || (request->is_committed && !request->has_lock);
 
     if (request->is_upload)
         request_free(request);
@@ -209,7 +209,7 @@ on_cancel(void *arg, struct envelope *envelope)
         return;
     }
     request_detach(request);
-    if (request->has_claim && !request->is_staged && !claim_is_granted(&request->claim))
+    if (request->has_lock && !request->is_staged && !path_lock_is_granted(&request->lock))
         request_free(request);
     else
         request_abandon(request);
@@ -246,7 +246,7 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
         a->primary_kind->close(&self->primary);
         return outcome;
     }
-    self->claims = claims_new();
+    self->locks = path_locks_new();
     self->check_ms = clock_ms() + CHECK_MS;
     host_wake_at(host, self->check_ms);
     return DONE;
@@ -278,7 +278,7 @@ router_close(void *arg)
         &(struct message){ .tag = FINISH, .finish = { .request = self->next_number } }, NULL);
     while (self->sessions)
         session_end(self, self->sessions);
-    claims_free(&self->claims);
+    path_locks_free(&self->locks);
     self->primary_kind->close(&self->primary);
     fibers_cancel(&self->fibers);
 }

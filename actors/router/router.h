@@ -19,12 +19,12 @@
  *               CONSULT                              to the replicas
  *               CONFIGURE TAKE_PLACE                 to the supervisor
  *
- *     a change   checks ──▶ claim ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
- *                              large: STAGE before or after the claim
+ *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
+ *                              large: STAGE before or after the lock
  *     a read     small: from the page cache, in the router; else SEEK
  *                if backups serve reads: ROUTE, then CONSULT
  *
- * A claim is a lock on paths. A change holds its claim from the validation until the primary has
+ * A lock is a lock on paths. A change holds its lock from the validation until the primary has
  * applied the change. The validation therefore still holds when the journal records the change, and
  * the journal never contains a change that cannot be applied.
  */

@@ -7,9 +7,9 @@
  *     router.c     the actor; the life of a request
  *     sessions.c   the connections of clients
  *     answers.c    delivers answers to clients that may be slow
- *     wording.c    error messages for clients
+ *     client_errors.c    error messages for clients
  *     changes.c    requests for changes
- *     grants.c     a change after its claim (the lock on its paths) is granted
+ *     locked.c     a change after its lock (the lock on its paths) is granted
  *     commits.c    sends a change to the journal, and answers the client
  *     uploads.c    bodies that arrive in many pieces
  *     validate.c   checks a change against the primary
@@ -26,7 +26,7 @@
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
 #include "backends/blocking.h"
-#include "base/claims.h"
+#include "base/path_locks.h"
 
 #include <uthash.h>
 
@@ -75,14 +75,14 @@ struct piece {
 
 /* A request of a client that has no answer yet. */
 struct request {
-    struct claim claim; /* first: a grant hands back a pointer to it */
-    UT_hash_handle hh;  /* by number */
+    struct path_lock lock; /* first: a grant hands back a pointer to it */
+    UT_hash_handle hh;     /* by number */
     UT_hash_handle hh_client;
     struct router *router;
     struct session *session; /* NULL: the client is gone */
     uint64_t number, id, began_ns;
     enum message_tag tag;
-    bool has_claim, is_committed;
+    bool has_lock, is_committed;
 
     char *uri, *to_uri; /* as the client wrote them, for error messages */
     char *path, *to;
@@ -145,7 +145,7 @@ struct request {
     bool has_parent;     /* parents_fit() has found the parent directory */
 
     uint64_t kept;    /* as in OFFLOAD; else the content that was recalled last */
-    struct entry old; /* the entry at path, read under the claim; zeros: no entry */
+    struct entry old; /* the entry at path, read under the lock; zeros: no entry */
 
     /* for the answer; of a READ, the hash and `size` are from the ROUTED */
     uint64_t result_size;
@@ -176,7 +176,7 @@ struct router {
     bool is_slow;                                 /* the primary blocks */
     const char *place;                            /* the primary's place; hidden from clients */
     uint64_t directories[DIRECTORIES_REMEMBERED]; /* validate.c: by hash */
-    struct claims *claims;
+    struct path_locks *locks;
     struct session *sessions; /* by peer */
     struct session *by_age;
     struct session *late;
@@ -223,12 +223,12 @@ void answers_woken(struct router *);
 void counters_note(const struct request *, const struct message *answer);
 void on_measure(void *, struct envelope *);
 
-/* wording.c */
+/* client_errors.c */
 /* Write the error message for a cause, with a URI or with an internal path. Returns REFUSED. */
-enum outcome word_cause(struct report *, enum cause, const char *uri);
-enum outcome word_path(struct report *, enum cause, const char *path);
+enum outcome client_error_of_cause(struct report *, enum cause, const char *uri);
+enum outcome client_error_of_path(struct report *, enum cause, const char *path);
 /* Reword a backend's report about the request's path, or about its target, for the client. */
-void word_failure(const struct request *, struct report *, bool of_target);
+void client_error_of_failure(const struct request *, struct report *, bool of_target);
 
 /* reload.c */
 void on_reload(void *, struct envelope *);
@@ -259,12 +259,12 @@ void change_commit_small(struct request *, enum change_kind);
 void on_sealed(void *, struct envelope *);
 void on_committed(void *, struct envelope *);
 
-/* grants.c */
+/* locked.c */
 bool is_small(const struct request *, uint64_t size);
 /* May a file be written at the path? `old` gets the existing entry, or zeros. */
 enum outcome write_fits(struct request *, struct entry *old, struct report *);
-void change_claim(struct request *);
-void claim_if_empty(struct request *);
+void change_lock(struct request *);
+void lock_if_empty(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
 
 /* changes.c */

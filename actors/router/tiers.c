@@ -1,13 +1,13 @@
 /*
  * tiers - redirected files whose content leaves the primary, or comes back. A stub is the entry
- * that stays on the primary. A claim is a lock on a path.
+ * that stays on the primary. A lock is a lock on a path.
  *
- *     OFFLOAD ──▶ claim ──granted──▶ COMMIT of a STUB, refused if the file has changed
+ *     OFFLOAD ──▶ lock ──granted──▶ COMMIT of a STUB, refused if the file has changed
  *     a change that builds on a stub ──RECALL──▶ RECALLED ──▶ as if granted now
- *     OFFLOAD with kept 0 ──▶ claim ──RECALL──▶ RECALLED    the content is elsewhere, not
+ *     OFFLOAD with kept 0 ──▶ lock ──RECALL──▶ RECALLED    the content is elsewhere, not
  *                                                           encrypted as it should be, or damaged
  *
- * Both directions hold the claim on the path, so no client sees a partial file.
+ * Both directions hold the lock on the path, so no client sees a partial file.
  */
 
 #include "actors/router/router_internal.h"
@@ -41,7 +41,7 @@ begin_offload(struct router *self, const struct message_offload *m)
         LOG(WARN, "mending", "path=%s", log_quote(r->path));
     body_init(&r->body);
     HASH_ADD(hh, self->requests, number, sizeof r->number, r);
-    change_claim(r);
+    change_lock(r);
 }
 
 void

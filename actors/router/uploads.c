@@ -225,10 +225,10 @@ on_staged(void *arg, struct envelope *envelope)
     r->has_hash = m->hash.length == sizeof r->hash;
     if (r->has_hash)
         memcpy(r->hash, m->hash.at, sizeof r->hash);
-    if (r->has_claim)
+    if (r->has_lock)
         request_run(r, commit_staged);
     else
-        change_claim(r);
+        change_lock(r);
 }
 
 /* A client with unconfirmed bytes may be waiting for the store, and does not count as silent. */

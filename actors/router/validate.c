@@ -3,8 +3,8 @@
  *
  * The paths are locked during the check, so the result stays true until the change is applied.
  *
- * An object store answers slowly. So each step that looks at such a primary is a job in a fiber, and
- * many requests wait for the primary at once.
+ * An object store answers slowly. So each step that looks at such a primary is a job in a fiber,
+ * and many requests wait for the primary at once.
  */
 
 #include "actors/router/router_internal.h"
@@ -157,13 +157,13 @@ parents_fit(struct request *r, const char *path, struct report *report)
             return DONE;
         outcome = look(r, above, &entry, report);
         if (outcome == DONE && !entry.is_directory)
-            return word_path(report, CAUSE_NOT_A_DIRECTORY, above);
-        if (outcome == DONE && r->has_claim) /* without the lock, a removal may be running */
+            return client_error_of_path(report, CAUSE_NOT_A_DIRECTORY, above);
+        if (outcome == DONE && r->has_lock) /* without the lock, a removal may be running */
             remember(self, above);
         if (outcome == DONE)
             return DONE;
         if (report->cause != CAUSE_NOT_FOUND && report->cause != CAUSE_NOT_A_DIRECTORY) {
-            word_path(report, report->cause, above);
+            client_error_of_path(report, report->cause, above);
             return outcome;
         }
         r->has_parent = false;

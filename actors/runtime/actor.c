@@ -1,13 +1,13 @@
 /*
  * actor - the turn of every actor, its start and its end. The threads are in team.c.
  *
- * The socket for clients ("strangers") is a ROUTER with every available limit set.
+ * The socket for clients ("clients") is a ROUTER with every available limit set.
  */
 
 #include "actors/runtime/actor.h"
 
+#include "actors/runtime/connection_limit.h"
 #include "actors/runtime/curve.h"
-#include "actors/runtime/door.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/runtime/team.h"
 #include "base/clock.h"
@@ -31,9 +31,9 @@ enum {
      * peer that announces more. A body that is slightly too long still arrives, and gets an error
      * message.
      */
-    STRANGER_FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
-    STRANGER_BACKLOG = 48, /* unread messages per peer: 48 MiB in chunks */
-    STRANGER_HANDSHAKE_MS = 5000,
+    CLIENT_FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
+    CLIENT_BACKLOG = 48, /* unread messages per peer: 48 MiB in chunks */
+    CLIENT_HANDSHAKE_MS = 5000,
     OUTLETS_MAX = 128,
     LAST_TURNS = 256, /* after the request to stop */
     LAST_MS = 1000,   /* to finish work in progress */
@@ -58,9 +58,9 @@ struct host {
     void *self;
     struct team *team;
     struct member *member;
-    struct ear mailbox, strangers;
-    struct door *door; /* limits the connections of clients */
-    zactor_t *curve;   /* checks the keys of clients; or NULL */
+    struct ear mailbox, clients;
+    struct connection_limit *limit; /* limits the connections of clients */
+    zactor_t *curve;                /* checks the keys of clients; or NULL */
     struct outlet outlets[OUTLETS_MAX];
     size_t outlet_count;
     const struct backend_kind *driven_kind;
@@ -137,8 +137,8 @@ enum reply
 host_reply(struct host *host, struct view peer, const struct message *message,
     struct body *take_body)
 {
-    host->strangers.may_have = true; /* a send can consume the signal of new input */
-    if (message_send(zsock_resolve(host->strangers.socket), peer, message, take_body))
+    host->clients.may_have = true; /* a send can consume the signal of new input */
+    if (message_send(zsock_resolve(host->clients.socket), peer, message, take_body))
         return REPLY_SENT;
     return errno == EAGAIN ? REPLY_LATER : REPLY_NEVER;
 }
@@ -174,36 +174,36 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
         zsock_destroy(&socket);
         return REFUSED;
     }
-    zsock_set_maxmsgsize(socket, STRANGER_FRAME_MAX);
-    zsock_set_handshake_ivl(socket, STRANGER_HANDSHAKE_MS);
-    zsock_set_sndhwm(socket, STRANGER_BACKLOG);
-    zsock_set_rcvhwm(socket, STRANGER_BACKLOG);
+    zsock_set_maxmsgsize(socket, CLIENT_FRAME_MAX);
+    zsock_set_handshake_ivl(socket, CLIENT_HANDSHAKE_MS);
+    zsock_set_sndhwm(socket, CLIENT_BACKLOG);
+    zsock_set_rcvhwm(socket, CLIENT_BACKLOG);
     zsock_set_router_mandatory(socket, 1);
     zsock_set_linger(socket, 1000);
-    host->door = door_open(zsock_resolve(socket), connections_max);
-    if (zsock_bind(socket, "%s", endpoint) < 0 || !door_guard(endpoint)) {
+    host->limit = connection_limit_open(zsock_resolve(socket), connections_max);
+    if (zsock_bind(socket, "%s", endpoint) < 0 || !connection_limit_guard(endpoint)) {
         report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
-        door_close(&host->door);
+        connection_limit_close(&host->limit);
         zsock_destroy(&socket);
         zactor_destroy(&host->curve);
         return REFUSED;
     }
-    host->strangers = (struct ear){ socket, true };
-    member_watch(host->member, (int) zsock_fd(socket), SIGNAL_STRANGERS);
+    host->clients = (struct ear){ socket, true };
+    member_watch(host->member, (int) zsock_fd(socket), SIGNAL_CLIENTS);
     return DONE;
 }
 
 void
 host_welcome(struct host *host, const struct envelope *envelope)
 {
-    door_welcome(host->door, envelope_connection(envelope));
+    connection_limit_welcome(host->limit, envelope_connection(envelope));
 }
 
 void
 host_allow(struct host *host, size_t connections_max)
 {
-    door_allow(host->door, connections_max);
+    connection_limit_allow(host->limit, connections_max);
 }
 
 static const struct handler *
@@ -217,7 +217,7 @@ find_handler(const struct actor_kind *kind, enum message_tag tag)
 
 /* Log at most one line per second, even for thousands of wrong messages. */
 static void
-warn(struct host *host, const char *event, const char *message, bool is_stranger)
+warn(struct host *host, const char *event, const char *message, bool is_client)
 {
     const uint64_t now = clock_ms();
 
@@ -225,44 +225,44 @@ warn(struct host *host, const char *event, const char *message, bool is_stranger
     if (now < host->quiet_until_ms)
         return;
     LOG(WARN, event, "actor=%s message=%s stranger=%d times=%" PRIu64, host->name, message,
-        is_stranger, host->untold);
+        is_client, host->untold);
     host->untold = 0;
     host->quiet_until_ms = now + WARN_MS;
 }
 
 /* Clients may send only CLIENT messages, and actors may not send CLIENT messages. */
 static void
-hear(struct host *host, struct envelope *envelope, bool is_stranger)
+hear(struct host *host, struct envelope *envelope, bool is_client)
 {
     enum message_tag tag = envelope_message(envelope)->tag;
-    bool for_strangers = strcmp(message_speaker(tag), "CLIENT") == 0;
+    bool for_clients = strcmp(message_speaker(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
-    if (handler && for_strangers == is_stranger)
+    if (handler && for_clients == is_client)
         handler->handle(host->self, envelope);
     else
-        warn(host, "not_for_me", message_name(tag), is_stranger);
+        warn(host, "not_for_me", message_name(tag), is_client);
 }
 
 /* Handle the waiting messages. Returns the number of messages read. */
 static int
 drain(struct host *host, struct ear *ear)
 {
-    bool is_stranger = ear == &host->strangers;
+    bool is_client = ear == &host->clients;
     int count;
 
     for (count = 0; count < TURN_MESSAGES; count++) {
         struct envelope *envelope;
-        int got = message_receive(zsock_resolve(ear->socket), is_stranger, &envelope);
+        int got = message_receive(zsock_resolve(ear->socket), is_client, &envelope);
 
         if (got == 0) {
             ear->may_have = false;
             break;
         }
         if (got < 0)
-            warn(host, "malformed", "none", is_stranger);
+            warn(host, "malformed", "none", is_client);
         else
-            hear(host, envelope, is_stranger);
+            hear(host, envelope, is_client);
         envelope_close(&envelope);
     }
     return count;
@@ -306,8 +306,8 @@ work(struct host *host)
         heard++;
     }
     heard += drain_actors(host);
-    if (host->strangers.may_have)
-        heard += drain(host, &host->strangers);
+    if (host->clients.may_have)
+        heard += drain(host, &host->clients);
     if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
         host->wake_ms = NO_DEADLINE;
         if (host->kind->woken)
@@ -335,8 +335,8 @@ watch_backend(struct host *host)
 static void
 close_sockets(struct host *host)
 {
-    door_close(&host->door);
-    zsock_destroy(&host->strangers.socket);
+    connection_limit_close(&host->limit);
+    zsock_destroy(&host->clients.socket);
     zactor_destroy(&host->curve);
     mailbox_close(&host->mailbox.socket);
     while (host->outlet_count > 0)
@@ -379,14 +379,14 @@ turn(void *arg, unsigned signals)
     uint64_t backend_ms, own_ms;
 
     host->mailbox.may_have |= (signals & SIGNAL_MAILBOX) != 0;
-    host->strangers.may_have |= (signals & SIGNAL_STRANGERS) && host->strangers.socket;
+    host->clients.may_have |= (signals & SIGNAL_CLIENTS) && host->clients.socket;
     work(host);
     if (host_is_stopping(host) && may_finish(host)) {
         finish(host);
         return MEMBER_HAS_ENDED;
     }
     backend_ms = watch_backend(host);
-    if (host->mailbox.may_have || host->strangers.may_have)
+    if (host->mailbox.may_have || host->clients.may_have)
         return 0;
     own_ms = host_is_stopping(host) ? host->leave_ms : host->wake_ms;
     return backend_ms < own_ms ? backend_ms : own_ms;

@@ -19,7 +19,7 @@
  *
  * One batch is a turn. An actor has its own thread, or shares the threads of a team (team.h).
  *
- * A "stranger" is a client that is connected to the actor's listening socket.
+ * A "client" is a client that is connected to the actor's listening socket.
  */
 
 #include "backends/backend.h"
@@ -90,9 +90,9 @@ struct team *team_new(const char *const *names, size_t count, struct report *);
 void team_free(struct team **);
 
 /*
- * Open an actor with the mailbox `name`, and start the actor: in the team if the team has this name,
- * else in a thread of its own. On failure, returns NULL and a report. `args` must stay valid only
- * during the call.
+ * Open an actor with the mailbox `name`, and start the actor: in the team if the team has this
+ * name, else in a thread of its own. On failure, returns NULL and a report. `args` must stay valid
+ * only during the call.
  */
 struct actor *actor_start_in(struct team *, const struct actor_kind *, const char *name,
     const void *args, struct report *);

@@ -5,7 +5,8 @@
  * team - threads that take the turns of a few actors, the members.
  *
  * To wake another thread takes longer than to write a small file. So the thread that ends a turn
- * continues with the member that got a message in that turn. One thread carries a write all the way:
+ * continues with the member that got a message in that turn. One thread carries a write all the
+ * way:
  *
  *     socket ──▶ router ──▶ journal ──▶ store/0 ──▶ journal ──▶ router ──▶ socket
  *                           fdatasync
@@ -28,7 +29,7 @@
 struct member;
 
 /* The member's descriptors that have signalled since the last turn: a set of bits. */
-enum { SIGNAL_MAILBOX = 1, SIGNAL_STRANGERS = 2, SIGNAL_BACKEND = 4 };
+enum { SIGNAL_MAILBOX = 1, SIGNAL_CLIENTS = 2, SIGNAL_BACKEND = 4 };
 
 #define MEMBER_HAS_ENDED (UINT64_MAX - 1)
 

@@ -98,7 +98,9 @@ tell_flushed(struct store *self, uint64_t ticket, enum outcome outcome, const st
 
 /* ---- messages --------------------------------------------------------------------- */
 
-/* The order of such changes does not matter: a file that is fetched also ends after later changes. */
+/*
+ * The order of such changes does not matter: a file that is fetched also ends after later changes.
+ */
 static bool
 can_be_passed(const struct apply *ahead, const char *path)
 {
@@ -374,7 +376,7 @@ store_close(void *arg)
     }
     stagings_free(&self->stagings);
     prefixes_forget(&self->prefixes, NULL);
-    claims_free(&self->turns);
+    path_locks_free(&self->turns);
     backend_args_drop(&self->opened);
     conf_free(&self->conf);
     free(self->places);

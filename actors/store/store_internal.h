@@ -24,7 +24,7 @@
 #include "actors/store/prune.h"
 #include "actors/store/staging.h"
 #include "actors/store/store.h"
-#include "base/claims.h"
+#include "base/path_locks.h"
 #include "base/rate.h"
 
 #include <uthash.h>
@@ -32,8 +32,8 @@
 struct apply {
     struct change change; /* first: the backend hands back a pointer to it */
     struct store *store;
-    struct claim claim; /* locks the paths; only with `turns`, like the next two */
-    uint64_t heard;     /* position in the order of arrival */
+    struct path_lock lock; /* locks the paths; only with `turns`, like the next two */
+    uint64_t heard;        /* position in the order of arrival */
     struct apply *alive_prev, *alive_next;
     struct apply *prev, *next; /* in `asking`, `waiting`, then `started` */
     UT_hash_handle hh;         /* in `fetching`, by change.seq */
@@ -109,7 +109,7 @@ struct store {
     size_t unlogged_running; /* running changes that are not logged */
     bool has_unlogged;       /* unlogged changes have ended and are not flushed */
 
-    struct claims *turns;       /* path locks of a slow primary; else NULL */
+    struct path_locks *turns;   /* path locks of a slow primary; else NULL */
     struct apply *alive;        /* with `turns`: unfinished changes, in order of arrival */
     struct apply *asking;       /* changes that wait for their turn */
     struct flush_turn *flushes; /* flushes that wait for changes in `alive` */
@@ -215,7 +215,9 @@ enum outcome aside_keep(struct apply *, const struct entry *newer, struct report
 enum outcome keep_job(struct apply *, struct report *);  /* an APPLY_KEEP */
 enum outcome note_job(struct apply *, struct report *);  /* an APPLY_NOTE */
 enum outcome sweep_job(struct apply *, struct report *); /* an APPLY_SWEEP */
-/* Link the content `kept` to the path. If this backup does not keep the content, fetch the content. */
+/*
+ * Link the content `kept` to the path. If this backup does not keep the content, fetch the content.
+ */
 enum outcome link_kept_job(struct apply *, struct report *);
 
 /* store_intake.c */

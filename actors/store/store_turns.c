@@ -26,7 +26,7 @@ void
 turns_open(struct store *self)
 {
     if (self->number == 0 && !(self->kind->traits & ENDS_AT_ONCE))
-        self->turns = claims_new();
+        self->turns = path_locks_new();
 }
 
 /* A flush is due when all earlier changes have ended. */
@@ -44,9 +44,9 @@ find_due(struct store *self)
 }
 
 static void
-on_turn(struct claim *claim)
+on_turn(struct path_lock *lock)
 {
-    struct apply *apply = (struct apply *) ((char *) claim - offsetof(struct apply, claim));
+    struct apply *apply = (struct apply *) ((char *) lock - offsetof(struct apply, lock));
     struct store *self = apply->store;
 
     DL_DELETE(self->asking, apply);
@@ -63,8 +63,8 @@ turn_ask(struct apply *apply)
     if (!apply->is_recall)
         DL_APPEND2(self->alive, apply, alive_prev, alive_next);
     DL_APPEND(self->asking, apply);
-    apply->claim.granted = on_turn;
-    claim_ask(self->turns, &apply->claim, apply->path, apply->to);
+    apply->lock.granted = on_turn;
+    path_lock_request(self->turns, &apply->lock, apply->path, apply->to);
 }
 
 void
@@ -74,7 +74,7 @@ turn_end(struct apply *apply)
 
     if (!apply->is_recall)
         DL_DELETE2(self->alive, apply, alive_prev, alive_next);
-    claim_drop(self->turns, &apply->claim);
+    path_lock_release(self->turns, &apply->lock);
     find_due(self);
 }
 

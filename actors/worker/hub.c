@@ -87,7 +87,7 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
     zsock_set_sndhwm(socket, 0); /* the handles limit the data under way */
     zsock_set_router_mandatory(socket, 1);
     zsock_set_ipv6(socket, 1);
-    self->door = door_open(zsock_resolve(socket), WORKERS_MAX);
+    self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
     if (zsock_bind(socket, "%s", endpoint) >= 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
@@ -142,7 +142,7 @@ hub_close(struct hub **hub)
     if (!self)
         return;
     zactor_destroy(&self->thread);
-    door_close(&self->door);
+    connection_limit_close(&self->limit);
     zsock_destroy(&self->workers);
     zsock_unbind(self->handles, HUB_ENDPOINT); /* libzmq closes sockets asynchronously */
     zsock_destroy(&self->handles);

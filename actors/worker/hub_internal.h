@@ -11,7 +11,7 @@
  *     hub_invitation.c, hub_visit.c   `knarr-worker join` and `knarr worker list`
  */
 
-#include "actors/runtime/door.h"
+#include "actors/runtime/connection_limit.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/worker/hub.h"
 #include "conf/roster.h"
@@ -62,7 +62,7 @@ struct hub {
     zsock_t *workers, *handles;
     struct outlet journal; /* gets RETURNED; unconnected if no server runs */
     zactor_t *guard;
-    struct door *door;
+    struct connection_limit *limit;
     char *curve_dir;
     struct roster keys; /* contents of curve_dir */
     uint64_t keys_ms;   /* time of the next refresh */
@@ -94,7 +94,9 @@ void session_hear(struct hub *, struct parcel *);
 bool is_vacant(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
-/* Send data that waited for bandwidth.  Returns the time until the next call, at most timeout_ms. */
+/*
+ * Send data that waited for bandwidth.  Returns the time until the next call, at most timeout_ms.
+ */
 int sessions_pump(struct hub *, int timeout_ms);
 
 enum { REASON_BYTES = 512 };

@@ -227,7 +227,7 @@ admit(struct hub *self, const struct parcel *parcel, struct session *older,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
     }
-    door_welcome(self->door, parcel->connection);
+    connection_limit_welcome(self->limit, parcel->connection);
     if (older)
         session_end(self, older, is_same ? "the connection broke" : "another one has come");
     session_new(self, parcel, m);

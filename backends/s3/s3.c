@@ -48,7 +48,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->opened_ns = clock_wall_ns();
     self->is_sealed = is_sealing(&args->sealed);
     self->is_primary = args->is_primary;
-    self->claims = claims_new();
+    self->locks = path_locks_new();
     self->keep_days = args->keep_days;
     if (self->keep_days > 0 && !args->is_reader &&
         job_run(self, &job, versioning_demand, report) != DONE) {
@@ -80,7 +80,7 @@ s3_close(struct backend **backend)
     shelves_free(self);
     folders_free(self);
     identity_free(self);
-    claims_free(&self->claims);
+    path_locks_free(&self->locks);
     while (self->idle_count > 0)
         http_free(&self->idle[--self->idle_count]);
     free(self->idle);

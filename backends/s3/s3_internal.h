@@ -9,7 +9,7 @@
  *
  *     the adapter   s3.c          the table; lookups, reads and listings as jobs
  *                   s3_pool.c     threads and jobs
- *                   s3_task.c     the claim and the end of a change
+ *                   s3_task.c     the lock and the end of a change
  *                   s3_put.c      gathers the content of a PUT, and starts a job for each part
  *     operations    s3_change.c   all changes
  *                   s3_write.c    creates the object of a PUT
@@ -33,7 +33,7 @@
  *
  *     ask      a request, including the retries
  *     task     a change in progress
- *     claim    a lock on the paths of a change
+ *     lock    a lock on the paths of a change
  *     folder   the cached state of a directory
  *     marker   the object "a/", which represents the directory "a"
  *     doubt    a period in which a request without a response may still change a key
@@ -46,7 +46,7 @@
 #include "backends/s3/s3_object.h"
 #include "backends/s3/s3_pool.h"
 #include "base/bucket/bucket.h"
-#include "base/claims.h"
+#include "base/path_locks.h"
 
 enum {
     KEY_MAX = 1024,  /* bytes; limit of S3 */
@@ -90,7 +90,7 @@ struct backend {
     uint64_t random;
     uint64_t losses; /* requests without a response, which may still take effect */
 
-    struct claims *claims; /* locks on the paths of changes */
+    struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;
     uint64_t changes; /* count of begun changes */
     struct folder *folders;
@@ -212,7 +212,7 @@ uint64_t doubt_of(struct backend *, const char *key);
 /* A change in progress. */
 struct task {
     struct job job; /* must be first */
-    struct claim claim;
+    struct path_lock lock;
     struct change *change;
     struct task *prev, *next;
     char *key, *to;  /* without a final slash */
@@ -225,7 +225,7 @@ struct task {
     bool is_stored;           /* the object exists */
 };
 
-/* The library. The task has the claim on its paths. */
+/* The library. The task has the lock on its paths. */
 enum outcome change_run(struct task *);
 enum outcome object_write(struct task *); /* s3_write.c */
 enum outcome tree_move(struct task *);    /* s3_move.c */

@@ -1,10 +1,10 @@
 /*
  * A task is a change in progress.
  *
- *     task_begin ──▶ the content of a PUT ──▶ task_commit ──claim──▶ change_run ──▶ task_end
+ *     task_begin ──▶ the content of a PUT ──▶ task_commit ──lock──▶ change_run ──▶ task_end
  *
  * Two changes run in sequence if the paths are equal or one path is above the other. All other
- * changes run concurrently. A task needs no thread until the task has the claim.
+ * changes run concurrently. A task needs no thread until the task has the lock.
  *
  * A change with an unanswered request may still be executed, for some seconds or for the duration
  * of a copy. On a backup this is harmless: the wanted state is sent again and arrives later. But
@@ -41,7 +41,7 @@ task_consumed(struct task *task, size_t bytes)
 
 /* ---- the end -------------------------------------------------------------------------------- */
 
-/* Stop the task's jobs, record the doubts, and drop the claim. A second call has no effect. */
+/* Stop the task's jobs, record the doubts, and drop the lock. A second call has no effect. */
 static void
 release(struct task *task)
 {
@@ -60,7 +60,7 @@ release(struct task *task)
         }
     }
     task->losses = UINT64_MAX;
-    claim_drop(self->claims, &task->claim);
+    path_lock_release(self->locks, &task->lock);
 }
 
 void
@@ -139,9 +139,9 @@ on_run(struct job *job)
 }
 
 static void
-on_granted(struct claim *claim)
+on_granted(struct path_lock *lock)
 {
-    struct task *task = (struct task *) (void *) ((char *) claim - offsetof(struct task, claim));
+    struct task *task = (struct task *) (void *) ((char *) lock - offsetof(struct task, lock));
 
     job_start(task->job.place, &task->job, run, on_run);
 }
@@ -149,8 +149,8 @@ on_granted(struct claim *claim)
 void
 task_commit(struct task *task)
 {
-    task->claim.granted = on_granted;
-    claim_ask(task->job.place->claims, &task->claim, task->change->path, task->change->to);
+    task->lock.granted = on_granted;
+    path_lock_request(task->job.place->locks, &task->lock, task->change->path, task->change->to);
 }
 
 void

@@ -2,7 +2,7 @@
 
 #include "actors/runtime/actor.h"
 
-#include "actors/runtime/door.h"
+#include "actors/runtime/connection_limit.h"
 #include "base/clock.h"
 #include "tests/check.h"
 
@@ -12,7 +12,7 @@
 enum { PATIENCE_MS = 60000 };
 
 /* Counters of the actor's actions, for the tests to read. */
-static atomic_int opened, heard_inside, heard_strangers, settled, woken, closed;
+static atomic_int opened, heard_inside, heard_clients, settled, woken, closed;
 static _Atomic uint64_t woken_ms;
 enum { CONNECTIONS_MAX = 4 };
 static atomic_int keeps_waking, posts_at_end;
@@ -86,7 +86,7 @@ on_ping(void *arg, struct envelope *envelope)
     struct subject *self = arg;
 
     host_welcome(self->host, envelope);
-    heard_strangers++;
+    heard_clients++;
     host_reply(self->host, envelope_peer(envelope),
         &(struct message){ .tag = ANSWER, .answer = { .id = envelope_message(envelope)->ping.id } },
         NULL);
@@ -124,7 +124,7 @@ begin(const char *endpoint)
 {
     struct report report;
 
-    opened = heard_inside = heard_strangers = settled = woken = closed = 0;
+    opened = heard_inside = heard_clients = settled = woken = closed = 0;
     keeps_waking = posts_at_end = 0;
     refusal = NULL;
     actor = actor_start(&subject_kind, "subject", endpoint, &report);
@@ -213,7 +213,7 @@ a_stranger_is_heard_only_with_what_clients_say(void)
     check(message_send(zsock_resolve(stranger), view_of(""), &inner, NULL));
     check(message_send(zsock_resolve(stranger), view_of(""), &committed, NULL));
     check(message_send(zsock_resolve(stranger), view_of(""), &ping, NULL));
-    check(becomes(&heard_strangers, 1) && heard_inside == 0);
+    check(becomes(&heard_clients, 1) && heard_inside == 0);
     for (int i = 0; i < PATIENCE_MS && !envelope; i++, zclock_sleep(1))
         message_receive(zsock_resolve(stranger), false, &envelope);
     check(envelope && envelope_message(envelope)->answer.id == 3);
@@ -267,13 +267,13 @@ one_that_is_not_made_welcome_is_shown_out(void)
     silent = connect_watched("inproc://silent", &told_silent);
     known = connect_watched("inproc://known", &told_known);
     check(message_send(zsock_resolve(known), view_of(""), &ping, NULL));
-    check(becomes(&heard_strangers, 1));
+    check(becomes(&heard_clients, 1));
     ahead_ns = UINT64_C(31000000000);
     event = zstr_recv(told_silent);
     check(event);
     zstr_free(&event);
     check(message_send(zsock_resolve(known), view_of(""), &ping, NULL));
-    check(becomes(&heard_strangers, 2));
+    check(becomes(&heard_clients, 2));
     check(!(zsock_events(told_known) & ZMQ_POLLIN));
     zsock_destroy(&silent);
     zsock_destroy(&known);
@@ -292,7 +292,7 @@ nobody_within_speaks_as_a_client(void)
     tell(&ping);
     tell(&foreign);
     tell(&inner);
-    check(becomes(&heard_inside, 1) && heard_strangers == 0);
+    check(becomes(&heard_inside, 1) && heard_clients == 0);
     end();
 }
 
@@ -390,7 +390,7 @@ a_stranger_that_never_stops_talking_does_not_keep_it(void)
 
     begin(own_endpoint());
     check(context && pthread_create(&thread, NULL, chatter, context) == 0);
-    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; heard_strangers < 100 && clock_ms() < end_ms;)
+    for (uint64_t end_ms = clock_ms() + PATIENCE_MS; heard_clients < 100 && clock_ms() < end_ms;)
         zclock_sleep(1);
     end(); /* the thread sends until the stop */
     pthread_join(thread, NULL);
@@ -458,9 +458,10 @@ a_door_opens_right_after_a_close(void)
 {
     for (int i = 0; i < 2000; i++) {
         zsock_t *socket = zsock_new(ZMQ_ROUTER);
-        struct door *door = door_open(zsock_resolve(socket), CONNECTIONS_MAX);
+        struct connection_limit *limit =
+            connection_limit_open(zsock_resolve(socket), CONNECTIONS_MAX);
 
-        door_close(&door);
+        connection_limit_close(&limit);
         zsock_destroy(&socket);
     }
 }
@@ -471,7 +472,7 @@ static const struct test tests[] = {
     { "a name is taken once", a_name_is_taken_once },
     { "an endpoint that cannot be bound is a reason",
         an_endpoint_that_cannot_be_bound_is_a_reason },
-    { "a stranger is heard only with what clients say",
+    { "a client is heard only with what clients say",
         a_stranger_is_heard_only_with_what_clients_say },
     { "one that is not made welcome is shown out", one_that_is_not_made_welcome_is_shown_out },
     { "nobody within speaks as a client", nobody_within_speaks_as_a_client },
@@ -482,7 +483,7 @@ static const struct test tests[] = {
     { "what was posted before is heard before the end",
         what_was_posted_before_is_heard_before_the_end },
     { "one that is always woken stops all the same", one_that_is_always_woken_stops_all_the_same },
-    { "a stranger that never stops talking does not keep it",
+    { "a client that never stops talking does not keep it",
         a_stranger_that_never_stops_talking_does_not_keep_it },
     { "the last words to one that has ended are told once",
         the_last_words_to_one_that_has_ended_are_told_once },

@@ -12,7 +12,8 @@
 #include <unistd.h>
 
 /*
- * The group may enter, to reach the socket.  The mode of the socket limits access (actors/runtime/door.h).
+ * The group may enter, to reach the socket.  The mode of the socket limits access
+ * (actors/runtime/connection_limit.h).
  */
 enum { OWN_MODE = 0710 };
 

@@ -30,7 +30,7 @@ begin(void)
     hub = (struct hub){ 0 };
     hub.workers = zsock_new(ZMQ_ROUTER);
     hub.handles = zsock_new_router("@" HANDLES);
-    hub.door = door_open(zsock_resolve(hub.workers), 10);
+    hub.limit = connection_limit_open(zsock_resolve(hub.workers), 10);
     outlet_open(&hub.journal, "journal");
 }
 
@@ -44,7 +44,7 @@ end(void)
     check(zmq_unbind(zsock_resolve(hub.handles), HANDLES) == 0);
     zsock_destroy(&hub.handles);
     outlet_close(&hub.journal);
-    door_close(&hub.door);
+    connection_limit_close(&hub.limit);
     zsock_destroy(&hub.workers);
 }
 

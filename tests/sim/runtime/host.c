@@ -26,7 +26,7 @@ struct host {
     const struct actor_kind *kind;
     char name[SIM_NAME_BYTES];
     void *self;
-    struct sim_mailbox *mailbox, *strangers; /* or NULL */
+    struct sim_mailbox *mailbox, *clients; /* or NULL */
     uint64_t wake_ms;
     uint64_t turns_ms, turns_in_ms; /* the number of turns in that millisecond */
     uint64_t busy_until_ns;         /* the actor waits for its disk */
@@ -115,7 +115,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     struct report *report)
 {
     (void) endpoint, (void) curve_dir, (void) connections_max, (void) report;
-    host->strangers = door = sim_mailbox("strangers");
+    host->clients = door = sim_mailbox("strangers");
     sim_mailbox_open(door);
     return DONE;
 }
@@ -156,13 +156,13 @@ find_handler(const struct actor_kind *kind, enum message_tag tag)
 }
 
 static void
-hear(struct host *host, struct envelope *envelope, bool is_stranger)
+hear(struct host *host, struct envelope *envelope, bool is_client)
 {
     const enum message_tag tag = envelope_message(envelope)->tag;
-    const bool for_strangers = strcmp(message_speaker(tag), "CLIENT") == 0;
+    const bool for_clients = strcmp(message_speaker(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
-    if (handler && for_strangers == is_stranger)
+    if (handler && for_clients == is_client)
         handler->handle(host->self, envelope);
     else
         LOG(WARN, "not_for_me", "actor=%s message=%s", host->name, message_name(tag));
@@ -175,7 +175,7 @@ drain(struct host *host, struct sim_mailbox *mailbox, uint64_t limit)
     uint64_t count = 0;
 
     while (count < limit && (envelope = sim_mail_take(mailbox))) {
-        hear(host, envelope, mailbox == host->strangers);
+        hear(host, envelope, mailbox == host->clients);
         envelope_close(&envelope);
         count++;
     }
@@ -189,8 +189,8 @@ finish(struct host *host)
         if (host->kind->settled)
             host->kind->settled(host->self);
     host->kind->close(host->self);
-    if (host->strangers) {
-        sim_mailbox_close(host->strangers);
+    if (host->clients) {
+        sim_mailbox_close(host->clients);
         door = NULL;
     }
     sim_mailbox_close(host->mailbox);
@@ -218,8 +218,8 @@ work(struct host *host)
     bool was_woken = false;
 
     heard += drain(host, host->mailbox, random_between(args->random, 1, args->batch_max));
-    if (host->strangers)
-        heard += drain(host, host->strangers, random_between(args->random, 1, args->batch_max));
+    if (host->clients)
+        heard += drain(host, host->clients, random_between(args->random, 1, args->batch_max));
     if (host->wake_ms <= clock_ms()) {
         host->wake_ms = NEVER;
         was_woken = true;
@@ -301,8 +301,8 @@ wanted_ns(const struct host *host)
         at_ns = sim_thread_due_ns(host->thread);
         return at_ns > host->busy_until_ns ? at_ns : host->busy_until_ns;
     }
-    if (host->strangers)
-        at_ns = earliest(at_ns, sim_mail_due_ns(host->strangers));
+    if (host->clients)
+        at_ns = earliest(at_ns, sim_mail_due_ns(host->clients));
     if (host->wake_ms != NEVER)
         at_ns = earliest(at_ns, host->wake_ms * 1000000);
     if (host->is_stopping)

@@ -148,10 +148,10 @@ seal(struct view peer, const struct message *message, struct body *take_body)
 }
 
 bool
-sim_post(struct sim_mailbox *mailbox, struct view from, bool is_stranger,
+sim_post(struct sim_mailbox *mailbox, struct view from, bool is_client,
     const struct message *message, struct body *take_body)
 {
-    struct envelope *envelope = seal(is_stranger ? from : view_of(""), message, take_body);
+    struct envelope *envelope = seal(is_client ? from : view_of(""), message, take_body);
     struct lane *lane;
     struct mail *mail;
 

@@ -31,7 +31,7 @@ bool sim_mailbox_open(struct sim_mailbox *); /* false: already open */
 void sim_mailbox_close(struct sim_mailbox *);
 
 /* False: the mailbox is closed, or the message is too long. Takes the body. */
-bool sim_post(struct sim_mailbox *, struct view from, bool is_stranger, const struct message *,
+bool sim_post(struct sim_mailbox *, struct view from, bool is_client, const struct message *,
     struct body *take_body);
 uint64_t sim_mail_due_ns(const struct sim_mailbox *); /* the next to arrive; UINT64_MAX: none */
 /* Take an arrived message from a random sender; or NULL. */

@@ -1,10 +1,10 @@
 /*
- * grants - check and commit a change after its claim (the path lock) is granted.
+ * locked - check and commit a change after its lock (the path lock) is granted.
  *
  * A resulting file of up to journal_body_bytes goes into the journal with its content, even after
  * an append, a truncate or a rename. A larger file is staged. If the change needs no old content,
- * staging comes before the claim, so a slow client blocks no other client. Otherwise, staging comes
- * after the claim. An append to a large file stages only the new bytes, if possible.
+ * staging comes before the lock, so a slow client blocks no other client. Otherwise, staging comes
+ * after the lock. An append to a large file stages only the new bytes, if possible.
  */
 
 #include "actors/router/router_internal.h"
@@ -90,8 +90,8 @@ is_bare(struct request *r)
 }
 
 /*
- * Recovery repeats such an append, so the journal must lead to the head of the file. A recall has no
- * record, and a careless journal may lose the record that replaced the file.
+ * Recovery repeats such an append, so the journal must lead to the head of the file. A recall has
+ * no record, and a careless journal may lose the record that replaced the file.
  */
 static bool
 appends_in_place(struct request *r, uint64_t head)
@@ -149,12 +149,12 @@ write_fits(struct request *r, struct entry *old, struct report *report)
     if (outcome == DONE && r->repairs && copy_mtime_ns(old->mtime_ns) != r->mtime_ns)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "The file has changed: %.400s", r->uri);
     if (outcome == DONE)
-        return r->how == CREATE ? word_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
+        return r->how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
                                 : conditions_hold(r, old, report);
     *old = (struct entry){ 0 };
     if (report->cause == CAUSE_NOT_FOUND)
         return conditions_hold(r, NULL, report) == DONE ? parents_fit(r, r->path, report) : REFUSED;
-    word_failure(r, report, false);
+    client_error_of_failure(r, report, false);
     return outcome;
 }
 
@@ -305,10 +305,10 @@ is_empty(struct request *r)
 }
 
 void
-claim_if_empty(struct request *r)
+lock_if_empty(struct request *r)
 {
     if (is_empty(r))
-        change_claim(r);
+        change_lock(r);
 }
 
 /* REMOVE_TREE, because the primary's directory may still have internal files. */
@@ -329,11 +329,11 @@ granted_make(struct request *r)
     enum outcome outcome = look(r, r->path, &old, &report);
 
     if (outcome == DONE)
-        outcome = word_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
+        outcome = client_error_of_cause(&report, CAUSE_ALREADY_EXISTS, r->uri);
     else if (report.cause == CAUSE_NOT_FOUND)
         outcome = parents_fit(r, r->path, &report);
     else
-        word_failure(r, &report, false);
+        client_error_of_failure(r, &report, false);
     if (r->mode == 0)
         r->mode = MODE_DIRECTORY;
     if (outcome != DONE)
@@ -350,13 +350,13 @@ target_fits(struct request *r, const struct entry *from, struct report *report)
     enum outcome outcome = look(r, r->to, &to, report);
 
     if (outcome == DONE && to.is_directory)
-        return word_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
+        return client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->to_uri);
     if (outcome == DONE && from->is_directory)
-        return word_cause(report, CAUSE_NOT_A_DIRECTORY, r->to_uri);
+        return client_error_of_cause(report, CAUSE_NOT_A_DIRECTORY, r->to_uri);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND)
         return parents_fit(r, r->to, report);
     if (outcome != DONE)
-        word_failure(r, report, true);
+        client_error_of_failure(r, report, true);
     return outcome;
 }
 
@@ -470,15 +470,15 @@ change_granted(struct request *r)
 }
 
 static void
-on_granted(struct claim *claim)
+on_granted(struct path_lock *lock)
 {
-    change_granted((struct request *) claim);
+    change_granted((struct request *) lock);
 }
 
 void
-change_claim(struct request *r)
+change_lock(struct request *r)
 {
-    r->has_claim = true;
-    r->claim.granted = on_granted;
-    claim_ask(r->router->claims, &r->claim, r->path, r->to);
+    r->has_lock = true;
+    r->lock.granted = on_granted;
+    path_lock_request(r->router->locks, &r->lock, r->path, r->to);
 }

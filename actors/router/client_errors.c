@@ -1,5 +1,5 @@
 /*
- * wording - error messages for clients.
+ * client_errors - error messages for clients.
  *
  * A backend's report names internal paths and places, which a client does not know. Errors that the
  * client can correct therefore get OpenViking's wording, with the client's URI. Storage failures
@@ -44,7 +44,7 @@ tell_uri(const char *uri, char into[TOLD_BYTES + 4])
 }
 
 enum outcome
-word_cause(struct report *report, enum cause cause, const char *uri)
+client_error_of_cause(struct report *report, enum cause cause, const char *uri)
 {
     char told[TOLD_BYTES + 4];
 
@@ -57,11 +57,12 @@ word_cause(struct report *report, enum cause cause, const char *uri)
 }
 
 enum outcome
-word_path(struct report *report, enum cause cause, const char *path)
+client_error_of_path(struct report *report, enum cause cause, const char *path)
 {
     char uri[URI_BYTES_MAX + 1];
 
-    return word_cause(report, cause, path_to_uri(view_of(path), uri) ? uri : "viking://");
+    return client_error_of_cause(report, cause,
+        path_to_uri(view_of(path), uri) ? uri : "viking://");
 }
 
 /* Replace every `from` in the text with `to`, as far as there is room. */
@@ -108,14 +109,14 @@ word_denial(struct report *report, const char *uri)
 
     if (found)
         snprintf(advice, sizeof advice, ": no rights%s", found);
-    word_cause(report, CAUSE_PERMISSION_DENIED, uri);
+    client_error_of_cause(report, CAUSE_PERMISSION_DENIED, uri);
     used = strlen(report->text);
     if (strlen(advice) < sizeof report->text - used)
         strcpy(report->text + used, advice);
 }
 
 void
-word_failure(const struct request *r, struct report *report, bool of_target)
+client_error_of_failure(const struct request *r, struct report *report, bool of_target)
 {
     const char *uri = of_target ? r->to_uri : r->uri;
     char place[REPORT_TEXT_BYTES], text[REPORT_TEXT_BYTES], told[TOLD_BYTES + 4];
@@ -127,7 +128,7 @@ word_failure(const struct request *r, struct report *report, bool of_target)
         return;
     }
     if (has_sentence(report->cause)) {
-        word_cause(report, report->cause, uri);
+        client_error_of_cause(report, report->cause, uri);
         return;
     }
     tell_uri(uri, told);

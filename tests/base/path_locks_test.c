@@ -1,52 +1,52 @@
-#include "base/claims.h"
 #include "base/clock.h"
 #include "base/names/path.h"
+#include "base/path_locks.h"
 #include "tests/check.h"
 
 #include <stdint.h>
 
 struct asker {
-    struct claim claim; /* must be first: granted() casts back */
+    struct path_lock lock; /* must be first: granted() casts back */
     const char *path, *other;
     int granted_at; /* 0: not yet; else the number of the grant */
     bool drops_at_once;
 };
 
 static int grants;
-static struct claims *claims;
+static struct path_locks *locks;
 
 static void
-note_grant(struct claim *claim)
+note_grant(struct path_lock *lock)
 {
-    struct asker *asker = (struct asker *) claim;
+    struct asker *asker = (struct asker *) lock;
 
     check(asker->granted_at == 0);
-    check(claim_is_granted(claim));
+    check(path_lock_is_granted(lock));
     asker->granted_at = ++grants;
     if (asker->drops_at_once)
-        claim_drop(claims, claim);
+        path_lock_release(locks, lock);
 }
 
 static void
 ask(struct asker *asker, const char *path, const char *other)
 {
-    *asker = (struct asker){ .claim.granted = note_grant, .path = path, .other = other };
-    claim_ask(claims, &asker->claim, path, other);
+    *asker = (struct asker){ .lock.granted = note_grant, .path = path, .other = other };
+    path_lock_request(locks, &asker->lock, path, other);
 }
 
 static void
 begin(void)
 {
-    claims = claims_new();
+    locks = path_locks_new();
     grants = 0;
 }
 
 static void
 end(void)
 {
-    check(claims_count(claims) == 0);
-    claims_free(&claims);
-    check(!claims);
+    check(path_locks_count(locks) == 0);
+    path_locks_free(&locks);
+    check(!locks);
 }
 
 static void
@@ -87,9 +87,9 @@ those_that_meet_wait_and_others_do_not(void)
             fprintf(stderr, "not as expected: %s\n", rows[i].why);
         check(first.granted_at == 1);
         check((second.granted_at == 0) == rows[i].meets);
-        claim_drop(claims, &first.claim);
+        path_lock_release(locks, &first.lock);
         check(second.granted_at == 2);
-        claim_drop(claims, &second.claim);
+        path_lock_release(locks, &second.lock);
         end();
     }
 }
@@ -106,12 +106,12 @@ first_come_first_served(void)
     ask(&elsewhere, "/b", NULL);
     check(file.granted_at == 1 && elsewhere.granted_at == 2);
     check(!tree.granted_at && !late_file.granted_at);
-    claim_drop(claims, &file.claim);
+    path_lock_release(locks, &file.lock);
     check(tree.granted_at == 3 && !late_file.granted_at);
-    claim_drop(claims, &tree.claim);
+    path_lock_release(locks, &tree.lock);
     check(late_file.granted_at == 4);
-    claim_drop(claims, &late_file.claim);
-    claim_drop(claims, &elsewhere.claim);
+    path_lock_release(locks, &late_file.lock);
+    path_lock_release(locks, &elsewhere.lock);
     end();
 }
 
@@ -125,14 +125,14 @@ who_drops_while_waiting_lets_the_next_go(void)
     ask(&tree, "/a", NULL);
     ask(&late_file, "/a/y", NULL);
     ask(&later_tree, "/a", NULL);
-    claim_drop(claims, &tree.claim);
+    path_lock_release(locks, &tree.lock);
     check(!tree.granted_at && late_file.granted_at == 2 && !later_tree.granted_at);
-    claim_drop(claims, &file.claim);
+    path_lock_release(locks, &file.lock);
     check(!later_tree.granted_at);
-    claim_drop(claims, &late_file.claim);
+    path_lock_release(locks, &late_file.lock);
     check(later_tree.granted_at == 3);
-    claim_drop(claims, &later_tree.claim);
-    claim_drop(claims, &later_tree.claim); /* a second drop has no effect */
+    path_lock_release(locks, &later_tree.lock);
+    path_lock_release(locks, &later_tree.lock); /* a second drop has no effect */
     end();
 }
 
@@ -150,7 +150,7 @@ a_million_that_end_at_once_need_no_deep_stack(void)
         askers[i].drops_at_once = true;
     }
     check(grants == 1);
-    claim_drop(claims, &holder.claim);
+    path_lock_release(locks, &holder.lock);
     check(grants == MANY + 1);
     for (int i = 0; i < MANY; i++)
         check(askers[i].granted_at == i + 2);
@@ -161,51 +161,51 @@ a_million_that_end_at_once_need_no_deep_stack(void)
 static struct asker nested;
 
 static void
-ask_another(struct claim *claim)
+ask_another(struct path_lock *lock)
 {
-    note_grant(claim);
+    note_grant(lock);
     ask(&nested, "/b", NULL);
-    check(claim_is_granted(&nested.claim));
+    check(path_lock_is_granted(&nested.lock));
 }
 
 static void
 whoever_is_granted_may_ask_for_more(void)
 {
-    struct asker holder, asker = { .claim.granted = ask_another };
+    struct asker holder, asker = { .lock.granted = ask_another };
 
     begin();
     ask(&holder, "/a", NULL);
-    claim_ask(claims, &asker.claim, "/a", NULL);
-    claim_drop(claims, &holder.claim);
+    path_lock_request(locks, &asker.lock, "/a", NULL);
+    path_lock_release(locks, &holder.lock);
     check(asker.granted_at == 2 && nested.granted_at == 3);
-    claim_drop(claims, &asker.claim);
-    claim_drop(claims, &nested.claim);
+    path_lock_release(locks, &asker.lock);
+    path_lock_release(locks, &nested.lock);
     end();
 }
 
 static struct asker *victim;
 
 static void
-drop_the_victim(struct claim *claim)
+drop_the_victim(struct path_lock *lock)
 {
-    (void) claim;
-    claim_drop(claims, &victim->claim);
+    (void) lock;
+    path_lock_release(locks, &victim->lock);
 }
 
 static void
 what_was_dropped_is_not_told_that_it_was_granted(void)
 {
     struct asker holder, second;
-    struct claim dropper = { .granted = drop_the_victim };
+    struct path_lock dropper = { .granted = drop_the_victim };
 
     begin();
     victim = &second;
     ask(&holder, "/a", NULL);
-    claim_ask(claims, &dropper, "/a/x", NULL);
+    path_lock_request(locks, &dropper, "/a/x", NULL);
     ask(&second, "/a/y", NULL);
-    claim_drop(claims, &holder.claim); /* grants both; the first drops the second */
+    path_lock_release(locks, &holder.lock); /* grants both; the first drops the second */
     check(second.granted_at == 0);
-    claim_drop(claims, &dropper);
+    path_lock_release(locks, &dropper);
     end();
 }
 
@@ -219,16 +219,16 @@ a_path_of_two_thousand_levels_is_claimed(void)
         memcpy(path + i, "/d", 3);
     begin();
     ask(&deep, path, "/e");
-    check(claims_count(claims) == PATH_BYTES_MAX / 2 + 2);
+    check(path_locks_count(locks) == PATH_BYTES_MAX / 2 + 2);
     ask(&upper, "/d/d", NULL);
     check(deep.granted_at && !upper.granted_at);
-    claim_drop(claims, &deep.claim);
+    path_lock_release(locks, &deep.lock);
     check(upper.granted_at);
-    claim_drop(claims, &upper.claim);
+    path_lock_release(locks, &upper.lock);
     end();
 }
 
-/* ---- against a model that compares every claim with all earlier claims ----------------------- */
+/* ---- against a model that compares every lock with all earlier locks ----------------------- */
 
 enum { ROUNDS = 60000, OPEN_MAX = 24 };
 
@@ -263,7 +263,7 @@ check_against_model(struct asker *const *open, size_t count)
 
         for (size_t j = 0; j < i; j++)
             is_free = is_free && !meet(open[i], open[j]);
-        check(claim_is_granted(&open[i]->claim) == is_free);
+        check(path_lock_is_granted(&open[i]->lock) == is_free);
         check((open[i]->granted_at != 0) == is_free);
     }
 }
@@ -287,18 +287,18 @@ any_sequence_grants_what_the_model_grants(void)
         } else {
             size_t gone = roll((unsigned) count);
 
-            claim_drop(claims, &open[gone]->claim);
+            path_lock_release(locks, &open[gone]->lock);
             free(open[gone]);
             memmove(&open[gone], &open[gone + 1], (--count - gone) * sizeof *open);
         }
         check_against_model(open, count);
     }
     for (; count > 0; free(open[count]))
-        claim_drop(claims, &open[--count]->claim);
+        path_lock_release(locks, &open[--count]->lock);
     end();
 }
 
-/* The best time of several rounds of ask and drop, beside `count` other claims, in ns. */
+/* The best time of several rounds of ask and drop, beside `count` other locks, in ns. */
 static uint64_t
 cost_beside(struct asker *others, size_t count)
 {
@@ -317,13 +317,13 @@ cost_beside(struct asker *others, size_t count)
 
         for (int i = 0; i < 500; i++) {
             ask(&asker, "/default/resources/mine", NULL);
-            claim_drop(claims, &asker.claim);
+            path_lock_release(locks, &asker.lock);
         }
         took = (clock_ns() - start) / 500;
         best = took < best ? took : best;
     }
     for (size_t i = 0; i < count; i++)
-        claim_drop(claims, &others[i].claim);
+        path_lock_release(locks, &others[i].lock);
     end();
     free(paths);
     return best;
@@ -354,7 +354,7 @@ static const struct test tests[] = {
     { "whoever is granted may ask for more", whoever_is_granted_may_ask_for_more },
     { "what was dropped is not told that it was granted",
         what_was_dropped_is_not_told_that_it_was_granted },
-    { "a path of two thousand levels is claimed", a_path_of_two_thousand_levels_is_claimed },
+    { "a path of two thousand levels is locked", a_path_of_two_thousand_levels_is_claimed },
     { "any sequence grants what the model grants", any_sequence_grants_what_the_model_grants },
     { "the cost does not depend on how many there are",
         the_cost_does_not_depend_on_how_many_there_are },

@@ -1,4 +1,4 @@
-#include "actors/runtime/door.h"
+#include "actors/runtime/connection_limit.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -22,7 +22,7 @@ enum {
     ENDPOINT_BYTES = 64,
     PATIENCE_MS = 30000, /* for a connection to be welcomed */
     LOOK_MS = 1000,      /* interval of the check for that timeout */
-    PARTING_MS = 200,    /* longest wait in door_close() */
+    PARTING_MS = 200,    /* longest wait in connection_limit_close() */
     PARTING_NAP_MS = 5,
 };
 
@@ -38,7 +38,7 @@ struct guest {
  * the lock and has read all events knows every guest that sent a message. The thread never confuses
  * a guest with an earlier connection that had the same descriptor.
  */
-struct door {
+struct connection_limit {
     void *socket; /* not owned */
     pthread_t thread;
     int bell; /* an eventfd; wakes the thread for a first guest whose event another thread read */
@@ -59,7 +59,7 @@ struct event {
 };
 
 static bool
-hear(struct door *self, struct event *event)
+hear(struct connection_limit *self, struct event *event)
 {
     zframe_t *frame, *endpoint = NULL;
     int32_t value = -1;
@@ -80,7 +80,7 @@ hear(struct door *self, struct event *event)
 }
 
 static void
-forget(struct door *self, int descriptor)
+forget(struct connection_limit *self, int descriptor)
 {
     struct guest *guest;
 
@@ -95,7 +95,7 @@ forget(struct door *self, int descriptor)
  * shutdown() has no effect. A newer connection is shut down in place of the old connection.
  */
 static void
-on_accepted(struct door *self, int descriptor)
+on_accepted(struct connection_limit *self, int descriptor)
 {
     struct guest *guest;
 
@@ -116,7 +116,7 @@ on_accepted(struct door *self, int descriptor)
 }
 
 static void
-on_disconnected(struct door *self, int descriptor)
+on_disconnected(struct connection_limit *self, int descriptor)
 {
     forget(self, descriptor);
     if (self->count > 0)
@@ -126,7 +126,7 @@ on_disconnected(struct door *self, int descriptor)
 }
 
 static void
-hear_all(struct door *self)
+hear_all(struct connection_limit *self)
 {
     struct event event;
 
@@ -140,7 +140,7 @@ hear_all(struct door *self)
 }
 
 static void
-show_out(struct door *self)
+show_out(struct connection_limit *self)
 {
     size_t count = 0;
 
@@ -156,7 +156,7 @@ show_out(struct door *self)
 static void *
 thread_main(void *arg)
 {
-    struct door *self = arg;
+    struct connection_limit *self = arg;
     struct pollfd told[] = { { (int) zsock_fd(self->ear), POLLIN, 0 }, { self->bell, POLLIN, 0 } };
     bool is_over = false, has_guests;
     eventfd_t rings;
@@ -175,11 +175,11 @@ thread_main(void *arg)
     return NULL;
 }
 
-struct door *
-door_open(void *socket, size_t connections_max)
+struct connection_limit *
+connection_limit_open(void *socket, size_t connections_max)
 {
     static atomic_uint opened; /* the name of the last monitor may still be in use */
-    struct door *self = memory_new(sizeof *self);
+    struct connection_limit *self = memory_new(sizeof *self);
     char endpoint[ENDPOINT_BYTES];
     int failed;
 
@@ -200,7 +200,7 @@ door_open(void *socket, size_t connections_max)
 }
 
 void
-door_welcome(struct door *self, int descriptor)
+connection_limit_welcome(struct connection_limit *self, int descriptor)
 {
     pthread_mutex_lock(&self->lock);
     hear_all(self);
@@ -209,7 +209,7 @@ door_welcome(struct door *self, int descriptor)
 }
 
 void
-door_allow(struct door *self, size_t connections_max)
+connection_limit_allow(struct connection_limit *self, size_t connections_max)
 {
     pthread_mutex_lock(&self->lock);
     self->most = connections_max;
@@ -217,7 +217,7 @@ door_allow(struct door *self, size_t connections_max)
 }
 
 static bool
-is_empty(struct door *self)
+is_empty(struct connection_limit *self)
 {
     bool nobody;
 
@@ -229,7 +229,7 @@ is_empty(struct door *self)
 }
 
 bool
-door_guard(const char *endpoint)
+connection_limit_guard(const char *endpoint)
 {
     const char *path = endpoint + strlen("ipc://");
     struct stat found;
@@ -246,7 +246,7 @@ door_guard(const char *endpoint)
  * (ZMQ_IMMEDIATE). So wait briefly before closing.
  */
 static void
-let_read(struct door *self)
+let_read(struct connection_limit *self)
 {
     const uint64_t until_ms = clock_ms() + PARTING_MS;
 
@@ -255,11 +255,11 @@ let_read(struct door *self)
 }
 
 void
-door_close(struct door **door)
+connection_limit_close(struct connection_limit **limit)
 {
-    struct door *self = *door;
+    struct connection_limit *self = *limit;
 
-    *door = NULL;
+    *limit = NULL;
     if (!self)
         return;
     let_read(self);
