@@ -38,7 +38,8 @@
  *
  * With `whole`, the content of a PUT or LINK is only the tail of the file, and the head stays. The
  * result is NOT_FOUND if the file lacks the head. A crash may leave a part of the tail. An error
- * leaves the old file, except for DAMAGED: then the handle is lost, and the change must be repeated.
+ * leaves the old file, except for DAMAGED: then the handle is lost, and the change must be
+ * repeated.
  *
  *     begin(PUT) ──▶ write* ──▶ ended     after `size` bytes were written, or
  *            │                            after finish() if size is SIZE_UNKNOWN
@@ -97,7 +98,7 @@ struct change {
      * remove only the leftover that a crash left below the stub, and only if the stub still has
      * this content id. 0: remove the file.
      */
-    uint64_t kept;
+    uint64_t content_id;
     uint64_t whole; /* PUT, LINK, if the kind EXTENDS: the file's size with this tail; else 0 */
     bool clear;     /* MKDIR: first remove anything at path */
     bool has_left;  /* result of STUB, or RENAME of a stub: the file below could not be removed */
@@ -141,9 +142,9 @@ struct entry {
      * of read(). Directory: identifies the directory, whatever the content, also after a RENAME.
      */
     uint64_t version;
-    uint64_t kept;      /* content id of content stored elsewhere; 0: the content is here */
-    bool is_odd;        /* not encrypted the way a new file would be */
-    bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
+    uint64_t content_id; /* content id of content stored elsewhere; 0: the content is here */
+    bool is_odd;         /* not encrypted the way a new file would be */
+    bool is_dated_late;  /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     /* Limits of the place, see entry_difference. */
     bool has_no_mode;           /* all files have the same mode */
     uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
@@ -319,7 +320,10 @@ struct backend_kind {
     enum outcome (*renew)(struct backend *, struct fiber *, const char *path, const char *owner,
         struct report *);
 
-    /* Another process may have changed the place: drop cached directories.  NULL: there is no cache. */
+    /*
+     * Another process may have changed the place: drop cached directories.  NULL: there is no
+     * cache.
+     */
     void (*forget)(struct backend *);
 
     /* NULL with ENDS_AT_ONCE. watch() names the events to poll for; turn() handles the events. */

@@ -43,7 +43,7 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA trusted_schema = OFF;";
 
 #define SHEET "CREATE TABLE sheet (directory BLOB PRIMARY KEY) WITHOUT ROWID;"
-#define AWAY                                                                                  \
+#define REDIRECTED                                                                            \
     "CREATE TABLE away (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL," \
     " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"               \
     " is_away INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"                     \
@@ -58,7 +58,9 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
     "NOT NULL,"                                                                                   \
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
 
-/* Likewise. A replaced row of `away` does not fire the trigger, so every open also cleans up. */
+/*
+ * Likewise. A replaced row of `redirected` does not fire the trigger, so every open also cleans up.
+ */
 static const char attributes[] =
     "CREATE TABLE IF NOT EXISTS attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"
     "CREATE TRIGGER IF NOT EXISTS away_gone AFTER DELETE ON away"
@@ -77,13 +79,13 @@ static const char schema[] =
     " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
     " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
     " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX lag_by_seq ON lag (backup, seq);" SHEET AWAY;
+    "CREATE INDEX lag_by_seq ON lag (backup, seq);" SHEET REDIRECTED;
 
 /* upgrades[n] converts format n to format n + 1. */
 static const char *const upgrades[FORMAT] = {
     [1] = "ALTER TABLE lag DROP COLUMN clear;", /* never used */
     [2] = SHEET,
-    [3] = AWAY,
+    [3] = REDIRECTED,
 };
 
 /* ---- failures ----------------------------------------------------------------- */
@@ -381,7 +383,7 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE)
         outcome = catalog_load_held(self, report);
     if (outcome == DONE)
-        outcome = catalog_run(self, catalog_begin(self, LITTER_REOPEN), report);
+        outcome = catalog_run(self, catalog_begin(self, GARBAGE_REOPEN), report);
     if (outcome == DONE)
         self->checkpoint_seq = catalog_number(self, CHECKPOINT);
     if (outcome == DONE && self->is_broken) {

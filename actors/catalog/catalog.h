@@ -12,7 +12,7 @@
  *     held     (backup id, path) -> size        files that a backup has and the primary does not
  *     away     path -> kept, keepers, ...       redirected files; keepers: backups with the content
  *     attributes  kept -> text                  the attributes of stubs
- *     litter   kept -> keepers                  garbage: content that is no longer needed
+ *     garbage   kept -> keepers                  garbage: content that is no longer needed
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
  * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
@@ -92,13 +92,13 @@ struct catalog_held {
 };
 
 /* A redirected file: backups keep the content, or will keep it. */
-struct catalog_away {
+struct catalog_redirected {
     const char *path;    /* valid until `each` returns; after a get, the caller's string */
-    uint64_t kept;       /* content id: the change that wrote it; its name on the keepers */
+    uint64_t content_id; /* content id: the change that wrote it; its name on the keepers */
     struct view keepers; /* stable ids, 4 bytes each, little-endian; valid until the next get */
     uint64_t size, mtime_ns;
     uint32_t mode;
-    bool is_away; /* the primary has only a stub */
+    bool is_stub; /* the primary has only a stub */
     bool is_open; /* work remains for this file */
 };
 
@@ -191,34 +191,37 @@ void catalog_sheet_delete(struct catalog *, const char *directory);
 void catalog_sheets(struct catalog *, void (*each)(void *context, const char *directory),
     void *context);
 
-/* The previous content at the path becomes litter, unless the content id is the same. */
-enum outcome catalog_away_put(struct catalog *, const struct catalog_away *, struct report *);
+/* The previous content at the path becomes garbage, unless the content id is the same. */
+enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,
+    struct report *);
 bool catalog_is_keeper(struct view keepers, uint32_t id);
-bool catalog_away_get(struct catalog *, const char *path, struct catalog_away *);
-bool catalog_away_find(struct catalog *, uint64_t kept, struct catalog_away *);
-void catalog_away_forget(struct catalog *, const char *path); /* with its subtree */
+bool catalog_redirected_get(struct catalog *, const char *path, struct catalog_redirected *);
+bool catalog_redirected_find(struct catalog *, uint64_t content_id, struct catalog_redirected *);
+void catalog_redirected_forget(struct catalog *, const char *path); /* with its subtree */
 /* Move the rows at and below `path` to `to`. No rows may exist at or below `to`. */
-void catalog_away_move(struct catalog *, const char *path, const char *to);
+void catalog_redirected_move(struct catalog *, const char *path, const char *to);
 /* The stubs directly in one directory, ordered by name. */
-void catalog_away_in(struct catalog *, const char *directory,
-    void (*each)(void *context, const struct catalog_away *), void *context);
-/* In the order of `kept`, starting after `after`, at most limit. `are_open`: only open rows. */
-size_t catalog_aways(struct catalog *, bool are_open, uint64_t after, size_t limit,
-    void (*each)(void *context, const struct catalog_away *), void *context);
+void catalog_redirected_in(struct catalog *, const char *directory,
+    void (*each)(void *context, const struct catalog_redirected *), void *context);
+/*
+ * In the order of `content_id`, starting after `after`, at most limit. `are_open`: only open rows.
+ */
+size_t catalog_redirected_files(struct catalog *, bool are_open, uint64_t after, size_t limit,
+    void (*each)(void *context, const struct catalog_redirected *), void *context);
 
 /* The attributes of a stub, as the primary would store them. They go with the row of the stub. */
-void catalog_attributes_put(struct catalog *, uint64_t kept, struct view);
-void catalog_attributes_get(struct catalog *, uint64_t kept, struct attributes *);
-/* True if the catalog has a redirected file, or litter that a backup must remove. */
-bool catalog_has_aways(struct catalog *);
+void catalog_attributes_put(struct catalog *, uint64_t content_id, struct view);
+void catalog_attributes_get(struct catalog *, uint64_t content_id, struct attributes *);
+/* True if the catalog has a redirected file, or garbage that a backup must remove. */
+bool catalog_has_redirected(struct catalog *);
 
 /* Set the backups that still have this garbage. Empty `keepers` deletes the row. */
-void catalog_litter_put(struct catalog *, uint64_t kept, struct view keepers);
-/* Litter that is safe to remove: no crash can restore a row that refers to the content. */
-size_t catalog_litter(struct catalog *, uint64_t after, size_t limit,
-    void (*each)(void *context, uint64_t kept, struct view keepers), void *context);
-/* All content that a row refers to, now or after a crash, by id. Litter has no path. */
-void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_away *),
+void catalog_garbage_put(struct catalog *, uint64_t content_id, struct view keepers);
+/* Garbage that is safe to remove: no crash can restore a row that refers to the content. */
+size_t catalog_garbage(struct catalog *, uint64_t after, size_t limit,
+    void (*each)(void *context, uint64_t content_id, struct view keepers), void *context);
+/* All content that a row refers to, now or after a crash, by id. Garbage has no path. */
+void catalog_kept(struct catalog *, void (*each)(void *context, const struct catalog_redirected *),
     void *context);
 
 #endif

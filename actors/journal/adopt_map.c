@@ -158,20 +158,22 @@ static void
 adopt_stub(struct maps *self, const char *path, const struct looking *found)
 {
     const struct entry *entry = &found->entry;
-    const struct catalog_away away = {
+    const struct catalog_redirected redirected = {
         .path = path,
-        .kept = kept_made_up(self->journal),
+        .content_id = content_id_generate(self->journal),
         .size = entry->size,
         .mtime_ns = entry->mtime_ns,
         .mode = entry->mode,
-        .is_away = true,
+        .is_stub = true,
         .is_open = true,
     };
     struct report report;
 
     self->adopted++;
-    catalog_away_put(self->journal->catalog, &away, &report); /* a failure breaks the catalog */
-    away_note_attributes(self->journal, path, away.kept, attributes_view(&found->attributes));
+    catalog_redirected_put(self->journal->catalog, &redirected,
+        &report); /* a failure breaks the catalog */
+    redirected_note_attributes(self->journal, path, redirected.content_id,
+        attributes_view(&found->attributes));
 }
 
 /* False: the state of the file cannot be decided yet. */
@@ -181,12 +183,13 @@ adopt_entry(struct maps *self, const char *path, const json_t *targets)
     struct journal *journal = self->journal;
     struct looking there = look_at_targets(self, targets, path), here;
     const struct entry *found = &there.entry;
-    struct catalog_away away;
-    bool is_known = catalog_away_get(journal->catalog, path, &away) && away.is_away;
+    struct catalog_redirected redirected;
+    bool is_known =
+        catalog_redirected_get(journal->catalog, path, &redirected) && redirected.is_stub;
 
     if (there.outcome != DONE)
         return there.is_missing || (is_known && !there.is_old);
-    if (is_known && away.size == found->size && away.mtime_ns == found->mtime_ns)
+    if (is_known && redirected.size == found->size && redirected.mtime_ns == found->mtime_ns)
         return true;
     here = look(self->primary->kind, self->primary->backend, path);
     if (here.outcome != DONE && !here.is_missing)
@@ -202,10 +205,10 @@ struct missing {
 };
 
 static void
-find_missing(void *context, const struct catalog_away *away)
+find_missing(void *context, const struct catalog_redirected *redirected)
 {
     struct missing *missing = context;
-    const char *name = path_name(view_of(away->path)).at;
+    const char *name = path_name(view_of(redirected->path)).at;
     json_t *text = json_string(name); /* NULL: the name cannot appear in a map */
 
     if (text && !json_object_get(missing->entries, name))
@@ -225,14 +228,14 @@ forget_missing(struct maps *self, const char *directory, const json_t *entries, 
     const json_t *name;
     size_t i;
 
-    catalog_away_in(self->journal->catalog, directory, find_missing, &missing);
+    catalog_redirected_in(self->journal->catalog, directory, find_missing, &missing);
     json_array_foreach(missing.names, i, name)
     {
         char *path = memory_print("%s/%s", directory[1] ? directory : "", json_string_value(name));
 
         if (!is_partial || is_changed(self, path) ||
             look(primary->kind, primary->backend, path).outcome == DONE)
-            catalog_away_forget(self->journal->catalog, path);
+            catalog_redirected_forget(self->journal->catalog, path);
         free(path);
     }
     json_decref(missing.names);
@@ -250,12 +253,12 @@ leave_for_later(struct maps *self, const char *directory, const char *why)
 static bool
 is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     if (is_changed(self, path))
         return true;
     return state != MAP_IS_OLD &&
-        (!self->is_behind || !catalog_away_get(self->journal->catalog, path, &away));
+        (!self->is_behind || !catalog_redirected_get(self->journal->catalog, path, &redirected));
 }
 
 static void

@@ -73,7 +73,7 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->compared = m->compared;
     op->acks = m->acks;
     op->timeout_ms = m->timeout_ms;
-    op->kept = m->kept;
+    op->content_id = m->content_id;
     op->was_ns = m->was_ns;
     op_set_attributes(op, m->attributes);
     op->has_hash = m->hash.length == sizeof op->hash;
@@ -155,7 +155,7 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .inode = op->inode,
             .targets = { ids, journal_ids(self, op->targets, ids) },
             .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
-            .kept = op->kept,
+            .content_id = op->content_id,
 .attributes = op_attributes(op),
 .was_ns = op->was_ns,
         },
@@ -307,7 +307,7 @@ on_commit(void *arg, struct envelope *envelope)
         outcome =
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     else if (op->kind == STUB)
-        outcome = away_check(self, op, &report);
+        outcome = redirected_check(self, op, &report);
     else if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
         outcome =
             report_set(&report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY, "it has redirected files");
@@ -447,7 +447,7 @@ primary_done(struct journal *self, struct op *op)
     wait->required = wait_required(op->acks, op->targets);
     note_excluded(self, op, wait);
     version_note(self, op);
-    away_note(self, op);
+    redirected_note(self, op);
     enqueue_change(self, op, wait->required > 0 ? wait : NULL);
     body_init(&copies);
     if (wait->required > 0) {
@@ -482,7 +482,7 @@ static void
 primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
 {
     enqueue_comparison(self, op);
-    away_doubt(self, op->to ? op->to : op->path);
+    redirected_doubt(self, op->to ? op->to : op->path);
     op->outcome = m->outcome;
     op->report.cause = m->cause;
     snprintf(op->report.text, sizeof op->report.text, "%.*s", VIEW(m->reason));

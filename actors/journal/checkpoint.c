@@ -35,8 +35,8 @@ is_due(const struct journal *self)
 
     if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
         return false;
-    return self->is_finishing || self->reload.is_asked || self->arranging.request > 0 ||
-        self->gate_requests || self->arranging.is_over || changes >= CHECKPOINT_CHANGES ||
+    return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
+        self->gate_requests || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
         wal_segment(self->wal) > self->pending_segment + 1 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
@@ -55,7 +55,7 @@ void
 checkpoint_consider(struct journal *self)
 {
     bool is_clean = self->dirty_ms == 0 && !self->is_checkpointing && !self->redo &&
-        !self->renaming && self->moves.recalls == 0;
+        !self->renaming && self->offload.recalls == 0;
 
     if (self->is_finishing && (self->is_broken || is_clean)) {
         if (self->hands_over && !self->is_broken)
@@ -108,7 +108,7 @@ complete(struct journal *self, struct report *report)
 {
     enum outcome outcome = queues_save(self->queues, SIZE_MAX, report);
 
-    arrange_commits(self);
+    migrate_commits(self);
     maps_commit(self);
     if (outcome == DONE)
         outcome = rollback_commit(self, report);
@@ -146,12 +146,12 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
     }
     durations_add(&self->checkpoint_times, clock_ns() - self->checkpoint_began_ns);
     drop_stages(self);
-    litter_committed(self);
-    arrange_committed(self);
+    garbage_committed(self);
+    migrate_committed(self);
     maps_committed(self);
     gates_committed(self);
     reload_committed(self);
-    away_catch_up(self);
+    redirected_catch_up(self);
     if (self->redo)
         recovery_checkpointed(self);
 }

@@ -54,7 +54,7 @@ on_walked(void *arg, struct envelope *envelope)
         return;
     }
     if (m->ticket & OWN_ATTEMPT) {
-        arrange_walked(self, m, body);
+        migrate_walked(self, m, body);
         return;
     }
     if (backup >= self->backup_count ||

@@ -101,7 +101,7 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
             .mode = op->mode,
             .mtime_ns = op->mtime_ns,
             .inlined = !publishes,
-            .kept = op->kept,
+            .content_id = op->content_id,
 .attributes = op_attributes(op),
 .was_ns = op->was_ns,
         },
@@ -110,7 +110,7 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
     struct body body;
 
     if (op->kind == STUB || op->was_ns) {
-        away_open_attributes(self, op->path, op_attributes(op), &plain);
+        redirected_open_attributes(self, op->path, op_attributes(op), &plain);
         message.apply.attributes = attributes_view(&plain);
     }
     body_share(&body, &op->body);
@@ -184,8 +184,8 @@ backup_applied(struct journal *self, const struct message_applied *m)
             journal_log_pending(self, backup, PUT, path, size);
         return;
     }
-    if (m->outcome == DONE && self->moves.due_ms != UINT64_MAX)
-        moves_soon(self);
+    if (m->outcome == DONE && self->offload.due_ms != UINT64_MAX)
+        offload_soon(self);
     if (m->outcome != DONE && queue_is_fault(self->queues, backup, m->attempt, m->cause))
         journal_log_failure(self, backup, m);
     seq = queue_ended(self->queues, backup, m->attempt, m->outcome, m->cause, m->reason);
@@ -201,7 +201,7 @@ on_applied(void *arg, struct envelope *envelope)
 
     if (m->store > 0)
         m->store = 1 + journal_backup_of(self, m->store);
-    if (m->store > self->backup_count || rollback_applied(self, m) || moves_applied(self, m))
+    if (m->store > self->backup_count || rollback_applied(self, m) || offload_applied(self, m))
         return;
     if (m->store > 0)
         backup_applied(self, m);
@@ -221,7 +221,7 @@ on_flushed(void *arg, struct envelope *envelope)
     if (m->store == 0 && m->outcome != DONE && self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
     if (m->ticket & OWN_ATTEMPT)
-        moves_flushed(self, m);
+        offload_flushed(self, m);
     else if (m->ticket == TICKET_RENAME)
         rename_flushed(self, m);
     else if (m->ticket == TICKET_CHECKPOINT)
@@ -355,8 +355,8 @@ journal_settled(void *arg)
     due = earlier(due, older_work(self));
     due = earlier(due, silence_work(self));
     due = earlier(due, outages_work(self));
-    due = earlier(due, moves_work(self));
-    due = earlier(due, arrange_work(self));
+    due = earlier(due, offload_work(self));
+    due = earlier(due, migrate_work(self));
     checkpoint_consider(self);
     for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
         due = earlier(due, gate_due_ms(self, b));
@@ -395,7 +395,7 @@ journal_close(void *arg)
     free_ops(&self->aborted);
     group_forget_notes(self);
     free_ops(&self->deferred);
-    free_ops(&self->moves.later);
+    free_ops(&self->offload.later);
     op_free(&self->renaming);
     queues_free(&self->queues);
     DL_FOREACH_SAFE(self->waits, wait, next)
@@ -410,8 +410,8 @@ journal_close(void *arg)
         free(left);
     }
     recovery_close(self);
-    moves_free(self);
-    arrange_close(self);
+    offload_free(self);
+    migrate_close(self);
     older_close(self);
     gates_close(self);
     maps_free(self);
@@ -464,7 +464,7 @@ static const struct handler handlers[] = {
     { REACHED, on_reached },
     { LEFT, on_left },
     { PLACED, on_placed },
-    { REARRANGE, on_rearrange },
+    { MIGRATE, on_migrate },
     { SURVEY, on_survey },
     { GATHER, on_gather },
     { ROUTE, on_route },

@@ -14,13 +14,13 @@
  *     versions.c        the newest change of each path
  *     survey.c          answers to operators and waiting clients
  *     routes.c          which backups may answer a read
- *     away.c            redirected files: their rows in the catalog
+ *     redirected.c            redirected files: their rows in the catalog
  *     offload.c         redirected files: moving content from the primary, and back
- *     litter.c          redirected files: garbage content on backups
+ *     garbage.c          redirected files: garbage content on backups
  *     maps.c            redirected files: the maps for OpenViking
  *     compare.c         findings when a backup is compared with the primary
  *     extras.c          files that only a backup has
- *     arrange.c         migration of files to match the current policies
+ *     migrate.c         migration of files to match the current policies
  *     older.c           files that a backup omits, because they are older than the backup
  *     outages.c         log lines about a backup that is down
  *     silence.c         a backup whose place hangs
@@ -60,7 +60,7 @@ struct op {
     enum change_kind kind;
     char *path, *to, *stage;
     uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
-    uint64_t kept; /* content id: for STUB, and RENAME of a stub */
+    uint64_t content_id; /* content id: for STUB, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
@@ -119,29 +119,29 @@ struct gate {
     uint64_t update_ms; /* the time to choose the rate again */
 };
 
-struct errand; /* a request to a backup or the router about a redirected file */
+struct offload_task; /* a request to a backup or the router about a redirected file */
 
 /* Transfers of redirected files. */
-struct moves {
-    bool are_used;    /* policies redirect files, now or in the past */
-    uint64_t swept;   /* backups that got the list of content that is still needed */
-    uint64_t unswept; /* backups that need the list again after the next checkpoint */
-    uint64_t made_up; /* the last generated content id */
-    uint64_t doubted; /* an open file up to this change may have an unknown keeper */
-    struct errand *errands;
-    size_t recalls;                         /* errands that bring a file back */
-    uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed errand */
-    uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other errands may go */
-    uint64_t due_ms;              /* time of the next check; UINT64_MAX: no file is open */
-    uint64_t backoff_ms;          /* the last delay between checks */
-    uint64_t after, litter_after; /* where to continue */
-    uint64_t tidy_after;          /* where to continue; UINT64_MAX: nothing to tidy up */
-    struct map *maps;             /* directories whose map is out of date */
-    struct op *later;             /* deferred until the current checkpoint ends; see away.c */
+struct offload {
+    bool are_used;         /* policies redirect files, now or in the past */
+    uint64_t swept;        /* backups that got the list of content that is still needed */
+    uint64_t unswept;      /* backups that need the list again after the next checkpoint */
+    uint64_t generated_id; /* the last generated content id */
+    uint64_t doubted;      /* an open file up to this change may have an unknown keeper */
+    struct offload_task *tasks;
+    size_t recalls;                         /* tasks that bring a file back */
+    uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed task */
+    uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other tasks may go */
+    uint64_t due_ms;               /* time of the next check; UINT64_MAX: no file is open */
+    uint64_t backoff_ms;           /* the last delay between checks */
+    uint64_t after, garbage_after; /* where to continue */
+    uint64_t tidy_after;           /* where to continue; UINT64_MAX: nothing to tidy up */
+    struct map *maps;              /* directories whose map is out of date */
+    struct op *later; /* deferred until the current checkpoint ends; see redirected.c */
 };
 
-/* The migration of files to match the current policies; see arrange.c. */
-struct arranging {
+/* The migration of files to match the current policies; see migrate.c. */
+struct migration {
     bool is_on, is_asked; /* is_asked: a page of the primary's tree is requested */
     bool is_through;      /* the last page has arrived */
     bool is_right;        /* this pass has found no wrong file so far */
@@ -234,8 +234,8 @@ struct journal {
     uint64_t returned; /* backups in an unknown state: compare the whole tree */
     struct reload reload;
     struct rollback rollback;
-    struct moves moves;
-    struct arranging arranging;
+    struct offload offload;
+    struct migration migration;
     struct redo *redo;  /* the recovery in progress, or NULL */
     bool hands_over;    /* the primary has metadata files for OpenViking */
     uint64_t finish_ms; /* when FINISH arrived */
@@ -351,27 +351,28 @@ size_t routes_fresh(struct journal *, const char *path, uint64_t serials[BACKUPS
 /* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
 void hand_over(struct journal *);
 
-/* away.c */
-void away_open(struct journal *);
+/* redirected.c */
+void redirected_open(struct journal *);
 /* Update the table of redirected files for a change that the primary has applied. */
-void away_note(struct journal *, const struct op *);
+void redirected_note(struct journal *, const struct op *);
 /* Decrypt attributes if necessary: the stubs in memory have plain attributes. */
-void away_open_attributes(const struct journal *, const char *path, struct view,
+void redirected_open_attributes(const struct journal *, const char *path, struct view,
     struct attributes *);
 /* Record the attributes of a stub, encrypted as a new file would be. */
-void away_note_attributes(struct journal *, const char *path, uint64_t kept, struct view);
+void redirected_note_attributes(struct journal *, const char *path, uint64_t content_id,
+    struct view);
 /* A failed change of the path may have been applied anyway, hidden by the stub. */
-void away_doubt(struct journal *, const char *path);
-void on_left(void *, struct envelope *); /* litter.c */
+void redirected_doubt(struct journal *, const char *path);
+void on_left(void *, struct envelope *); /* garbage.c */
 /* Generate an id for content without a change number: new, and above every seq. */
-uint64_t kept_made_up(struct journal *);
-uint64_t kept_now(void); /* above every id generated so far */
+uint64_t content_id_generate(struct journal *);
+uint64_t content_id_now(void); /* above every id generated so far */
 /* Process the changes and recalls that waited for the end of a checkpoint. */
-void away_catch_up(struct journal *);
+void redirected_catch_up(struct journal *);
 /* Check that the file has not changed since the STUB was requested, and add the keepers to `op`. */
-enum outcome away_check(struct journal *, struct op *, struct report *);
+enum outcome redirected_check(struct journal *, struct op *, struct report *);
 /* Pass the list of stubs to the primary's backend. */
-enum outcome away_load(struct journal *, struct report *);
+enum outcome redirected_load(struct journal *, struct report *);
 void on_locate(void *, struct envelope *);
 void on_recall(void *, struct envelope *);
 
@@ -401,30 +402,30 @@ void map_write_later(struct journal *, const char *directory);
 void maps_free(struct journal *);
 
 /* offload.c */
-void moves_soon(struct journal *);
-uint64_t moves_work(struct journal *); /* returns the next due time */
-bool moves_applied(struct journal *, const struct message_applied *); /* false: not for an errand */
-void moves_flushed(struct journal *, const struct message_flushed *);
+void offload_soon(struct journal *);
+uint64_t offload_work(struct journal *); /* returns the next due time */
+bool offload_applied(struct journal *, const struct message_applied *); /* false: not for a task */
+void offload_flushed(struct journal *, const struct message_flushed *);
 /* Write a map on the primary. The change is not logged in the journal. */
-void moves_note(struct journal *, const char *path, const struct message_apply *,
+void offload_note(struct journal *, const char *path, const struct message_apply *,
     struct body *take_body);
-void moves_free(struct journal *);
-void moves_forget_backups(struct journal *); /* their errands and backoffs, as at a start */
-void moves_recall(struct journal *, const struct op *);
+void offload_free(struct journal *);
+void offload_forget_backups(struct journal *); /* their tasks and backoffs, as at a start */
+void offload_recall(struct journal *, const struct op *);
 /* `backup` inherits the content kept by the backup `id`, because both are the same place. */
-void moves_inherit(struct journal *, uint32_t id, unsigned backup);
+void offload_inherit(struct journal *, uint32_t id, unsigned backup);
 
-/* litter.c */
-void litter_committed(struct journal *);
+/* garbage.c */
+void garbage_committed(struct journal *);
 
-/* arrange.c */
-void arrange_open(struct journal *);
-void arrange_close(struct journal *);
-void arrange_commits(struct journal *); /* before a checkpoint commits */
-void arrange_committed(struct journal *);
-void on_rearrange(void *, struct envelope *);
-void arrange_walked(struct journal *, const struct message_walked *, struct view places);
-uint64_t arrange_work(struct journal *); /* returns the next due time */
+/* migrate.c */
+void migrate_open(struct journal *);
+void migrate_close(struct journal *);
+void migrate_commits(struct journal *); /* before a checkpoint commits */
+void migrate_committed(struct journal *);
+void on_migrate(void *, struct envelope *);
+void migrate_walked(struct journal *, const struct message_walked *, struct view places);
+uint64_t migrate_work(struct journal *); /* returns the next due time */
 uint64_t outages_work(struct journal *); /* returns the next due time */
 
 /* older.c */
@@ -455,7 +456,7 @@ uint64_t extras_prune(struct journal *, struct view backup); /* returns the numb
 /* reload.c */
 void on_reconfigure(void *, struct envelope *);
 void on_reconfigured(void *, struct envelope *);
-void reload_committed(struct journal *);           /* after a checkpoint, before away_catch_up() */
+void reload_committed(struct journal *); /* after a checkpoint, before redirected_catch_up() */
 void reload_replan(struct journal *, struct op *); /* the op follows the old configuration */
 
 /* survey.c */

@@ -82,7 +82,7 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     op->mode = (uint32_t) m->mode;
     op->mtime_ns = m->mtime_ns;
     op->inode = m->inode;
-    op->kept = m->kept;
+    op->content_id = m->content_id;
     op->has_hash = m->hash.length == sizeof op->hash;
     if (op->has_hash)
         memcpy(op->hash, m->hash.at, sizeof op->hash);
@@ -146,7 +146,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
         return DONE;
     }
     HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
-    self->moves.are_used |= again->op->kind == STUB;
+    self->offload.are_used |= again->op->kind == STUB;
     return DONE;
 }
 
@@ -280,7 +280,7 @@ static enum outcome
 load_stubs(struct journal *self, struct report *report)
 {
     self->redo->has_stubs = true;
-    return away_load(self, report);
+    return redirected_load(self, report);
 }
 
 static enum outcome
@@ -296,7 +296,7 @@ enqueue_all_again(struct journal *self, struct report *report)
             again->op->has_hash = false; /* the restored file may have older content */
         if (!again->is_aborted) {
             version_note(self, again->op);
-            away_note(self, again->op);
+            redirected_note(self, again->op);
         }
         enqueue_again(self, again);
     }
@@ -378,7 +378,8 @@ apply_again(struct journal *self, struct op *op)
     if (op->kind == RENAME && op->inode == 0) {
         self->redo->left++;
         journal_own_change(self, REMOVE_TREE, op->path);
-        op->kind = op->kept ? STUB : PUT; /* the record has the content, wherever the file is now */
+        op->kind =
+            op->content_id ? STUB : PUT; /* the record has the content, wherever the file is now */
         free(op->path);
         op->path = op->to;
         op->to = NULL;

@@ -137,7 +137,7 @@ on_placed(void *arg, struct envelope *envelope)
     if (catalog_backup_note(self->catalog, &row, &report) != DONE)
         LOG(ERROR, "place_not_remembered", "backup=%s reason=%s", name, log_quote(report.text));
     if (was_other && other.retired)
-        moves_inherit(self, other.id, backup);
+        offload_inherit(self, other.id, backup);
     if (!began_anew || !self->backups[backup].receives)
         return;
     LOG(INFO, "backup_began_anew", "backup=%s", name);
@@ -398,9 +398,9 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     recovery_open_queues(self);
     self->next_own = epoch << 32;
     outcome = open_known(self, epoch, args, report);
-    away_open(self);
+    redirected_open(self);
     maps_open(self);
-    arrange_open(self);
+    migrate_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */
         outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
     return outcome == DONE ? recovery_begin(self, report) : outcome;

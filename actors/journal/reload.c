@@ -137,7 +137,7 @@ reload_replan(struct journal *self, struct op *op)
         .to = op->to,
         .size = op->size,
         .is_directory = op->inode != 0,
-        .is_stub = op->kept != 0 };
+        .is_stub = op->content_id != 0 };
     const struct plan plan = plan_change(self->conf, receivers, &subject);
 
     if (op->kind == STUB)
@@ -260,10 +260,10 @@ change(struct journal *self, const struct journal_backup *backups, unsigned stor
     renumber(self, self->excluded, sizeof self->excluded, self->reload.was);
     open_backups(self, stores);
     gates_open(self);
-    moves_forget_backups(self);
-    away_open(self);
-    arrange_close(self);
-    arrange_open(self);
+    offload_forget_backups(self);
+    redirected_open(self);
+    migrate_close(self);
+    migrate_open(self);
 }
 
 static void

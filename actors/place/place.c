@@ -43,9 +43,9 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
 }
 
 void
-kept_path(char path[KEPT_PATH_BYTES], uint64_t kept)
+kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id)
 {
-    snprintf(path, KEPT_PATH_BYTES, "/" INTERNAL_PREFIX "-kept/%016" PRIx64, kept);
+    snprintf(path, KEPT_PATH_BYTES, "/" INTERNAL_PREFIX "-kept/%016" PRIx64, content_id);
 }
 
 /* ---- the guard ----------------------------------------------------------------------- */

@@ -23,8 +23,8 @@
  * on the file's name.
  */
 enum { KEPT_PATH_BYTES = 40 };
-#define KEPT_MADE_UP (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
-void kept_path(char path[KEPT_PATH_BYTES], uint64_t kept);
+#define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
+void kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id);
 
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
 enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_SEALED, SHAPE_MIXED };

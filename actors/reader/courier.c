@@ -58,7 +58,7 @@ locate(struct couriers *self, struct errand *errand)
         &(struct message){
             .tag = LOCATE,
             .locate = { .ticket = errand->ticket,
-                .kept = errand->reading->entry.kept,
+                .content_id = errand->reading->entry.content_id,
                 .path = view_of(errand->reading->path) },
         },
         NULL);
@@ -173,7 +173,7 @@ ask_next(struct couriers *self, struct errand *errand)
         &(struct message){
             .tag = LEND,
             .lend = { .ticket = errand->ticket,
-                .kept = reading->entry.kept,
+                .content_id = reading->entry.content_id,
                 .path = view_of(reading->path),
                 .offset = reading->offset,
                 .length = reading->length,

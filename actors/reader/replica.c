@@ -226,8 +226,8 @@ on_consult(void *arg, struct envelope *envelope)
     struct replica *self = arg;
     char path[KEPT_PATH_BYTES];
 
-    if (m->kept) {
-        kept_path(path, m->kept);
+    if (m->content_id) {
+        kept_path(path, m->content_id);
         read.path = view_of(path);
     }
     if ((m->named || !self->is_ahead) && is_open(self))
@@ -255,11 +255,11 @@ on_lend(void *arg, struct envelope *envelope)
     struct replica *self = arg;
     char path[KEPT_PATH_BYTES];
 
-    kept_path(path, m->kept);
+    kept_path(path, m->content_id);
     if (!self->is_ahead && is_open(self))
         begin_read(self,
             &(struct message_consult){ .request = m->ticket,
-                .path = m->kept ? view_of(path) : m->path,
+                .path = m->content_id ? view_of(path) : m->path,
                 .offset = m->offset,
                 .length = m->length },
             m, m->path);

@@ -88,7 +88,7 @@ tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
         chunk->size = reading->entry.size;
         chunk->version = reading->entry.version;
         chunk->mtime_ns = reading->entry.mtime_ns;
-        chunk->kept = reading->entry.kept;
+        chunk->content_id = reading->entry.content_id;
         chunk->sealed_size = reading->sealed_size;
         if (reading->attributes)
             chunk->attributes = attributes_view(reading->attributes);
@@ -125,7 +125,7 @@ begin(struct transfer *transfer)
     if (has_ended)
         return;
     transfer->has_ended = NULL;
-    transfer->is_carried = transfer->reading.entry.kept != 0;
+    transfer->is_carried = transfer->reading.entry.content_id != 0;
     line->carried += transfer->is_carried;
 }
 

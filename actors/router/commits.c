@@ -46,7 +46,7 @@ plan_of(struct request *r, enum change_kind kind)
         .to = r->to,
         .size = kind == PUT ? r->result_size : r->old.size,
         .is_directory = r->old.is_directory,
-        .is_stub = r->old.kept != 0,
+        .is_stub = r->old.content_id != 0,
     };
 
     if (kind == STUB)
@@ -130,7 +130,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
             .mtime_ns = mtime_ns,
             .hash = { (const char *) r->hash, r->has_hash && !keys_of(r) ? sizeof r->hash : 0 },
             .inode = inode,
-            .kept = kind == STUB ? r->kept : kind == RENAME ? r->old.kept : 0,
+            .content_id = kind == STUB ? r->content_id : kind == RENAME ? r->old.content_id : 0,
 .was_ns = r->was_ns,
         },
     };

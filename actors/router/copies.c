@@ -252,7 +252,7 @@ copies_read_place(struct request *r, const struct message_read_place *m)
                 .offset = m->offset,
                 .length = m->length,
                 .named = true,
-                .kept = m->kept },
+                .content_id = m->content_id },
         });
 }
 

@@ -61,7 +61,7 @@ add_fates(struct answer *answer, const struct router *self, const struct subject
  * file, the keepers replace the primary.
  */
 static void
-name_readers(const struct router *self, uint64_t copies, bool is_away,
+name_readers(const struct router *self, uint64_t copies, bool is_stub,
     const struct conf_targets *keepers, char names[READERS_BYTES])
 {
     size_t used = 0;
@@ -70,13 +70,13 @@ name_readers(const struct router *self, uint64_t copies, bool is_away,
         if (copies >> self->copies[i].backup & 1)
             used +=
                 (size_t) snprintf(names + used, READERS_BYTES - used, "%s, ", self->copies[i].name);
-    keepers = is_away ? keepers : NULL;
+    keepers = is_stub ? keepers : NULL;
     for (size_t i = 0; keepers && i < keepers->count; i++)
         used += (size_t) snprintf(names + used, READERS_BYTES - used, "%s%s", i ? ", " : "",
             self->conf->backups[keepers->at[i]].name);
     if (!keepers)
         snprintf(names + used, READERS_BYTES - used, "%s",
-            is_away ? "those that keep it" : self->conf->primary.name);
+            is_stub ? "those that keep it" : self->conf->primary.name);
 }
 
 static void
@@ -93,7 +93,7 @@ answer_explained(struct request *r, const struct subject *subject, const struct 
 
     if (!subject->is_directory)
         redirect = plan_redirect(self->conf, r->path, subject->size, &keepers);
-    name_readers(self, copies, entry->kept != 0, keepers, readers);
+    name_readers(self, copies, entry->content_id != 0, keepers, readers);
     answer.at = memory_resize(NULL, answer.room);
     path_to_uri(view_of(r->path), uri);
     add(&answer,

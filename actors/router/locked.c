@@ -178,7 +178,7 @@ replace_attributes(struct request *r)
         return;
     if (is_small(r, r->old.size)) {
         commit_rebuilt(r, PUT, 0, r->old.size);
-    } else if (r->kept || plan_redirect(r->router->conf, r->path, r->old.size, &targets)) {
+    } else if (r->content_id || plan_redirect(r->router->conf, r->path, r->old.size, &targets)) {
         upload_begin(r, r->path, r->old.size, 0, false);
     } else {
         r->was_ns = copy_mtime_ns(r->old.mtime_ns);

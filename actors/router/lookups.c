@@ -558,7 +558,7 @@ on_arrange(void *arg, struct envelope *envelope)
 
     if (r)
         tell_journal(r->router,
-            &(struct message){ .tag = REARRANGE, .rearrange = { r->number, m->begin } }, NULL);
+            &(struct message){ .tag = MIGRATE, .migrate = { r->number, m->begin } }, NULL);
 }
 
 void

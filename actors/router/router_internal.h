@@ -144,8 +144,8 @@ struct request {
     bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
     bool has_parent;     /* parents_fit() has found the parent directory */
 
-    uint64_t kept;    /* as in OFFLOAD; else the content that was recalled last */
-    struct entry old; /* the entry at path, read under the lock; zeros: no entry */
+    uint64_t content_id; /* as in OFFLOAD; else the content that was recalled last */
+    struct entry old;    /* the entry at path, read under the lock; zeros: no entry */
 
     /* for the answer; of a READ, the hash and `size` are from the ROUTED */
     uint64_t result_size;

@@ -36,7 +36,7 @@ begin_offload(struct router *self, const struct message_offload *m)
     r->number = self->next_number++;
     r->tag = OFFLOAD;
     r->path = view_dup(m->path);
-    r->kept = m->kept;
+    r->content_id = m->content_id;
     if (m->damaged)
         LOG(WARN, "mending", "path=%s", log_quote(r->path));
     body_init(&r->body);
@@ -78,15 +78,16 @@ granted_offload(struct request *r)
     struct entry entry;
     struct attributes attributes;
     const bool is_there =
-        (r->kept == 0 ? look_closely(r, &entry, &report)
-                      : look_with_attributes(r, &entry, &attributes, &report)) == DONE;
+        (r->content_id == 0 ? look_closely(r, &entry, &report)
+                            : look_with_attributes(r, &entry, &attributes, &report)) == DONE;
 
     if (r->is_damaged && is_there && !was_mended(r->router, entry.version, entry.mtime_ns))
         r->router->mended[r->router->mended_count++ % MENDED_REMEMBERED] =
             (struct mended){ entry.version, entry.mtime_ns };
-    if (r->kept == 0 && is_there && recall(r, &entry))
+    if (r->content_id == 0 && is_there && recall(r, &entry))
         return;
-    if (r->kept == 0 || (is_there ? entry.kept != 0 : report.cause != CAUSE_NOT_FOUND)) {
+    if (r->content_id == 0 ||
+        (is_there ? entry.content_id != 0 : report.cause != CAUSE_NOT_FOUND)) {
         request_free(r);
         return;
     }
@@ -114,14 +115,14 @@ recall(struct request *r, const struct entry *old)
 {
     const bool is_anew = r->tag == OFFLOAD && (old->is_odd || r->is_damaged);
 
-    if (old->kept == 0 && !is_anew)
+    if (old->content_id == 0 && !is_anew)
         return false;
     if (r->tag != OFFLOAD) {
-        if (r->kept == old->kept) {
+        if (r->content_id == old->content_id) {
             did_not_come_back(r);
             return true;
         }
-        r->kept = old->kept;
+        r->content_id = old->content_id;
     }
     tell_journal(r->router,
         &(struct message){
@@ -158,6 +159,6 @@ moves_as_stub(const struct request *r, const struct entry *from)
     const struct conf *conf = r->router->conf;
     const struct conf_targets *before, *after;
 
-    return from->kept && plan_redirect(conf, r->path, from->size, &before) &&
+    return from->content_id && plan_redirect(conf, r->path, from->size, &before) &&
         plan_redirect(conf, r->to, from->size, &after) && before->set == after->set;
 }

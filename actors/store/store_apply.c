@@ -48,13 +48,13 @@ tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
     if (outcome == RETRY)
         self->watch_ms = 0;
     if (outcome == DONE && apply->change.as_of > self->highest &&
-        apply->change.as_of < KEPT_MADE_UP)
+        apply->change.as_of < CONTENT_ID_GENERATED)
         self->highest = apply->change.as_of;
     if (apply->change.has_left)
         host_post(self->host, "journal",
             &(struct message){
                 .tag = LEFT,
-                .left = { view_of(apply->to ? apply->to : apply->path), apply->change.kept },
+                .left = { view_of(apply->to ? apply->to : apply->path), apply->change.content_id },
             },
             NULL);
     if (outcome == DONE && self->is_lost) {
@@ -159,7 +159,7 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
         .is_sealed = is_sealed,
         .mode = (uint32_t) m->mode,
         .mtime_ns = m->mtime_ns,
-        .kept = m->kept,
+        .content_id = m->content_id,
         .whole = apply->may_extend && !apply->grows ? m->size : 0,
         .as_of = m->seq,
         .hash = hash_of(apply),

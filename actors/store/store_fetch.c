@@ -329,8 +329,8 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         apply_run(apply, prune_job);
         return;
     }
-    if (!apply->is_begun && m->kept && !apply->has_none_kept && apply->store->number > 0) {
-        apply->kept = m->kept;
+    if (!apply->is_begun && m->content_id && !apply->has_none_kept && apply->store->number > 0) {
+        apply->content_id = m->content_id;
         apply->change.mode = (uint32_t) m->mode;
         apply_run(apply, link_kept_job);
         return;

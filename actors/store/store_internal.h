@@ -55,7 +55,7 @@ struct apply {
     struct envelope *chunk; /* the answer for fetch_await(), while the job continues */
     bool grows, may_extend; /* IS_GROWING, IS_TAIL */
     struct proof *growth;   /* append/grow.c, else NULL */
-    uint64_t kept;          /* the content id of a file that was fetched as a stub */
+    uint64_t content_id;    /* the content id of a file that was fetched as a stub */
     bool has_none_kept;
     struct held *held;
     uint64_t fetched; /* bytes received */
@@ -216,7 +216,8 @@ enum outcome keep_job(struct apply *, struct report *);  /* an APPLY_KEEP */
 enum outcome note_job(struct apply *, struct report *);  /* an APPLY_NOTE */
 enum outcome sweep_job(struct apply *, struct report *); /* an APPLY_SWEEP */
 /*
- * Link the content `kept` to the path. If this backup does not keep the content, fetch the content.
+ * Link the content `content_id` to the path. If this backup does not keep the content, fetch the
+ * content.
  */
 enum outcome link_kept_job(struct apply *, struct report *);
 

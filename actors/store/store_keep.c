@@ -41,12 +41,12 @@ renew(const struct apply *apply, const char *path)
 static bool
 is_well_sealed(const struct apply *apply, const struct entry *entry)
 {
-    char kept[KEPT_PATH_BYTES];
+    char stored[KEPT_PATH_BYTES];
 
     if (entry->is_odd && !renew(apply, apply->path))
         return false;
-    kept_path(kept, apply->change.kept);
-    return apply->change.kept == 0 || renew(apply, kept);
+    kept_path(stored, apply->change.content_id);
+    return apply->change.content_id == 0 || renew(apply, stored);
 }
 
 enum outcome
@@ -81,15 +81,15 @@ keep_job(struct apply *apply, struct report *report)
 enum outcome
 link_kept_job(struct apply *apply, struct report *report)
 {
-    char kept[KEPT_PATH_BYTES];
+    char stored[KEPT_PATH_BYTES];
     struct change change = { .kind = LINK,
-        .path = kept,
+        .path = stored,
         .to = apply->path,
         .seq = apply->change.seq,
         .mode = apply->change.mode };
     enum outcome outcome;
 
-    kept_path(kept, apply->kept);
+    kept_path(stored, apply->content_id);
     outcome = blocking_change(apply_place(apply), &change, NULL, report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
         apply->has_none_kept = true;
@@ -136,14 +136,16 @@ sweep_name(struct apply *apply, const char *name, struct report *report)
 {
     const struct view wanted = body_view(&apply->body);
     char *end, path[KEPT_PATH_BYTES];
-    const uint64_t kept = strtoull(name, &end, 16);
-    const uint64_t latest = kept < KEPT_MADE_UP ? apply->change.size : apply->change.mtime_ns;
+    const uint64_t content_id = strtoull(name, &end, 16);
+    const uint64_t latest =
+        content_id < CONTENT_ID_GENERATED ? apply->change.size : apply->change.mtime_ns;
 
-    if (*end != '\0' || kept == 0 || kept > latest ||
+    if (*end != '\0' || content_id == 0 || content_id > latest ||
         (wanted.length > 0 &&
-            bsearch(&kept, wanted.at, wanted.length / sizeof kept, sizeof kept, compare_ids)))
+            bsearch(&content_id, wanted.at, wanted.length / sizeof content_id, sizeof content_id,
+                compare_ids)))
         return DONE;
-    kept_path(path, kept);
+    kept_path(path, content_id);
     return blocking_change(apply_place(apply),
         &(struct change){ .kind = REMOVE, .path = path, .seq = apply->change.seq }, NULL, report);
 }

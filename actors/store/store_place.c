@@ -275,7 +275,10 @@ static void
 write_highest(struct store *self, struct blocking place, struct report *report)
 {
     char text[MARKER_TEXT_BYTES];
-    struct change put = { .kind = PUT, .path = PLACE_MARKER, .seq = KEPT_MADE_UP, .mode = 0600 };
+    struct change put = { .kind = PUT,
+        .path = PLACE_MARKER,
+        .seq = CONTENT_ID_GENERATED,
+        .mode = 0600 };
 
     self->marker->seq = self->highest;
     put.size = marker_print(self->marker, text);

@@ -122,7 +122,7 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
     struct backend *self = owner;
     struct reading *reading = arg;
 
-    if (outcome == DONE && reading->entry.kept != 0)
+    if (outcome == DONE && reading->entry.content_id != 0)
         read_stub(self, reading);
     else if (outcome != DONE && self->courier && !reading->shows_damage &&
         is_unreadable(reading, report->cause))

@@ -94,7 +94,7 @@ settle(struct backend *self, const struct change *change)
         .mode = change->mode,
         .size = change->size,
         .mtime_ns = change->mtime_ns,
-        .kept = change->kept,
+        .content_id = change->content_id,
     };
     struct entry entry;
 
@@ -311,7 +311,7 @@ begin_tidying(struct backend *self, struct change *change)
     struct report fine = { .cause = CAUSE_NONE };
     struct entry entry;
 
-    if (stub_find(self, change->path, &entry) && entry.kept == change->kept)
+    if (stub_find(self, change->path, &entry) && entry.content_id == change->content_id)
         self->kind->begin(self->here, change);
     else
         change->ended(change, DONE, &fine);
@@ -324,7 +324,7 @@ tiered_begin(struct backend *self, struct change *change)
     struct entry entry;
     bool is_stub;
 
-    if (change->kind == REMOVE && change->kept > 0) {
+    if (change->kind == REMOVE && change->content_id > 0) {
         begin_tidying(self, change);
         return;
     }

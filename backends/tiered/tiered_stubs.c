@@ -16,7 +16,7 @@ extern const struct backend_kind backend_memory;
 static pthread_mutex_t still = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
 
 struct stub { /* the content of a file in the memory store */
-    uint64_t size, kept;
+    uint64_t size, content_id;
 };
 
 enum outcome
@@ -73,8 +73,8 @@ stub_describe(const struct backend *self, const char *path, struct entry *entry,
         .mode = reading.entry.mode,
         .size = stub.size,
         .mtime_ns = reading.entry.mtime_ns,
-        .version = stub.kept,
-        .kept = stub.kept,
+        .version = stub.content_id,
+        .content_id = stub.content_id,
     };
     return true;
 }
@@ -91,7 +91,7 @@ apply(struct backend *self, struct change change, const struct stub *content)
 void
 stub_put(struct backend *self, const char *path, const struct entry *entry, struct view attributes)
 {
-    const struct stub stub = { entry->size, entry->kept };
+    const struct stub stub = { entry->size, entry->content_id };
     struct change change = {
         .kind = PUT,
         .path = path,
@@ -101,7 +101,7 @@ stub_put(struct backend *self, const char *path, const struct entry *entry, stru
         .attributes = attributes,
     };
 
-    assert(entry->kept != 0);
+    assert(entry->content_id != 0);
     stubs_hold();
     apply(self, change, &stub);
     stubs_release();

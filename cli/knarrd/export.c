@@ -79,12 +79,12 @@ check_stop(struct exporting *self, struct report *report)
 }
 
 static void
-count_redirected(void *context, const struct catalog_away *away)
+count_redirected(void *context, const struct catalog_redirected *redirected)
 {
     struct exporting *self = context;
 
-    self->last_kept = away->kept;
-    self->redirected += away->is_away;
+    self->last_kept = redirected->content_id;
+    self->redirected += redirected->is_stub;
 }
 
 static enum outcome
@@ -92,8 +92,8 @@ check_redirects(struct exporting *self, struct report *report)
 {
     struct catalog *catalog = self->places.catalog;
 
-    while (catalog_aways(catalog, false, self->last_kept, PAGE_ROWS, count_redirected, self) ==
-        PAGE_ROWS)
+    while (catalog_redirected_files(catalog, false, self->last_kept, PAGE_ROWS, count_redirected,
+               self) == PAGE_ROWS)
         ;
     if (self->redirected == 0) /* a commit reports a failed read of the catalog */
         return catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report);

@@ -11,7 +11,7 @@
 static void
 with_a_stub(struct scene *scene)
 {
-    tiered_know(scene->backend, "/.knarr-test/stub", &(struct entry){ .size = 1, .kept = 1 },
+    tiered_know(scene->backend, "/.knarr-test/stub", &(struct entry){ .size = 1, .content_id = 1 },
         view_of(""));
 }
 
@@ -29,7 +29,7 @@ static const struct subject subject = { .kind = "local",
 #include "tests/backends/support/contract.def"
 
 static enum outcome
-offload(struct scene *scene, const char *path, uint64_t size, uint64_t kept)
+offload(struct scene *scene, const char *path, uint64_t size, uint64_t content_id)
 {
     return change(scene,
         (struct change){ .kind = STUB,
@@ -37,13 +37,13 @@ offload(struct scene *scene, const char *path, uint64_t size, uint64_t kept)
             .size = size,
             .mode = 0640,
             .mtime_ns = 5000,
-            .kept = kept });
+            .content_id = content_id });
 }
 
 static bool
-is_stub(struct scene *scene, const char *path, uint64_t kept)
+is_stub(struct scene *scene, const char *path, uint64_t content_id)
 {
-    return lookup(scene, path) == DONE && scene->entry.kept == kept;
+    return lookup(scene, path) == DONE && scene->entry.content_id == content_id;
 }
 
 static void
@@ -63,7 +63,7 @@ a_stub_is_there_like_a_file(void)
     check(names_are(&scene, "/a", "b|c|d|") && names_are(&scene, "/", "a|new|"));
     check(is_stub(&scene, "/a/c", 8) && !scene.entry.is_directory);
     check(scene.entry.size == 9 && scene.entry.mode == 0640 && scene.entry.mtime_ns == 5000);
-    check(is_file(&scene, "/a/b", "here") && scene.entry.kept == 0);
+    check(is_file(&scene, "/a/b", "here") && scene.entry.content_id == 0);
     check(list_page(&scene, "/a/c", "", 9, &count, &has_more, last) == REFUSED);
     check(scene.report.cause == CAUSE_NOT_A_DIRECTORY && !has_more);
     scene_end(&scene);
@@ -82,7 +82,7 @@ bring(struct courier *courier, struct reading *reading, enum outcome outcome,
     const struct report fine = { .cause = CAUSE_NONE };
 
     check(outcome != DONE);
-    ((struct test_courier *) courier)->asked = reading->entry.kept;
+    ((struct test_courier *) courier)->asked = reading->entry.content_id;
     ((struct test_courier *) courier)->why = why ? why->cause : CAUSE_NONE;
     memset(reading->into, '!', reading->length);
     reading->got = reading->length;
@@ -133,7 +133,7 @@ new_content_is_here_again(void)
     scene_begin(&scene, &subject);
     check(offload(&scene, "/s", 9, 8) == DONE);
     check(put(&scene, "/s", "new") == DONE);
-    check(is_file(&scene, "/s", "new") && scene.entry.kept == 0);
+    check(is_file(&scene, "/s", "new") && scene.entry.content_id == 0);
     check(put(&scene, "/t", "other") == DONE && offload(&scene, "/u", 9, 8) == DONE);
     check(link_file(&scene, "/t", "/u") == DONE && is_file(&scene, "/u", "other"));
     scene_end(&scene);
@@ -158,7 +158,7 @@ static void
 what_lies_below_a_stub_is_not_seen(void)
 {
     struct scene scene;
-    struct entry entry = { .size = 9, .kept = 8 };
+    struct entry entry = { .size = 9, .content_id = 8 };
 
     scene_begin(&scene, &subject);
     check(put(&scene, "/s", "remainder") == DONE);
@@ -253,7 +253,7 @@ change_both(struct scene *tiered, struct scene *whole, struct change what, uint6
 
     what.size = draw(seed, sizeof bytes);
     if (what.kind == STUB)
-        what.kept = 1 + draw(seed, 1000);
+        what.content_id = 1 + draw(seed, 1000);
     one = what.kind == PUT ? put_bytes(tiered, what.path, bytes, what.size, what.mode)
                            : change(tiered, what);
     if (what.kind == LINK && one == REFUSED && tiered->report.cause == CAUSE_ELSEWHERE)
@@ -315,13 +315,13 @@ what_lies_below_a_stub_goes_alone(void)
 
     scene_begin(&scene, &subject);
     check(put(&scene, "/a", "left") == DONE && put(&scene, "/b", "here") == DONE);
-    tiered_know(scene.backend, "/a", &(struct entry){ .mode = 0640, .size = 4, .kept = 7 },
+    tiered_know(scene.backend, "/a", &(struct entry){ .mode = 0640, .size = 4, .content_id = 7 },
         view_of(""));
-    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .kept = 6 }) == DONE);
+    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .content_id = 6 }) == DONE);
     check(lies(&scene, "a"));
-    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .kept = 7 }) == DONE);
+    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/a", .content_id = 7 }) == DONE);
     check(!lies(&scene, "a") && is_stub(&scene, "/a", 7));
-    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/b", .kept = 7 }) == DONE);
+    check(change(&scene, (struct change){ .kind = REMOVE, .path = "/b", .content_id = 7 }) == DONE);
     check(is_file(&scene, "/b", "here"));
     scene_end(&scene);
 }
@@ -345,7 +345,7 @@ static void
 what_could_not_go_is_told(void)
 {
     struct backend_kind busy = *backend_kind_find("local");
-    struct change stub = { .kind = STUB, .path = "/a", .size = 4, .mode = 0640, .kept = 7 };
+    struct change stub = { .kind = STUB, .path = "/a", .size = 4, .mode = 0640, .content_id = 7 };
     struct scene scene;
     struct act act;
 
@@ -382,7 +382,8 @@ a_stub_has_a_directory_where_trees_go_piece_by_piece(void)
                   .is_reader = true,
                   .wraps = &in_pieces },
               &reader.report) == DONE);
-    tiered_know(reader.backend, "/t/d/f", &(struct entry){ .size = 1, .kept = 7 }, view_of(""));
+    tiered_know(reader.backend, "/t/d/f", &(struct entry){ .size = 1, .content_id = 7 },
+        view_of(""));
     check(names_are(&reader, "/", ".knarr-test|t|") && names_are(&reader, "/t", "d|"));
     check(names_are(&reader, "/t/d", "f|"));
     check(lookup(&reader, "/t/d") == DONE && reader.entry.is_directory);

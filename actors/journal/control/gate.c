@@ -248,7 +248,7 @@ on_set_gate(void *arg, struct envelope *envelope)
     LL_APPEND(self->gate_requests, asked);
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
-    moves_soon(self);
+    offload_soon(self);
 }
 
 void

@@ -58,14 +58,14 @@ static struct message_record
 record_of(struct journal *self, const char *path, uint64_t size, struct catalog_version *version)
 {
     struct message_record record = { .path = view_of(path) };
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     if (!catalog_version_get(self->catalog, path, version) || version->kind == MKDIR)
         *version = (struct catalog_version){ .path = path, .size = size };
-    if (catalog_away_get(self->catalog, path, &away) && away.is_away) {
-        record.kept = away.kept;
-        record.keepers = journal_targets(self, away.keepers);
-        version->size = away.size;
+    if (catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub) {
+        record.content_id = redirected.content_id;
+        record.keepers = journal_targets(self, redirected.keepers);
+        version->size = redirected.size;
     }
     record.seq = version->seq;
     record.size = version->size;
@@ -93,12 +93,12 @@ add_version(void *context, const struct catalog_version *version)
 }
 
 static void
-add_away(void *context, const struct catalog_away *away)
+add_redirected(void *context, const struct catalog_redirected *redirected)
 {
     struct page *page = context;
 
-    snprintf(page->next, sizeof page->next, "%" PRIu64, away->kept);
-    add_path(page, away->path);
+    snprintf(page->next, sizeof page->next, "%" PRIu64, redirected->content_id);
+    add_path(page, redirected->path);
 }
 
 /* True: more paths follow. */
@@ -112,8 +112,8 @@ find_paths(struct page *page, const struct message_find_records *m)
     if (m->path.length > 0)
         add_path(page, text);
     else if (m->redirected)
-        count =
-            catalog_aways(catalog, false, strtoull(text, NULL, 10), PAGE_RECORDS, add_away, page);
+        count = catalog_redirected_files(catalog, false, strtoull(text, NULL, 10), PAGE_RECORDS,
+            add_redirected, page);
     else
         count = catalog_versions(catalog, "/", text, PAGE_RECORDS, add_version, page);
     free(text);
@@ -134,7 +134,7 @@ on_find_records(void *arg, struct envelope *envelope)
         const struct message message = { .tag = RECORD,
             .record = record_of(page.journal, page.paths.at + at, m->size, &version) };
 
-        if (m->path.length == 0 && m->redirected != (message.record.kept != 0))
+        if (m->path.length == 0 && m->redirected != (message.record.content_id != 0))
             continue;
         packed.length +=
             message_pack(&message, bytes_more(&packed, RECORD_BYTES_MAX), RECORD_BYTES_MAX);

@@ -38,12 +38,12 @@ map_of(struct journal *self, struct view directory)
 {
     struct map *map;
 
-    HASH_FIND(hh, self->moves.maps, directory.at, directory.length, map);
+    HASH_FIND(hh, self->offload.maps, directory.at, directory.length, map);
     if (map)
         return map;
     map = memory_new(sizeof *map + directory.length + 1);
     memcpy(map->directory, directory.at, directory.length);
-    HASH_ADD_KEYPTR(hh, self->moves.maps, map->directory, directory.length, map);
+    HASH_ADD_KEYPTR(hh, self->offload.maps, map->directory, directory.length, map);
     return map;
 }
 
@@ -72,7 +72,7 @@ map_is_frozen(const struct journal *self, const char *directory)
 {
     const struct map *map;
 
-    HASH_FIND_STR(self->moves.maps, directory, map);
+    HASH_FIND_STR(self->offload.maps, directory, map);
     return map && map->is_frozen;
 }
 
@@ -126,14 +126,14 @@ maps_open(struct journal *self)
 void
 maps_commit(struct journal *self)
 {
-    for (const struct map *map = self->moves.maps; map; map = map->hh.next)
+    for (const struct map *map = self->offload.maps; map; map = map->hh.next)
         set_state(self->catalog, map->directory, map->is_frozen ? MAP_IS_FROZEN : MAP_IS_OLD);
 }
 
 void
 maps_committed(struct journal *self)
 {
-    for (struct map *map = self->moves.maps; map; map = map->hh.next) {
+    for (struct map *map = self->offload.maps; map; map = map->hh.next) {
         if (map->is_early && self->dirty_ms == 0)
             self->dirty_ms = clock_ms(); /* the next checkpoint writes the map */
         map->is_early = false;
@@ -153,13 +153,13 @@ map_noted(struct journal *self, const char *path, enum outcome outcome)
 }
 
 static void
-make_old(void *context, const struct catalog_away *away)
+make_old(void *context, const struct catalog_redirected *redirected)
 {
     char *directory;
 
-    if (!away->is_away)
+    if (!redirected->is_stub)
         return;
-    directory = view_dup(path_parent(view_of(away->path)));
+    directory = view_dup(path_parent(view_of(redirected->path)));
     set_state(context, directory, MAP_IS_OLD);
     free(directory);
 }
@@ -173,7 +173,7 @@ redirectmaps_are_old(struct catalog *catalog)
 bool
 maps_are_frozen(const struct journal *self)
 {
-    for (const struct map *map = self->moves.maps; map; map = map->hh.next)
+    for (const struct map *map = self->offload.maps; map; map = map->hh.next)
         if (map->is_frozen)
             return true;
     return false;
@@ -186,7 +186,7 @@ maps_moved(struct journal *self, const char *path, const char *to)
     struct view from = view_of(path);
     struct map *map, *next;
 
-    HASH_ITER(hh, self->moves.maps, map, next)
+    HASH_ITER(hh, self->offload.maps, map, next)
     {
         struct view directory = view_of(map->directory);
         struct map *there;
@@ -212,15 +212,15 @@ struct drawing {
 };
 
 static void
-add_entry(void *context, const struct catalog_away *away)
+add_entry(void *context, const struct catalog_redirected *redirected)
 {
     struct drawing *drawing = context;
     struct journal *self = drawing->journal;
-    struct view name = path_name(view_of(away->path));
+    struct view name = path_name(view_of(redirected->path));
     json_t *targets = json_array();
 
-    for (size_t i = 0; i + 4 <= away->keepers.length; i += 4) {
-        uint64_t set = journal_targets(self, (struct view){ away->keepers.at + i, 4 });
+    for (size_t i = 0; i + 4 <= redirected->keepers.length; i += 4) {
+        uint64_t set = journal_targets(self, (struct view){ redirected->keepers.at + i, 4 });
 
         if (set)
             json_array_append_new(targets, json_string(self->backups[__builtin_ctzll(set)].name));
@@ -234,7 +234,7 @@ draw(struct journal *self, const char *directory)
 {
     struct drawing drawing = { .journal = self, .entries = json_object() };
 
-    catalog_away_in(self->catalog, directory, add_entry, &drawing);
+    catalog_redirected_in(self->catalog, directory, add_entry, &drawing);
     return redirectmap_print(drawing.entries);
 }
 
@@ -252,7 +252,7 @@ write_map(struct journal *self, const char *directory)
     if (text)
         body_wrap(&body, text, length);
     if (strlen(path) <= PATH_BYTES_MAX)
-        moves_note(self, path,
+        offload_note(self, path,
             &(struct message_apply){ .kind = text ? APPLY_NOTE : REMOVE,
                 .size = length,
                 .mode = 0644,
@@ -282,7 +282,7 @@ is_taken_away(const struct journal *self, const char *directory)
     for (op = self->ops; op; op = op->hh.next)
         if (takes_away(op, directory))
             return true;
-    DL_FOREACH(self->moves.later, op)
+    DL_FOREACH(self->offload.later, op)
     if (op->request == 0 && takes_away(op, directory))
         return true;
     return false;
@@ -294,13 +294,13 @@ maps_write(struct journal *self)
     struct map *map, *next;
     bool is_any = false;
 
-    HASH_ITER(hh, self->moves.maps, map, next)
+    HASH_ITER(hh, self->offload.maps, map, next)
     {
         if (map->is_frozen || map->is_early || is_taken_away(self, map->directory))
             continue;
         write_map(self, map->directory);
         is_any = true;
-        HASH_DEL(self->moves.maps, map);
+        HASH_DEL(self->offload.maps, map);
         free(map);
     }
     return is_any;
@@ -311,9 +311,9 @@ maps_free(struct journal *self)
 {
     struct map *map, *next;
 
-    HASH_ITER(hh, self->moves.maps, map, next)
+    HASH_ITER(hh, self->offload.maps, map, next)
     {
-        HASH_DEL(self->moves.maps, map);
+        HASH_DEL(self->offload.maps, map);
         free(map);
     }
 }

@@ -34,36 +34,36 @@
 enum {
     BACKOFF_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
     BACKOFF_MAX_MS = 5000,
-    FAILED_BACKOFF_MS = 500,   /* backoff of a backup after a failed errand */
+    FAILED_BACKOFF_MS = 500,   /* backoff of a backup after a failed task */
     UNFIT_BACKOFF_MS = 300000, /* for a backup without KEEP support; its place may be replaced */
     ASK_AGAIN_MS = 10000,      /* repeat OFFLOAD, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
 
 void
-moves_soon(struct journal *self)
+offload_soon(struct journal *self)
 {
-    self->moves.due_ms = 0;
-    self->moves.backoff_ms = 0;
+    self->offload.due_ms = 0;
+    self->offload.backoff_ms = 0;
 }
 
 void
-moves_note(struct journal *self, const char *path, const struct message_apply *apply,
+offload_note(struct journal *self, const char *path, const struct message_apply *apply,
     struct body *take_body)
 {
-    errand_ask(self, NOTING, 0, path, apply, take_body);
+    offload_task_send(self, NOTING, 0, path, apply, take_body);
 }
 
 static void
-ask_router(struct journal *self, const struct catalog_away *away)
+ask_router(struct journal *self, const struct catalog_redirected *redirected)
 {
-    if (errand_find(self, away->kept))
+    if (offload_task_find(self, redirected->content_id))
         return;
-    errand_new(self, ASKED, away->kept, "")->until_ms = clock_ms() + ASK_AGAIN_MS;
+    offload_task_new(self, ASKED, redirected->content_id, "")->until_ms = clock_ms() + ASK_AGAIN_MS;
     host_post(self->host, "router",
         &(struct message){
             .tag = OFFLOAD,
-            .offload = { .path = view_of(away->path), .kept = away->kept },
+            .offload = { .path = view_of(redirected->path), .content_id = redirected->content_id },
         },
         NULL);
 }
@@ -71,21 +71,21 @@ ask_router(struct journal *self, const struct catalog_away *away)
 /* ---- keeping ------------------------------------------------------------------------- */
 
 static void
-ask_to_keep(struct journal *self, unsigned backup, const struct catalog_away *away)
+ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirected *redirected)
 {
-    char kept[KEPT_PATH_BYTES];
-    struct errand *errand;
+    char stored[KEPT_PATH_BYTES];
+    struct offload_task *task;
 
-    kept_path(kept, away->kept);
-    errand = errand_ask(self, KEEPING, backup + 1, away->path,
+    kept_path(stored, redirected->content_id);
+    task = offload_task_send(self, KEEPING, backup + 1, redirected->path,
         &(struct message_apply){ .kind = APPLY_KEEP,
-            .to = view_of(kept),
-            .size = away->size,
-            .mtime_ns = away->mtime_ns,
+            .to = view_of(stored),
+            .size = redirected->size,
+            .mtime_ns = redirected->mtime_ns,
             .inlined = true },
         NULL);
-    errand->backup = backup;
-    errand->kept = away->kept;
+    task->backup = backup;
+    task->content_id = redirected->content_id;
 }
 
 /* The position of a backup in the configured list of targets. Other backups come last. */
@@ -101,167 +101,176 @@ rank(const struct conf_targets *targets, uint64_t backup)
 
 /* The keepers are sorted in the order in which readers ask for the content. */
 static size_t
-add_keeper(struct journal *self, const struct catalog_away *away, unsigned backup, char *keepers)
+add_keeper(struct journal *self, const struct catalog_redirected *redirected, unsigned backup,
+    char *keepers)
 {
     const uint64_t added = UINT64_C(1) << backup;
     const struct conf_targets *targets;
-    size_t length = away->keepers.length < 4 * BACKUPS_MAX ? away->keepers.length : 4 * BACKUPS_MAX;
+    size_t length =
+        redirected->keepers.length < 4 * BACKUPS_MAX ? redirected->keepers.length : 4 * BACKUPS_MAX;
     size_t at = 0;
 
-    plan_redirect(self->conf, away->path, away->size, &targets);
+    plan_redirect(self->conf, redirected->path, redirected->size, &targets);
     while (at < length &&
-        rank(targets, journal_targets(self, (struct view){ away->keepers.at + at, 4 })) <=
+        rank(targets, journal_targets(self, (struct view){ redirected->keepers.at + at, 4 })) <=
             rank(targets, added))
         at += 4;
-    memcpy(keepers, away->keepers.at, at);
+    memcpy(keepers, redirected->keepers.at, at);
     journal_ids(self, added, keepers + at);
-    memcpy(keepers + at + 4, away->keepers.at + at, length - at);
+    memcpy(keepers + at + 4, redirected->keepers.at + at, length - at);
     return length + 4;
 }
 
 /* The backup now keeps the content. Record the keeper, or remove the content if obsolete. */
 static void
-note_keeper(struct journal *self, const struct errand *errand)
+note_keeper(struct journal *self, const struct offload_task *task)
 {
     char keepers[4 * (BACKUPS_MAX + 1)];
-    struct catalog_away away;
+    struct catalog_redirected redirected;
     struct report report;
 
-    if (!catalog_away_find(self->catalog, errand->kept, &away) ||
-        !catalog_away_get(self->catalog, errand->path, &away) || away.kept != errand->kept) {
-        litter_clean(self, errand->backup, errand->kept);
+    if (!catalog_redirected_find(self->catalog, task->content_id, &redirected) ||
+        !catalog_redirected_get(self->catalog, task->path, &redirected) ||
+        redirected.content_id != task->content_id) {
+        garbage_clean(self, task->backup, task->content_id);
         return;
     }
-    if (journal_targets(self, away.keepers) >> errand->backup & 1)
+    if (journal_targets(self, redirected.keepers) >> task->backup & 1)
         return;
-    away.keepers = (struct view){ keepers, add_keeper(self, &away, errand->backup, keepers) };
-    away.is_open = true;
-    catalog_away_put(self->catalog, &away, &report);
-    if (away.is_away)
-        map_changes(self, errand->path);
+    redirected.keepers =
+        (struct view){ keepers, add_keeper(self, &redirected, task->backup, keepers) };
+    redirected.is_open = true;
+    catalog_redirected_put(self->catalog, &redirected, &report);
+    if (redirected.is_stub)
+        map_changes(self, task->path);
 }
 
 static void
-keeping_ended(struct journal *self, const struct errand *errand, const struct message_applied *m)
+keeping_ended(struct journal *self, const struct offload_task *task,
+    const struct message_applied *m)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     if (m->outcome == DONE) {
-        note_keeper(self, errand);
+        note_keeper(self, task);
         return;
     }
     if (m->outcome == REFUSED && m->cause == CAUSE_UNSUPPORTED)
-        self->moves.unfit_until_ms[errand->backup] = clock_ms() + UNFIT_BACKOFF_MS;
-    if (m->outcome == RETRY && errand->kept > self->moves.doubted)
-        self->moves.doubted = errand->kept;
-    if (errand->kept < self->next_seq &&
+        self->offload.unfit_until_ms[task->backup] = clock_ms() + UNFIT_BACKOFF_MS;
+    if (m->outcome == RETRY && task->content_id > self->offload.doubted)
+        self->offload.doubted = task->content_id;
+    if (task->content_id < self->next_seq &&
         (m->cause == CAUSE_CONFLICT ||
             m->cause == CAUSE_NOT_FOUND)) { /* the backup's copy is not as expected */
-        journal_enqueue(self, errand->backup, REMOVE_TREE, errand->path, 0);
-        if (catalog_away_get(self->catalog, errand->path, &away) && away.kept == errand->kept)
-            ask_router(self, &away); /* or the primary has a different version */
+        journal_enqueue(self, task->backup, REMOVE_TREE, task->path, 0);
+        if (catalog_redirected_get(self->catalog, task->path, &redirected) &&
+            redirected.content_id == task->content_id)
+            ask_router(self, &redirected); /* or the primary has a different version */
     }
 }
 
 /* ---- leaving the primary ---------------------------------------------------------------- */
 
 static void
-forget_asked(struct journal *self, uint64_t kept)
+forget_asked(struct journal *self, uint64_t content_id)
 {
-    struct errand *errand = errand_find(self, kept);
+    struct offload_task *task = offload_task_find(self, content_id);
 
-    if (errand)
-        errand_end(self, errand);
+    if (task)
+        offload_task_end(self, task);
 }
 
 static void
-close_row(struct journal *self, const struct catalog_away *away)
+close_row(struct journal *self, const struct catalog_redirected *redirected)
 {
-    struct catalog_away closed = *away;
+    struct catalog_redirected closed = *redirected;
     struct report report;
 
     closed.is_open = false;
-    catalog_away_put(self->catalog, &closed, &report);
-    forget_asked(self, away->kept);
+    catalog_redirected_put(self->catalog, &closed, &report);
+    forget_asked(self, redirected->content_id);
 }
 
 /* The policies have changed. The file stays on the primary and needs no keeper. */
 static void
-forget_row(struct journal *self, const struct catalog_away *away)
+forget_row(struct journal *self, const struct catalog_redirected *redirected)
 {
-    forget_asked(self, away->kept);
-    catalog_away_forget(self->catalog, away->path);
+    forget_asked(self, redirected->content_id);
+    catalog_redirected_forget(self->catalog, redirected->path);
 }
 
 /* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
 static bool
-is_adopted(const struct catalog_away *away)
+is_adopted(const struct catalog_redirected *redirected)
 {
-    return away->is_away && away->keepers.length == 0;
+    return redirected->is_stub && redirected->keepers.length == 0;
 }
 
 static bool
 may_keep(const struct journal *self, unsigned backup)
 {
-    return self->backups[backup].receives && errand_may_go(self, backup) &&
-        clock_ms() >= self->moves.unfit_until_ms[backup];
+    return self->backups[backup].receives && offload_task_may_start(self, backup) &&
+        clock_ms() >= self->offload.unfit_until_ms[backup];
 }
 
 /* Send KEEP to the missing targets that are able to keep the content. */
 static void
-ask_missing(struct journal *self, const struct catalog_away *away, uint64_t missing)
+ask_missing(struct journal *self, const struct catalog_redirected *redirected, uint64_t missing)
 {
     struct staleness stale;
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((missing >> b & 1) && may_keep(self, b) &&
-            !errand_is_under_way(self, KEEPING, b, away->kept) &&
-            (is_adopted(away) || !queue_is_pending(self->queues, b, away->path, &stale)))
-            ask_to_keep(self, b, away);
+            !offload_task_is_under_way(self, KEEPING, b, redirected->content_id) &&
+            (is_adopted(redirected) ||
+                !queue_is_pending(self->queues, b, redirected->path, &stale)))
+            ask_to_keep(self, b, redirected);
 }
 
 /* A copy of a row. A change of the catalog invalidates the catalog's own row. */
 struct row {
     struct row *next;
-    struct catalog_away away;
+    struct catalog_redirected redirected;
     char keepers[4 * BACKUPS_MAX];
     char path[];
 };
 
 static void
-consider(struct journal *self, const struct catalog_away *away)
+consider(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct conf_targets *targets;
-    uint64_t keepers = journal_targets(self, away->keepers), wanted;
+    uint64_t keepers = journal_targets(self, redirected->keepers), wanted;
 
-    wanted = plan_redirect(self->conf, away->path, away->size, &targets) ? targets->set : 0;
-    if (is_adopted(away))
+    wanted =
+        plan_redirect(self->conf, redirected->path, redirected->size, &targets) ? targets->set : 0;
+    if (is_adopted(redirected))
         wanted = UINT64_MAX;
     if (wanted & ~keepers)
-        ask_missing(self, away, wanted & ~keepers);
-    if (!away->is_away && wanted && keepers)
-        ask_router(self, away);
-    else if (!away->is_away && !wanted)
-        forget_row(self, away);
+        ask_missing(self, redirected, wanted & ~keepers);
+    if (!redirected->is_stub && wanted && keepers)
+        ask_router(self, redirected);
+    else if (!redirected->is_stub && !wanted)
+        forget_row(self, redirected);
     else if (!(wanted & ~keepers)) /* all targets are keepers */
-        close_row(self, away);
+        close_row(self, redirected);
 }
 
 static void
-take_row(void *context, const struct catalog_away *away)
+take_row(void *context, const struct catalog_redirected *redirected)
 {
     struct row ***end = context;
-    size_t length = strlen(away->path);
+    size_t length = strlen(redirected->path);
     struct row *row = memory_new(sizeof *row + length + 1);
-    size_t kept =
-        away->keepers.length < sizeof row->keepers ? away->keepers.length : sizeof row->keepers;
+    size_t keeper_bytes = redirected->keepers.length < sizeof row->keepers
+        ? redirected->keepers.length
+        : sizeof row->keepers;
 
-    memcpy(row->path, away->path, length);
-    if (kept > 0)
-        memcpy(row->keepers, away->keepers.at, kept);
-    row->away = *away;
-    row->away.path = row->path;
-    row->away.keepers = (struct view){ row->keepers, kept };
+    memcpy(row->path, redirected->path, length);
+    if (keeper_bytes > 0)
+        memcpy(row->keepers, redirected->keepers.at, keeper_bytes);
+    row->redirected = *redirected;
+    row->redirected.path = row->path;
+    row->redirected.keepers = (struct view){ row->keepers, keeper_bytes };
     **end = row;
     *end = &row->next;
 }
@@ -271,18 +280,19 @@ static bool
 consider_some(struct journal *self)
 {
     struct row *rows = NULL, **end = &rows;
-    size_t count = catalog_aways(self->catalog, true, self->moves.after, BATCH, take_row, &end);
+    size_t count =
+        catalog_redirected_files(self->catalog, true, self->offload.after, BATCH, take_row, &end);
 
     while (rows) {
         struct row *row = rows;
 
         rows = row->next;
-        self->moves.after = row->away.kept;
-        consider(self, &row->away);
+        self->offload.after = row->redirected.content_id;
+        consider(self, &row->redirected);
         free(row);
     }
     if (count < BATCH)
-        self->moves.after = 0;
+        self->offload.after = 0;
     return count == BATCH;
 }
 
@@ -292,7 +302,7 @@ rename_keeper(struct journal *self, struct row *row, uint32_t from, unsigned bac
 {
     bool is_found = false;
 
-    for (size_t i = 0; i + 4 <= row->away.keepers.length; i += 4)
+    for (size_t i = 0; i + 4 <= row->redirected.keepers.length; i += 4)
         if (catalog_is_keeper((struct view){ row->keepers + i, 4 }, from)) {
             journal_ids(self, UINT64_C(1) << backup, row->keepers + i);
             is_found = true;
@@ -301,7 +311,7 @@ rename_keeper(struct journal *self, struct row *row, uint32_t from, unsigned bac
 }
 
 void
-moves_inherit(struct journal *self, uint32_t from, unsigned backup)
+offload_inherit(struct journal *self, uint32_t from, unsigned backup)
 {
     struct report report;
     uint64_t after = 0;
@@ -310,15 +320,15 @@ moves_inherit(struct journal *self, uint32_t from, unsigned backup)
     do {
         struct row *rows = NULL, **end = &rows;
 
-        count = catalog_aways(self->catalog, false, after, BATCH, take_row, &end);
+        count = catalog_redirected_files(self->catalog, false, after, BATCH, take_row, &end);
         while (rows) {
             struct row *row = rows;
 
             rows = row->next;
-            after = row->away.kept;
+            after = row->redirected.content_id;
             if (rename_keeper(self, row, from, backup)) {
-                catalog_away_put(self->catalog, &row->away, &report);
-                if (row->away.is_away)
+                catalog_redirected_put(self->catalog, &row->redirected, &report);
+                if (row->redirected.is_stub)
                     map_changes(self, row->path);
             }
             free(row);
@@ -344,22 +354,23 @@ tell_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
 }
 
 void
-moves_recall(struct journal *self, const struct op *op)
+offload_recall(struct journal *self, const struct op *op)
 {
-    struct catalog_away away;
-    const bool is_away = catalog_away_get(self->catalog, op->path, &away) && away.is_away;
-    struct errand *errand;
+    struct catalog_redirected redirected;
+    const bool is_stub =
+        catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_stub;
+    struct offload_task *task;
 
-    if (!is_away && !op->is_anew) {
+    if (!is_stub && !op->is_anew) {
         tell_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
-    errand = errand_ask(self, RECALLING, 0, op->path, &(struct message_apply){ .kind = PUT },
+    task = offload_task_send(self, RECALLING, 0, op->path, &(struct message_apply){ .kind = PUT },
         NULL); /* the store fetches the content */
-    self->moves.recalls++;
-    errand->request = op->request;
-    errand->kept = is_away ? away.kept : 0;
-    errand->is_anew = op->is_anew;
+    self->offload.recalls++;
+    task->request = op->request;
+    task->content_id = is_stub ? redirected.content_id : 0;
+    task->is_anew = op->is_anew;
 }
 
 /*
@@ -368,112 +379,114 @@ moves_recall(struct journal *self, const struct op *op)
  * only after the content is durable on the primary.
  */
 static bool
-recalling_applied(struct journal *self, const struct errand *errand,
+recalling_applied(struct journal *self, const struct offload_task *task,
     const struct message_applied *m)
 {
     if (m->outcome != DONE) {
-        self->moves.recalls--;
-        tell_recalled(self, errand->request, m->outcome, m->cause, m->reason);
+        self->offload.recalls--;
+        tell_recalled(self, task->request, m->outcome, m->cause, m->reason);
         return false;
     }
     host_post(self->host, "store/0",
-        &(struct message){ .tag = FLUSH, .flush = { .ticket = errand->number } }, NULL);
+        &(struct message){ .tag = FLUSH, .flush = { .ticket = task->number } }, NULL);
     return true;
 }
 
 void
-moves_flushed(struct journal *self, const struct message_flushed *m)
+offload_flushed(struct journal *self, const struct message_flushed *m)
 {
-    struct errand *errand = errand_find(self, m->ticket);
-    struct catalog_away away;
+    struct offload_task *task = offload_task_find(self, m->ticket);
+    struct catalog_redirected redirected;
     struct report report;
 
-    if (!errand)
+    if (!task)
         return;
-    self->moves.recalls--;
+    self->offload.recalls--;
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms(); /* the next checkpoint makes the row durable */
-    if (m->outcome == DONE && catalog_away_get(self->catalog, errand->path, &away) &&
-        away.kept == errand->kept) {
-        away.is_away = false;
-        away.is_open = true;
-        catalog_away_put(self->catalog, &away, &report);
-        map_loses(self, errand->path);
-        if (errand->is_anew)
-            arrange_redirect(self, errand->path, away.size, away.mtime_ns, away.mode);
+    if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&
+        redirected.content_id == task->content_id) {
+        redirected.is_stub = false;
+        redirected.is_open = true;
+        catalog_redirected_put(self->catalog, &redirected, &report);
+        map_loses(self, task->path);
+        if (task->is_anew)
+            migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
+                redirected.mode);
     }
-    tell_recalled(self, errand->request, m->outcome, m->cause, m->reason);
-    errand_end(self, errand);
-    moves_soon(self);
+    tell_recalled(self, task->request, m->outcome, m->cause, m->reason);
+    offload_task_end(self, task);
+    offload_soon(self);
 }
 
 /* ---- results and scheduling ----------------------------------------------------------------- */
 
 /* Back off, so that a failing backup is not asked again in a tight loop. */
 static void
-errand_failed(struct journal *self, const struct errand *errand, const struct message_applied *m)
+task_failed(struct journal *self, const struct offload_task *task, const struct message_applied *m)
 {
     unsigned backup = (unsigned) m->store - 1;
 
     if (m->outcome == RETRY)
-        self->moves.backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
-    if (m->outcome == RETRY || errand->kind != CHECKING) /* for a check, REFUSED is normal */
+        self->offload.backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
+    if (m->outcome == RETRY || task->kind != CHECKING) /* for a check, REFUSED is normal */
         journal_log_failure(self, backup, m);
 }
 
 bool
-moves_applied(struct journal *self, const struct message_applied *m)
+offload_applied(struct journal *self, const struct message_applied *m)
 {
-    struct errand *errand = m->attempt & OWN_ATTEMPT ? errand_find(self, m->attempt) : NULL;
+    struct offload_task *task =
+        m->attempt & OWN_ATTEMPT ? offload_task_find(self, m->attempt) : NULL;
 
-    if (!errand)
+    if (!task)
         return m->store > 0 && (m->attempt & OWN_ATTEMPT);
     if (m->store > 0 && m->outcome != DONE)
-        errand_failed(self, errand, m);
-    switch (errand->kind) {
-    case KEEPING: keeping_ended(self, errand, m); break;
-    case CLEANING: litter_cleaned(self, errand, m); break;
+        task_failed(self, task, m);
+    switch (task->kind) {
+    case KEEPING: keeping_ended(self, task, m); break;
+    case CLEANING: garbage_cleaned(self, task, m); break;
     case RECALLING:
-        if (recalling_applied(self, errand, m))
+        if (recalling_applied(self, task, m))
             return true;
         break;
     case SWEEPING:
         if (m->outcome != DONE)
-            self->moves.swept &= ~(UINT64_C(1) << (m->store - 1));
+            self->offload.swept &= ~(UINT64_C(1) << (m->store - 1));
         break;
-    case CHECKING: arrange_checked(self, errand, m); break;
-    case NOTING: map_noted(self, errand->path, m->outcome); break;
+    case CHECKING: migrate_checked(self, task, m); break;
+    case NOTING: map_noted(self, task->path, m->outcome); break;
     case TIDYING:
         if (m->outcome == RETRY) {
-            errand->until_ms = clock_ms() + TIDY_AGAIN_MS;
+            task->until_ms = clock_ms() + TIDY_AGAIN_MS;
             return true;
         }
         break;
     case ASKED: break;
     }
-    errand_end(self, errand);
+    offload_task_end(self, task);
     if (m->outcome == DONE)
-        moves_soon(self);
+        offload_soon(self);
     return true;
 }
 
 uint64_t
-moves_work(struct journal *self)
+offload_work(struct journal *self)
 {
-    struct moves *moves = &self->moves;
+    struct offload *offload = &self->offload;
     bool has_more;
 
-    if (self->redo || self->is_broken || self->is_finishing || !moves->are_used || moves->later)
+    if (self->redo || self->is_broken || self->is_finishing || !offload->are_used || offload->later)
         return UINT64_MAX;
-    if (clock_ms() < moves->due_ms)
-        return moves->due_ms;
-    errands_expire(self);
-    litter_sweep(self);
+    if (clock_ms() < offload->due_ms)
+        return offload->due_ms;
+    offload_tasks_expire(self);
+    garbage_sweep(self);
     has_more = consider_some(self);
-    has_more = litter_work(self) || has_more;
-    moves->backoff_ms = moves->backoff_ms ? 2 * moves->backoff_ms : BACKOFF_MIN_MS;
-    if (moves->backoff_ms > BACKOFF_MAX_MS)
-        moves->backoff_ms = BACKOFF_MAX_MS;
-    moves->due_ms = clock_ms() + (has_more ? 1 : moves->backoff_ms);
-    return moves->due_ms;
+    has_more = garbage_work(self) || has_more;
+    offload->backoff_ms = offload->backoff_ms ? 2 * offload->backoff_ms : BACKOFF_MIN_MS;
+    if (offload->backoff_ms > BACKOFF_MAX_MS)
+        offload->backoff_ms = BACKOFF_MAX_MS;
+    offload->due_ms = clock_ms() + (has_more ? 1 : offload->backoff_ms);
+    return offload->due_ms;
 }

@@ -2,30 +2,30 @@
 #define ACTORS_JOURNAL_REDIRECT_OFFLOAD_INTERNAL_H
 
 /*
- * Errands: the journal's unanswered requests to stores for redirected files. `kept` is the id of
- * the content of such a file. offload.c describes the steps.
+ * Tasks: the journal's unanswered requests to stores for redirected files. `content_id` is the id
+ * of the content of such a file. offload.c describes the steps.
  *
- *     errands.c   the table of errands
+ *     tasks.c   the table of tasks
  *     offload.c   content that leaves the primary, or comes back
- *     litter.c    content that is no longer needed
- *     arrange.c   which version of a file a backup has
+ *     garbage.c    content that is no longer needed
+ *     migrate.c   which version of a file a backup has
  */
 
 #include "actors/journal/journal_internal.h"
 
 enum {
-    BATCH = 32,        /* rows per step */
-    ERRANDS_MAX = 256, /* in flight */
+    BATCH = 32,      /* rows per step */
+    TASKS_MAX = 256, /* in flight */
 };
 
-enum errand_kind { KEEPING, CLEANING, SWEEPING, TIDYING, RECALLING, NOTING, ASKED, CHECKING };
+enum offload_task_kind { KEEPING, CLEANING, SWEEPING, TIDYING, RECALLING, NOTING, ASKED, CHECKING };
 
-struct errand {
+struct offload_task {
     UT_hash_handle hh; /* by number */
-    uint64_t number;   /* the attempt; for ASKED, `kept` */
-    enum errand_kind kind;
+    uint64_t number;   /* the attempt; for ASKED, `content_id` */
+    enum offload_task_kind kind;
     unsigned backup;
-    uint64_t kept;
+    uint64_t content_id;
     uint64_t request;  /* the router's RECALL */
     bool is_anew;      /* from the RECALL: replace the content that backups keep */
     uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
@@ -35,36 +35,39 @@ struct errand {
     char path[];
 };
 
-/* errands.c */
-struct errand *errand_new(struct journal *, enum errand_kind, uint64_t number, const char *path);
-struct errand *errand_find(struct journal *, uint64_t number); /* or NULL */
-void errand_end(struct journal *, struct errand *);
-void errands_expire(struct journal *); /* errands that have reached until_ms */
+/* tasks.c */
+struct offload_task *offload_task_new(struct journal *, enum offload_task_kind, uint64_t number,
+    const char *path);
+struct offload_task *offload_task_find(struct journal *, uint64_t number); /* or NULL */
+void offload_task_end(struct journal *, struct offload_task *);
+void offload_tasks_expire(struct journal *); /* tasks that have reached until_ms */
 /* Send an internal change of the journal to a store. Store 0 is the primary's store. */
-struct errand *errand_ask(struct journal *, enum errand_kind, uint64_t store, const char *path,
-    const struct message_apply *, struct body *take_body);
-bool errand_may_go(const struct journal *, unsigned backup); /* another errand may start now */
-bool errand_is_under_way(const struct journal *, enum errand_kind, unsigned backup, uint64_t kept);
+struct offload_task *offload_task_send(struct journal *, enum offload_task_kind, uint64_t store,
+    const char *path, const struct message_apply *, struct body *take_body);
+bool offload_task_may_start(const struct journal *,
+    unsigned backup); /* another task may start now */
+bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, unsigned backup,
+    uint64_t content_id);
 
-/* litter.c */
-void litter_clean(struct journal *, unsigned backup, uint64_t kept);
-void litter_cleaned(struct journal *, const struct errand *, const struct message_applied *);
+/* garbage.c */
+void garbage_clean(struct journal *, unsigned backup, uint64_t content_id);
+void garbage_cleaned(struct journal *, const struct offload_task *, const struct message_applied *);
 /* Remove the primary's content under a stub. Retries as often as necessary. */
-void litter_tidy(struct journal *, const char *path, uint64_t kept);
+void garbage_tidy(struct journal *, const char *path, uint64_t content_id);
 /* True if the primary has content under a stub, or if the check after the start is not complete. */
-bool litter_lies(const struct journal *);
-/* Process one batch of the litter in the catalog. True if more remains. */
-bool litter_work(struct journal *);
+bool garbage_lies(const struct journal *);
+/* Process one batch of the garbage in the catalog. True if more remains. */
+bool garbage_work(struct journal *);
 /* Once after a start, each backup removes all content that it need not keep. */
-void litter_sweep(struct journal *);
+void garbage_sweep(struct journal *);
 
-/* arrange.c */
+/* migrate.c */
 /* Start to offload a file from the primary, without a change of the file. */
-void arrange_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
+void migrate_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
-void arrange_checked(struct journal *, const struct errand *, const struct message_applied *);
+void migrate_checked(struct journal *, const struct offload_task *, const struct message_applied *);
 
-/* A callback for catalog_aways: store the content id in the uint64_t at `context`. */
-void away_note_id(void *context, const struct catalog_away *);
+/* A callback for catalog_redirected_files: store the content id in the uint64_t at `context`. */
+void redirected_note_id(void *context, const struct catalog_redirected *);
 
 #endif

@@ -84,7 +84,8 @@ grow_heard(struct apply *apply, const struct message_chunk *m, struct body *take
     const struct proof *growth = apply->growth;
     const bool was_hashing = is_hashing(apply);
 
-    if (m->outcome != DONE || m->kept || m->sealed_size || !bytes_fit(apply, body_view(take))) {
+    if (m->outcome != DONE || m->content_id || m->sealed_size ||
+        !bytes_fit(apply, body_view(take))) {
         give_up(apply);
         return;
     }

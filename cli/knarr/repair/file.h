@@ -54,7 +54,7 @@ struct copy {
 
 /* As in the message RECORD. */
 struct record {
-    uint64_t seq, size, kept;
+    uint64_t seq, size, content_id;
     uint64_t keepers, wanted, excluded, pending;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash, is_changing, is_authentic;
@@ -80,17 +80,23 @@ void judge_file(struct file *);
 enum knarr_outcome inspect_records(struct knarr *, const char *path, uint64_t size, bool redirected,
     bool (*found)(void *context, const char *path, const struct record *), void *context,
     struct knarr_result *);
-bool inspect_keep_record(void *kept, const char *path, const struct record *); /* as `found` */
+bool inspect_keep_record(void *content_id, const char *path,
+    const struct record *);                               /* as `found` */
 bool inspect_is_open(struct knarr *, const char *backup); /* the server can read the place */
-/* Reads the whole copy.  `backup`: the name, or "" for the primary.  `kept`: as in READ_PLACE. */
-void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t kept,
+/*
+ * Reads the whole copy.  `backup`: the name, or "" for the primary.  `content_id`: as in
+ * READ_PLACE.
+ */
+void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t content_id,
     struct copy *);
 /* `backup` NULL: `path` is a URI, and the primary answers. */
 struct attributes_seen inspect_attributes(struct knarr *, const char *path, const char *backup);
 /* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD. */
 enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup, enum remedy,
     struct knarr_result *);
-/* REMEDY_WRITE.  `source`: the name of the backup with file.right.  DONE: the primary has the file. */
+/*
+ * REMEDY_WRITE.  `source`: the name of the backup with file.right.  DONE: the primary has the file.
+ */
 enum knarr_outcome order_write(struct knarr *reader, struct knarr *writer, const struct file *,
     const char *uri, const char *source, struct knarr_result *);
 

@@ -28,7 +28,7 @@ on_record(void *context, const struct message *message, struct texts *texts)
         return READ_GARBLED;
     record = (struct record){ .seq = m->seq,
         .size = m->size,
-        .kept = m->kept,
+        .content_id = m->content_id,
         .keepers = m->keepers,
         .wanted = m->wanted,
         .excluded = m->excluded,
@@ -62,10 +62,10 @@ inspect_records(struct knarr *knarr, const char *path, uint64_t size, bool redir
 }
 
 bool
-inspect_keep_record(void *kept, const char *path, const struct record *record)
+inspect_keep_record(void *content_id, const char *path, const struct record *record)
 {
     (void) path;
-    *(struct record *) kept = *record;
+    *(struct record *) content_id = *record;
     return true;
 }
 
@@ -82,10 +82,10 @@ struct stream {
 
 static void
 stream_init(struct stream *self, struct knarr *knarr, const char *path, const char *backup,
-    uint64_t kept)
+    uint64_t content_id)
 {
     *self = (struct stream){ .knarr = knarr,
-        .next = { .path = view_of(path), .backup = view_of(backup), .kept = kept },
+        .next = { .path = view_of(path), .backup = view_of(backup), .content_id = content_id },
         .state = content_hash_new() };
     result_init(&self->result);
 }
@@ -195,13 +195,13 @@ confirm_failure(struct knarr *knarr, const char *path, const char *backup, struc
 }
 
 void
-inspect_copy(struct knarr *knarr, const char *path, const char *backup, uint64_t kept,
+inspect_copy(struct knarr *knarr, const char *path, const char *backup, uint64_t content_id,
     struct copy *copy)
 {
     struct stream stream;
     bool is_read;
 
-    stream_init(&stream, knarr, path, backup, kept);
+    stream_init(&stream, knarr, path, backup, content_id);
     do
         is_read = stream_read(&stream, NULL, UINT64_MAX);
     while (is_read && stream.next.offset < stream.last.size);
@@ -308,7 +308,8 @@ order_write(struct knarr *reader, struct knarr *writer, const struct file *file,
     struct upload upload = { .right = right };
 
     find_attributes(reader, writer, file, uri, source, &found);
-    stream_init(&upload.stream, reader, file->path, source, right->is_kept ? file->record.kept : 0);
+    stream_init(&upload.stream, reader, file->path, source,
+        right->is_kept ? file->record.content_id : 0);
     knarr_put(writer, uri, right->size, read_more, &upload, &wish, result);
     stream_fini(&upload.stream);
     return result->seq > 0 ? KNARR_DONE : result->outcome;

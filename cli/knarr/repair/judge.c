@@ -43,7 +43,7 @@ has_time(const struct copy *copy, uint64_t mtime_ns)
 static const struct copy *
 primary_of(const struct file *file)
 {
-    return file->record.kept ? NULL : &file->copies[0];
+    return file->record.content_id ? NULL : &file->copies[0];
 }
 
 /* The right hash, or NULL. */
@@ -200,7 +200,7 @@ is_source_wrong(const struct file *file)
     for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
         if (!copy->is_right &&
             (copy->backup == ON_PRIMARY || (copy->is_kept && copy->state != COPY_UNREAD) ||
-                (file->record.kept && copy->has_wrong_attributes)))
+                (file->record.content_id && copy->has_wrong_attributes)))
             return true;
     return false;
 }
@@ -214,7 +214,7 @@ is_source_unknown(const struct file *file)
     for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
         if (copy->is_kept && copy->is_right)
             unchecked &= ~(UINT64_C(1) << copy->backup);
-    return file->record.kept && unchecked != 0;
+    return file->record.content_id && unchecked != 0;
 }
 
 static void

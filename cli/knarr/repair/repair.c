@@ -144,7 +144,7 @@ add_copy(struct repair *self, int backup, bool is_kept)
 
     *copy = (struct copy){ .backup = backup, .is_kept = is_kept };
     inspect_copy(self->call->knarr, file->path, backup == ON_PRIMARY ? "" : name_of(self, backup),
-        is_kept ? file->record.kept : 0, copy);
+        is_kept ? file->record.content_id : 0, copy);
     progress_add(&self->progress, copy->size);
     return copy;
 }
@@ -156,13 +156,16 @@ has_recorded_hash(const struct file *file, const struct copy *copy)
         memcmp(copy->hash, file->record.hash, sizeof copy->hash) == 0;
 }
 
-/* A damaged file on the primary keeps its path pending.  That backup may have the only right copy. */
+/*
+ * A damaged file on the primary keeps its path pending.  That backup may have the only right copy.
+ */
 static void
 add_if_right(struct repair *self, int backup)
 {
     struct file *file = &self->file;
 
-    if (file->record.has_hash && !file->record.kept && !has_recorded_hash(file, &file->copies[0]) &&
+    if (file->record.has_hash && !file->record.content_id &&
+        !has_recorded_hash(file, &file->copies[0]) &&
         !has_recorded_hash(file, add_copy(self, backup, false)))
         file->count--;
 }
@@ -197,7 +200,7 @@ add_attributes(struct repair *self)
     char uri[URI_BYTES_MAX + 1];
 
     file->attributes = (struct attributes_seen){ .is_known = false };
-    if ((file->record.kept || file->copies[0].state == COPY_FILE) &&
+    if ((file->record.content_id || file->copies[0].state == COPY_FILE) &&
         call_connect_for(&self->writer, file->path, uri))
         file->attributes = inspect_attributes(self->writer.knarr, uri, NULL);
     for (struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
@@ -234,7 +237,7 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
     file->is_incomplete = false;
     if (!ask_record(self, path, 0, &file->record) || file->record.is_changing)
         return false;
-    if (!file->record.kept)
+    if (!file->record.content_id)
         size = add_copy(self, ON_PRIMARY, false)->size;
     if (!ask_record(self, path, size, &after)) /* without a record, policies need the size */
         return false;
@@ -243,11 +246,11 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
     add_backups(self);
     add_attributes(self);
     if (!ask_record(self, path, size, &after) || after.is_changing ||
-        after.seq != file->record.seq || after.kept != file->record.kept ||
+        after.seq != file->record.seq || after.content_id != file->record.content_id ||
         (after.pending & ~file->record.pending))
         return false;
     judge_file(file);
-    return file->record.seq != 0 || file->record.kept != 0 || is_primary_unchanged(self);
+    return file->record.seq != 0 || file->record.content_id != 0 || is_primary_unchanged(self);
 }
 
 static enum knarr_outcome
@@ -413,7 +416,9 @@ confirm_all(struct repair *self)
 
 /* ---- suspects ---------------------------------------------------------------------------- */
 
-/* Runs `knarrd verify --content --json`.  Call before any connection exists, because of the fork. */
+/*
+ * Runs `knarrd verify --content --json`.  Call before any connection exists, because of the fork.
+ */
 static json_t *
 compare_backups(const struct call *call)
 {
@@ -529,7 +534,7 @@ note_record(void *context, const char *path, const struct record *record)
 
     if (!text ||
         (!json_object_get(self->suspects, path) &&
-            (record->kept || !is_primary_right(self, path, record))))
+            (record->content_id || !is_primary_right(self, path, record))))
         mend_in_turn(self, path, 0);
     json_decref(text);
     return !self->is_over;

@@ -86,10 +86,10 @@ count(struct audit *self, const char *path, struct view owners)
 static bool
 note_kept(void *context, const char *name, const struct entry *entry)
 {
-    const uint64_t kept = strtoull(name, NULL, 16);
+    const uint64_t content_id = strtoull(name, NULL, 16);
 
     (void) entry;
-    bytes_add(context, (struct view){ (const char *) &kept, sizeof kept });
+    bytes_add(context, (struct view){ (const char *) &content_id, sizeof content_id });
     return true;
 }
 
@@ -106,10 +106,10 @@ count_all_kept(struct audit *self, struct report *report)
     directory = view_dup(path_parent(view_of(path)));
     outcome = backend_each(self->kind, self->handle, directory, note_kept, &found, report);
     for (size_t at = 0; at < found.length; at += sizeof(uint64_t)) {
-        uint64_t kept;
+        uint64_t content_id;
 
-        memcpy(&kept, found.at + at, sizeof kept);
-        kept_path(path, kept);
+        memcpy(&content_id, found.at + at, sizeof content_id);
+        kept_path(path, content_id);
         count(self, path, owners);
     }
     bytes_free(&found);

@@ -168,18 +168,18 @@ take_other(void *context, const struct catalog_backup *row)
 }
 
 static void
-count_sole(void *context, const struct catalog_away *away)
+count_sole(void *context, const struct catalog_redirected *redirected)
 {
     struct sole *sole = context;
     bool is_kept = false;
 
-    sole->last = away->kept;
+    sole->last = redirected->content_id;
     for (size_t i = 0; i < sole->other_count; i++)
-        is_kept |= catalog_is_keeper(away->keepers, sole->others[i]);
-    if (!away->is_away || is_kept || !catalog_is_keeper(away->keepers, sole->id))
+        is_kept |= catalog_is_keeper(redirected->keepers, sole->others[i]);
+    if (!redirected->is_stub || is_kept || !catalog_is_keeper(redirected->keepers, sole->id))
         return;
     if (sole->count++ == 0)
-        snprintf(sole->path, sizeof sole->path, "%s", away->path);
+        snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
 }
 
 static enum outcome
@@ -188,7 +188,7 @@ check_sole(struct catalog *catalog, const struct catalog_backup *row, struct rep
     struct sole sole = { .id = row->id };
 
     catalog_backups(catalog, take_other, &sole);
-    while (catalog_aways(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
+    while (catalog_redirected_files(catalog, false, sole.last, 1024, count_sole, &sole) == 1024)
         ;
     free(sole.others);
     if (sole.count == 0)

@@ -35,12 +35,12 @@ bool
 restore_is_redirected(const struct restore *self, const struct conf_backend *backup,
     const char *path, const struct entry *entry)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     if (entry->is_directory)
         return false;
     if (self->catalog)
-        return catalog_away_get(self->catalog, path, &away) && away.is_away;
+        return catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub;
     return is_target(self, backup, path, entry->size);
 }
 
@@ -54,14 +54,14 @@ struct making {
 };
 
 static void
-make_directory(void *context, const struct catalog_away *away)
+make_directory(void *context, const struct catalog_redirected *redirected)
 {
     struct making *making = context;
-    char *directory = view_dup(path_parent(view_of(away->path)));
+    char *directory = view_dup(path_parent(view_of(redirected->path)));
     const struct sidecar map = { making->primary, directory, MAP_NAME };
 
-    making->last = away->kept;
-    if (away->is_away && making->outcome == DONE)
+    making->last = redirected->content_id;
+    if (redirected->is_stub && making->outcome == DONE)
         making->outcome = sidecar_make_directory(&map, making->report);
     free(directory);
 }
@@ -71,7 +71,8 @@ make_directories(struct restore *self, const struct sidecar_home *primary, struc
 {
     struct making making = { .primary = primary, .report = report };
 
-    while (catalog_aways(self->catalog, false, making.last, PAGE, make_directory, &making) == PAGE)
+    while (catalog_redirected_files(self->catalog, false, making.last, PAGE, make_directory,
+               &making) == PAGE)
         ;
     redirectmaps_are_old(self->catalog);
     return making.outcome;
@@ -202,7 +203,7 @@ restore_redirects(struct restore *self, struct report *report)
     struct backend_args args;
     enum outcome outcome;
 
-    if (self->catalog ? !catalog_has_aways(self->catalog) : !self->conf->redirects)
+    if (self->catalog ? !catalog_has_redirected(self->catalog) : !self->conf->redirects)
         return DONE;
     backend_args_of(self->conf, backend, &args);
     args.wraps = backend_kind_of(self->conf, backend);

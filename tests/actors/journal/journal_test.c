@@ -170,7 +170,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     uint64_t ticket;
 
     journal_begin();
-    journal_say((struct message){ .tag = REARRANGE, .rearrange = { .request = 1, .begin = true } });
+    journal_say((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
     check(journal_hear(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
@@ -297,7 +297,7 @@ a_backup_is_down_by_its_own_place_only(void)
 /* ---- a redirected file -------------------------------------------------------------------- */
 
 static void
-commit_file(enum change_kind kind, const char *path, const char *to, uint64_t kept)
+commit_file(enum change_kind kind, const char *path, const char *to, uint64_t content_id)
 {
     journal_say((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
@@ -307,7 +307,7 @@ commit_file(enum change_kind kind, const char *path, const char *to, uint64_t ke
             .size = 1,
             .mtime_ns = 5,
             .targets = 1,
-            .kept = kept } });
+            .content_id = content_id } });
 }
 
 static void
@@ -330,7 +330,7 @@ begin_with_redirected_file(void)
     for (unsigned i = 0; i < 3; i++)
         applied(1); /* the backup sweeps, gets the file, and keeps the content */
     check(journal_hear(to_router)->tag == OFFLOAD &&
-        envelope_message(journal_heard)->offload.kept == 1);
+        envelope_message(journal_heard)->offload.content_id == 1);
 }
 
 /*
@@ -414,7 +414,7 @@ static void
 what_cannot_be_read_is_not_all_right(void)
 {
     journal_begin();
-    journal_say((struct message){ .tag = REARRANGE, .rearrange = { .request = 1, .begin = true } });
+    journal_say((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
     check(journal_hear(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
     check(journal_hear(to_reader)->tag == WALK);

@@ -72,7 +72,7 @@ a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
     answer(to_backup, 1, REFUSED, CAUSE_UNSUPPORTED);
     answer(to_other, 2, DONE, CAUSE_NONE);
     check(journal_hear(to_router)->tag == OFFLOAD &&
-        envelope_message(journal_heard)->offload.kept == 1);
+        envelope_message(journal_heard)->offload.content_id == 1);
     check(!inbox_wait(to_backup, -1, SOON_MS));
     journal_end();
     inbox_close(&to_other);

@@ -22,11 +22,11 @@ put_made(uint64_t attempt, const char *path, const char *content)
 }
 
 static void
-keep(uint64_t attempt, const char *path, uint64_t kept, uint64_t size, uint64_t mtime_ns)
+keep(uint64_t attempt, const char *path, uint64_t content_id, uint64_t size, uint64_t mtime_ns)
 {
     char to[KEPT_PATH_BYTES];
 
-    kept_path(to, kept);
+    kept_path(to, content_id);
     apply((struct message_apply){ .attempt = attempt,
               .kind = APPLY_KEEP,
               .path = view_of(path),
@@ -57,16 +57,16 @@ content_is_kept_if_it_is_what_the_primary_has(void)
 }
 
 static void
-say_kept(uint64_t attempt, uint64_t kept, uint64_t size, const char *bytes)
+say_kept(uint64_t attempt, uint64_t content_id, uint64_t size, const char *bytes)
 {
     say(
         &(struct message){
             .tag = CHUNK,
             .chunk = { .attempt = attempt,
-                .version = kept,
+                .version = content_id,
                 .size = size,
                 .mode = 0600,
-                .kept = kept,
+                .content_id = content_id,
                 .outcome = DONE },
         },
         bytes);
@@ -103,9 +103,9 @@ a_path_is_made_of_what_is_kept_here(void)
 static void
 what_is_not_named_goes(void)
 {
-    const uint64_t names[] = { 1, 2, 3, 5, 6, KEPT_MADE_UP + 1, KEPT_MADE_UP + 2,
-        KEPT_MADE_UP + 9 };
-    const uint64_t wanted[] = { 2, 5, KEPT_MADE_UP + 2 };
+    const uint64_t names[] = { 1, 2, 3, 5, 6, CONTENT_ID_GENERATED + 1, CONTENT_ID_GENERATED + 2,
+        CONTENT_ID_GENERATED + 9 };
+    const uint64_t wanted[] = { 2, 5, CONTENT_ID_GENERATED + 2 };
     enum { NAMES = sizeof names / sizeof *names };
     struct body body;
 
@@ -122,7 +122,7 @@ what_is_not_named_goes(void)
                      .kind = APPLY_SWEEP,
                      .path = view_of("/"),
                      .size = 5,
-                     .mtime_ns = KEPT_MADE_UP + 5,
+                     .mtime_ns = CONTENT_ID_GENERATED + 5,
                      .inlined = true } },
         &body);
     check(applied(99)->outcome == DONE);
@@ -131,7 +131,8 @@ what_is_not_named_goes(void)
 
         kept_path(path, names[i]);
         check(stands(path) ==
-            (i != 0 && i != 2 && i != 5)); /* 6 and KEPT_MADE_UP + 9 are newer than the sweep */
+            (i != 0 && i != 2 &&
+                i != 5)); /* 6 and CONTENT_ID_GENERATED + 9 are newer than the sweep */
     }
     stop();
 }

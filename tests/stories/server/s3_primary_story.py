@@ -11,7 +11,7 @@ import threading
 import time
 
 import paths  # noqa: F401
-import arrange_story as arrange
+import migrate_story as migrate
 import buckets_story as buckets
 import redirect_map_story as maps
 import redirect_story as redirect
@@ -98,7 +98,7 @@ def beside_a_list(place):
 
 
 def beside_a_closed_one(place):
-    """The service lists a directory for nobody: all else is compared and arranged, and it is named."""
+    """The service lists a directory for nobody: all else is compared and migrated, and it is named."""
     old, new = backup("old", place.path("old")), reading(backup("new", place.path("new")))
     copied = lambda: set(files_in(place.path("new/default/resources")))
     with Ceph() as service, Proxy(service) as proxy:
@@ -174,10 +174,10 @@ def only_in_a_bucket(place):
 
 def other_on_a_backup(place):
     """What a backup has is of the right size, and older: only its time tells, which a listing of the bucket does not."""
-    arrange.begin(place)
+    migrate.begin(place)
     with open(place.path("one/default/resources/c.txt"), "w") as file:
         file.write("other")
-    same(arrange.apply(place, "--wait"), {"status": "done", "moved": 1})
+    same(migrate.apply(place, "--wait"), {"status": "done", "moved": 1})
     same(open(place.path("one/default/resources/c.txt")).read(), "xxxxx")
 
 
@@ -251,9 +251,9 @@ def in_a_bucket(story):
 
 HERE = (redirect.on_its_targets, redirect.it_stays_until_one_takes_it, redirect.across_a_limit, redirect.with_its_directory,
         redirect.nothing_is_kept_for_nothing, redirect.on_a_way_that_is_cut, maps.without_the_catalog,
-        arrange.there_and_back, arrange.damaged_long_ago, other_on_a_backup)
+        migrate.there_and_back, migrate.damaged_long_ago, other_on_a_backup)
 
-stories = [*redirect.stories, *maps.stories, *arrange.stories, ("what a backup has otherwise is replaced", other_on_a_backup)]
+stories = [*redirect.stories, *maps.stories, *migrate.stories, ("what a backup has otherwise is replaced", other_on_a_backup)]
 
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),

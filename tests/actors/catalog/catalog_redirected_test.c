@@ -35,68 +35,72 @@ remove_all(void)
 }
 
 static void
-put(const char *path, uint64_t kept, const char *keepers)
+put(const char *path, uint64_t content_id, const char *keepers)
 {
-    const struct catalog_away away = { .path = path,
-        .kept = kept,
+    const struct catalog_redirected redirected = { .path = path,
+        .content_id = content_id,
         .keepers = view_of(keepers),
-        .size = 10 * kept,
-        .mtime_ns = 100 * kept,
+        .size = 10 * content_id,
+        .mtime_ns = 100 * content_id,
         .mode = 0640,
-        .is_away = keepers[0],
+        .is_stub = keepers[0],
         .is_open = !keepers[0] };
 
-    check(catalog_away_put(catalog, &away, &report) == DONE);
+    check(catalog_redirected_put(catalog, &redirected, &report) == DONE);
 }
 
 static char told[256];
 
 static void
-tell_away(void *context, const struct catalog_away *away)
+tell_redirected(void *context, const struct catalog_redirected *redirected)
 {
     size_t used = strlen(told);
 
     (void) context;
-    snprintf(told + used, sizeof told - used, "%s=%" PRIu64 " ", away->path, away->kept);
+    snprintf(told + used, sizeof told - used, "%s=%" PRIu64 " ", redirected->path,
+        redirected->content_id);
 }
 
 static bool
 has(bool are_open, const char *expected)
 {
     told[0] = '\0';
-    catalog_aways(catalog, are_open, 0, 100, tell_away, NULL);
+    catalog_redirected_files(catalog, are_open, 0, 100, tell_redirected, NULL);
     return strcmp(told, expected) == 0;
 }
 
 static void
-tell_litter(void *context, uint64_t kept, struct view keepers)
+tell_garbage(void *context, uint64_t content_id, struct view keepers)
 {
     size_t used = strlen(told);
 
     (void) context;
-    snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s ", kept, VIEW(keepers));
+    snprintf(told + used, sizeof told - used, "%" PRIu64 ":%.*s ", content_id, VIEW(keepers));
 }
 
 static bool
-has_litter(const char *expected)
+has_garbage(const char *expected)
 {
     told[0] = '\0';
-    catalog_litter(catalog, 0, 100, tell_litter, NULL);
+    catalog_garbage(catalog, 0, 100, tell_garbage, NULL);
     return strcmp(told, expected) == 0;
 }
 
 static void
 a_row_is_found_by_its_path_and_by_its_content(void)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     open_new();
     put("/a", 7, "aaaabbbb");
-    check(catalog_away_get(catalog, "/a", &away) && away.kept == 7 && away.size == 70);
-    check(away.mtime_ns == 700 && away.mode == 0640 && away.is_away && !away.is_open);
-    check(view_is(away.keepers, "aaaabbbb"));
-    check(catalog_away_find(catalog, 7, &away) && away.size == 70);
-    check(!catalog_away_get(catalog, "/b", &away) && !catalog_away_find(catalog, 8, &away));
+    check(catalog_redirected_get(catalog, "/a", &redirected) && redirected.content_id == 7 &&
+        redirected.size == 70);
+    check(redirected.mtime_ns == 700 && redirected.mode == 0640 && redirected.is_stub &&
+        !redirected.is_open);
+    check(view_is(redirected.keepers, "aaaabbbb"));
+    check(catalog_redirected_find(catalog, 7, &redirected) && redirected.size == 70);
+    check(!catalog_redirected_get(catalog, "/b", &redirected) &&
+        !catalog_redirected_find(catalog, 8, &redirected));
     remove_all();
 }
 
@@ -107,16 +111,16 @@ rows_go_and_move_with_their_directory(void)
     put("/d/a", 1, "aaaa");
     put("/d/e/b", 2, "");
     put("/d0", 3, "aaaa");
-    catalog_away_move(catalog, "/d", "/x/y");
+    catalog_redirected_move(catalog, "/d", "/x/y");
     check(has(false, "/x/y/a=1 /x/y/e/b=2 /d0=3 ") && has(true, "/x/y/e/b=2 "));
-    catalog_away_move(catalog, "/d0", "/d1");
-    catalog_away_forget(catalog, "/x/y");
+    catalog_redirected_move(catalog, "/d0", "/d1");
+    catalog_redirected_forget(catalog, "/x/y");
     check(has(false, "/d1=3 "));
     remove_all();
 }
 
 static void
-what_nobody_names_is_litter_once_that_is_committed(void)
+what_nobody_names_is_garbage_once_that_is_committed(void)
 {
     open_new();
     put("/a", 1, "aaaa");
@@ -126,13 +130,13 @@ what_nobody_names_is_litter_once_that_is_committed(void)
     check(catalog_checkpoint(catalog, 4, &report) == DONE);
     put("/a", 5, "");
     put("/b", 2, "bbbbcccc");
-    catalog_away_forget(catalog, "/c");
-    catalog_away_forget(catalog, "/e");
-    check(has_litter(""));
+    catalog_redirected_forget(catalog, "/c");
+    catalog_redirected_forget(catalog, "/e");
+    check(has_garbage(""));
     check(catalog_checkpoint(catalog, 5, &report) == DONE);
-    check(has_litter("1:aaaa 3:cccc "));
-    catalog_litter_put(catalog, 3, view_of(""));
-    check(has_litter("1:aaaa "));
+    check(has_garbage("1:aaaa 3:cccc "));
+    catalog_garbage_put(catalog, 3, view_of(""));
+    check(has_garbage("1:aaaa "));
     remove_all();
 }
 
@@ -144,26 +148,26 @@ what_a_crash_may_bring_back_is_among_what_is_kept(void)
     put("/b", 2, "bbbb");
     put("/c", 3, "cccc");
     check(catalog_checkpoint(catalog, 3, &report) == DONE);
-    catalog_away_forget(catalog, "/b");
+    catalog_redirected_forget(catalog, "/b");
     told[0] = '\0';
-    catalog_kept(catalog, tell_away, NULL);
+    catalog_kept(catalog, tell_redirected, NULL);
     check(strcmp(told, "/a=1 =2 /c=3 ") == 0);
     remove_all();
 }
 
 static void
-a_crash_brings_back_the_row_and_no_litter(void)
+a_crash_brings_back_the_row_and_no_garbage(void)
 {
     open_new();
     put("/a", 1, "aaaa");
     check(catalog_checkpoint(catalog, 1, &report) == DONE);
-    catalog_away_forget(catalog, "/a");
+    catalog_redirected_forget(catalog, "/a");
     open_again();
-    check(has(false, "/a=1 ") && has_litter(""));
-    catalog_away_forget(catalog, "/a");
+    check(has(false, "/a=1 ") && has_garbage(""));
+    catalog_redirected_forget(catalog, "/a");
     check(catalog_checkpoint(catalog, 2, &report) == DONE);
     open_again();
-    check(has(false, "") && has_litter("1:aaaa "));
+    check(has(false, "") && has_garbage("1:aaaa "));
     remove_all();
 }
 
@@ -171,11 +175,11 @@ static const struct test tests[] = {
     { "a row is found by its path and by its content",
         a_row_is_found_by_its_path_and_by_its_content },
     { "rows go and move with their directory", rows_go_and_move_with_their_directory },
-    { "what nobody names is litter, once that is committed",
-        what_nobody_names_is_litter_once_that_is_committed },
+    { "what nobody names is garbage, once that is committed",
+        what_nobody_names_is_garbage_once_that_is_committed },
     { "what a crash may bring back is among what is kept",
         what_a_crash_may_bring_back_is_among_what_is_kept },
-    { "a crash brings back the row, and no litter", a_crash_brings_back_the_row_and_no_litter },
+    { "a crash brings back the row, and no garbage", a_crash_brings_back_the_row_and_no_garbage },
 };
 
 TEST_MAIN(tests)

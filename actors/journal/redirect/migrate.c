@@ -1,5 +1,5 @@
 /*
- * arrange - migrate existing files to match the current policies.
+ * migrate - migrate existing files to match the current policies.
  *
  * After a reload, a file stays in place until its next write. On request, the journal checks every
  * file of the primary, page by page. One walk of the tree is a "pass".
@@ -40,9 +40,9 @@
 #include <string.h>
 
 enum {
-    CHECKS_MAX = ERRANDS_MAX / 2, /* for one page of the tree */
-    RECALLS_MAX = 64,             /* in progress; more recalls delay the next page */
-    BACKOFF_MIN_MS = 100,         /* delay before the next pass; grows each time */
+    CHECKS_MAX = TASKS_MAX / 2, /* for one page of the tree */
+    RECALLS_MAX = 64,           /* in progress; more recalls delay the next page */
+    BACKOFF_MIN_MS = 100,       /* delay before the next pass; grows each time */
     BACKOFF_MAX_MS = 10 * 60 * 1000,
     DOUBLINGS = 6, /* of the delay before a failed page is requested again */
 };
@@ -59,10 +59,10 @@ has_retired_key(const struct journal *self)
  * Content in transit to a backup may have been read before it got the new key. So after a key
  * change, the first pass is never the last.
  */
-static struct arranging
+static struct migration
 first_time(const struct journal *self)
 {
-    return (struct arranging){ .is_on = true, .is_right = !has_retired_key(self) };
+    return (struct migration){ .is_on = true, .is_right = !has_retired_key(self) };
 }
 
 /* The request is answered after a checkpoint has saved the wish. */
@@ -71,33 +71,33 @@ begin(struct journal *self, uint64_t request)
 {
     struct report report;
 
-    arrange_close(self);
-    self->arranging = first_time(self);
-    self->arranging.request = request;
+    migrate_close(self);
+    self->migration = first_time(self);
+    self->migration.request = request;
     catalog_set_number(self->catalog, WISH, 1, &report);
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms(); /* a client waits, so a checkpoint is due */
 }
 
 void
-arrange_open(struct journal *self)
+migrate_open(struct journal *self)
 {
-    self->arranging = first_time(self);
-    self->arranging.is_on = catalog_number(self->catalog, WISH) > 0;
+    self->migration = first_time(self);
+    self->migration.is_on = catalog_number(self->catalog, WISH) > 0;
 }
 
 void
-arrange_close(struct journal *self)
+migrate_close(struct journal *self)
 {
-    free(self->arranging.after);
-    free(self->arranging.closed_last);
+    free(self->migration.after);
+    free(self->migration.closed_last);
 }
 
 static void
 tell(struct journal *self, uint64_t request)
 {
-    const struct arranging *arranging = &self->arranging;
-    const bool is_partial = !arranging->is_on && arranging->closed > 0;
+    const struct migration *migration = &self->migration;
+    const bool is_partial = !migration->is_on && migration->closed > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
@@ -106,8 +106,8 @@ tell(struct journal *self, uint64_t request)
             "%" PRIu64
             " files and copies were not in their places, and are now; but the server may "
             "not list %" PRIu64 " directories, the last one is %s",
-            arranging->moved, arranging->closed,
-            path_to_uri(view_of(arranging->closed_last), uri) ? uri : arranging->closed_last);
+            migration->moved, migration->closed,
+            path_to_uri(view_of(migration->closed_last), uri) ? uri : migration->closed_last);
     host_post(self->host, "router",
         &(struct message){
             .tag = COMMITTED,
@@ -116,51 +116,51 @@ tell(struct journal *self, uint64_t request)
                 .cause = report.cause,
                 .reason = view_of(report.text),
                 .is_final = true,
-                .required = arranging->is_on,
-                .acked = arranging->moved },
+                .required = migration->is_on,
+                .acked = migration->moved },
         },
         NULL);
 }
 
 void
-on_rearrange(void *arg, struct envelope *envelope)
+on_migrate(void *arg, struct envelope *envelope)
 {
-    const struct message_rearrange *m = &envelope_message(envelope)->rearrange;
+    const struct message_migrate *m = &envelope_message(envelope)->migrate;
     struct journal *self = arg;
 
-    if (m->begin && !self->arranging.is_on) {
+    if (m->begin && !self->migration.is_on) {
         begin(self, m->request);
         return;
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
-        self->arranging.is_right = false;
-        self->arranging.backoff_ms = 0;
-        self->arranging.due_ms = 0;
+        self->migration.is_right = false;
+        self->migration.backoff_ms = 0;
+        self->migration.due_ms = 0;
     }
     tell(self, m->request);
 }
 
 /* This checkpoint makes the results durable, so it can also clear the wish. */
 void
-arrange_commits(struct journal *self)
+migrate_commits(struct journal *self)
 {
     struct report report;
 
-    if (self->arranging.is_over && self->arranging.is_right && self->arranging.closed == 0)
+    if (self->migration.is_over && self->migration.is_right && self->migration.closed == 0)
         catalog_set_number(self->catalog, WISH, 0, &report);
 }
 
 void
-arrange_committed(struct journal *self)
+migrate_committed(struct journal *self)
 {
-    if (self->arranging.is_over && self->arranging.is_right) {
-        self->arranging.is_on = self->arranging.is_over = false;
-        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->arranging.moved,
-            self->arranging.closed);
+    if (self->migration.is_over && self->migration.is_right) {
+        self->migration.is_on = self->migration.is_over = false;
+        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->migration.moved,
+            self->migration.closed);
     }
-    if (self->arranging.request > 0)
-        tell(self, self->arranging.request);
-    self->arranging.request = 0;
+    if (self->migration.request > 0)
+        tell(self, self->migration.request);
+    self->migration.request = 0;
 }
 
 /* ---- one file: redirects -------------------------------------------------------------- */
@@ -169,24 +169,24 @@ arrange_committed(struct journal *self)
 static void
 note_wrong(struct journal *self)
 {
-    self->arranging.is_right = false;
-    self->arranging.moved += self->arranging.backoff_ms == 0;
+    self->migration.is_right = false;
+    self->migration.moved += self->migration.backoff_ms == 0;
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
 }
 
 static void
-put(struct journal *self, const struct catalog_away *away)
+put(struct journal *self, const struct catalog_redirected *redirected)
 {
     struct report report;
 
-    catalog_away_put(self->catalog, away, &report); /* a failure breaks the catalog */
-    moves_soon(self);
+    catalog_redirected_put(self->catalog, redirected, &report); /* a failure breaks the catalog */
+    offload_soon(self);
 }
 
 /* A target's file may be old, so copy again before the primary releases the content. */
 void
-arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
+migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
 {
     const struct conf_targets *targets;
@@ -197,8 +197,8 @@ arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
         if (targets->set >> b & 1)
             journal_enqueue(self, b, PUT, path, size);
     put(self,
-        &(struct catalog_away){ .path = path,
-            .kept = kept_made_up(self),
+        &(struct catalog_redirected){ .path = path,
+            .content_id = content_id_generate(self),
             .size = size,
             .mtime_ns = mtime_ns,
             .mode = mode,
@@ -208,11 +208,11 @@ arrange_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
 static void
 redirect(struct journal *self, const char *path, const struct message_place *place)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
     note_wrong(self);
-    if (!catalog_away_get(self->catalog, path, &away) || !away.is_open)
-        arrange_redirect(self, path, place->size, place->mtime_ns, (uint32_t) place->mode);
+    if (!catalog_redirected_get(self->catalog, path, &redirected) || !redirected.is_open)
+        migrate_redirect(self, path, place->size, place->mtime_ns, (uint32_t) place->mode);
 }
 
 /* Write the file again with the current settings, from the keepers or from the primary. */
@@ -239,21 +239,22 @@ copy_wanted(struct journal *self, struct view keepers, uint64_t wanted, char *id
 
 /* Former targets release the content only when every current target has it. */
 static void
-change_keepers(struct journal *self, struct catalog_away *away, uint64_t wanted)
+change_keepers(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
 {
-    uint64_t keepers = journal_targets(self, away->keepers);
+    uint64_t keepers = journal_targets(self, redirected->keepers);
     char ids[4 * BACKUPS_MAX];
 
     if (wanted & ~keepers) {
         note_wrong(self);
-        away->is_open = true;
-        put(self, away);
+        redirected->is_open = true;
+        put(self, redirected);
     } else if (keepers & ~wanted) {
         note_wrong(self);
-        away->keepers = (struct view){ ids, copy_wanted(self, away->keepers, wanted, ids) };
-        put(self, away);
-        map_changes(self, away->path);
-        self->moves.unswept |= keepers & ~wanted;
+        redirected->keepers =
+            (struct view){ ids, copy_wanted(self, redirected->keepers, wanted, ids) };
+        put(self, redirected);
+        map_changes(self, redirected->path);
+        self->offload.unswept |= keepers & ~wanted;
     }
 }
 
@@ -261,31 +262,32 @@ change_keepers(struct journal *self, struct catalog_away *away, uint64_t wanted)
 
 /* The id of the file's kept content, if the content may need a retired key; otherwise 0. */
 static uint64_t
-kept_with_old_key(const struct journal *self, const char *path)
+id_with_old_key(const struct journal *self, const char *path)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
-    if (!has_retired_key(self) || !catalog_away_get(self->catalog, path, &away) || !away.is_away)
+    if (!has_retired_key(self) || !catalog_redirected_get(self->catalog, path, &redirected) ||
+        !redirected.is_stub)
         return 0;
-    return away.kept;
+    return redirected.content_id;
 }
 
 /* `store` as in APPLIED: 0 is the primary. */
 static void
 ask_store(struct journal *self, uint64_t store, const char *path, const struct message_place *place)
 {
-    struct errand *errand = errand_ask(self, CHECKING, store, path,
+    struct offload_task *task = offload_task_send(self, CHECKING, store, path,
         &(struct message_apply){ .kind = APPLY_KEEP,
             .size = place->size,
             .mtime_ns = place->mtime_ns,
             .inlined = true,
-            .kept = store > 0 ? kept_with_old_key(self, path) : 0 },
+            .content_id = store > 0 ? id_with_old_key(self, path) : 0 },
         NULL);
 
-    errand->store = store;
-    errand->size = place->size;
-    errand->is_directory = place->is_directory;
-    self->arranging.checks++;
+    task->store = store;
+    task->size = place->size;
+    task->is_directory = place->is_directory;
+    self->migration.checks++;
 }
 
 static void
@@ -298,15 +300,16 @@ ask_backup(struct journal *self, unsigned backup, const char *path,
     if (!self->backups[backup].receives)
         return;
     if (queue_target(self->queues, backup, path, &pending)) { /* already pending */
-        if (has_retired_key(self) && pending.is_sent && pending.seq <= self->arranging.since)
-            self->arranging.is_right = false; /* but maybe with the old key */
+        if (has_retired_key(self) && pending.is_sent && pending.seq <= self->migration.since)
+            self->migration.is_right = false; /* but maybe with the old key */
         return;
     }
     /* A pending parent may stand for that directory alone, without this path. */
-    if (!queue_is_pending(self->queues, backup, path, &stale) && errand_may_go(self, backup))
+    if (!queue_is_pending(self->queues, backup, path, &stale) &&
+        offload_task_may_start(self, backup))
         ask_store(self, backup + 1, path, place);
     else
-        self->arranging.is_right = false; /* the state is unknown */
+        self->migration.is_right = false; /* the state is unknown */
 }
 
 /* A full cache evicts files, and a lazy cache gets only newly written files. */
@@ -319,37 +322,38 @@ may_lack(const struct journal *self, unsigned backup)
 }
 
 void
-arrange_checked(struct journal *self, const struct errand *errand, const struct message_applied *m)
+migrate_checked(struct journal *self, const struct offload_task *task,
+    const struct message_applied *m)
 {
-    const unsigned backup = (unsigned) errand->store - 1;
+    const unsigned backup = (unsigned) task->store - 1;
     const bool has_directory = m->cause == CAUSE_IS_A_DIRECTORY;
     const bool is_there = m->outcome == DONE || m->cause == CAUSE_CONFLICT || has_directory;
     bool is_wanted;
 
-    self->arranging.checks--;
+    self->migration.checks--;
     if (m->outcome == RETRY) {
-        self->arranging.is_right = false;
+        self->migration.is_right = false;
         return;
     }
-    if (errand->store == 0) {
+    if (task->store == 0) {
         if (m->outcome != DONE)
-            write_again(self, errand->path);
+            write_again(self, task->path);
         return;
     }
-    if (errand->is_directory) {
+    if (task->is_directory) {
         if (!has_directory) /* no further pass: some object stores have no directories */
-            journal_enqueue(self, backup, PUT, errand->path, 0);
+            journal_enqueue(self, backup, PUT, task->path, 0);
         return;
     }
-    is_wanted = !plan_rule(self->conf, backup, errand->path, errand->size);
+    is_wanted = !plan_rule(self->conf, backup, task->path, task->size);
     if (is_wanted ? m->outcome == DONE || (!is_there && may_lack(self, backup)) : !is_there)
         return;
-    if (is_wanted && is_there && kept_with_old_key(self, errand->path)) {
-        write_again(self, errand->path); /* a new copy would need the old key, too */
+    if (is_wanted && is_there && id_with_old_key(self, task->path)) {
+        write_again(self, task->path); /* a new copy would need the old key, too */
         return;
     }
     note_wrong(self);
-    journal_enqueue(self, backup, PUT, errand->path, errand->size);
+    journal_enqueue(self, backup, PUT, task->path, task->size);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
@@ -359,14 +363,14 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
 {
     const struct conf_targets *targets;
     bool is_redirected = plan_redirect(self->conf, path, place->size, &targets);
-    struct catalog_away away;
-    bool is_away = catalog_away_get(self->catalog, path, &away) && away.is_away;
+    struct catalog_redirected redirected;
+    bool is_stub = catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub;
 
-    if (is_away && has_retired_key(self))
+    if (is_stub && has_retired_key(self))
         map_changes(self, path); /* rewrite the map, so it needs no retired key */
-    if (is_away && is_redirected)
-        change_keepers(self, &away, targets->set);
-    else if (is_away)
+    if (is_stub && is_redirected)
+        change_keepers(self, &redirected, targets->set);
+    else if (is_stub)
         write_again(self, path);
     else if (is_redirected)
         redirect(self, path, place);
@@ -390,91 +394,91 @@ look_at(struct journal *self, const struct message_place *place)
 static void
 note_closed(struct journal *self, const struct message_unlisted *closed)
 {
-    struct arranging *arranging = &self->arranging;
+    struct migration *migration = &self->migration;
 
-    if (arranging->closed > 0 && view_is(closed->path, arranging->closed_last))
+    if (migration->closed > 0 && view_is(closed->path, migration->closed_last))
         return;
-    free(arranging->closed_last);
-    arranging->closed_last = view_dup(closed->path);
-    arranging->closed++;
-    if (arranging->backoff_ms == 0) /* log only in the first pass */
-        LOG(WARN, "not_arranged", "path=%s", log_quote(arranging->closed_last));
+    free(migration->closed_last);
+    migration->closed_last = view_dup(closed->path);
+    migration->closed++;
+    if (migration->backoff_ms == 0) /* log only in the first pass */
+        LOG(WARN, "not_arranged", "path=%s", log_quote(migration->closed_last));
 }
 
 void
-arrange_walked(struct journal *self, const struct message_walked *m, struct view places)
+migrate_walked(struct journal *self, const struct message_walked *m, struct view places)
 {
-    struct arranging *arranging = &self->arranging;
+    struct migration *migration = &self->migration;
     struct message message;
 
-    if (!arranging->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
+    if (!migration->is_asked || m->ticket != (OWN_ATTEMPT | self->epoch))
         return; /* the request came before a reload */
-    arranging->is_asked = false;
+    migration->is_asked = false;
     if (m->outcome != DONE) { /* also for a denied read: the contents were not checked */
-        if (arranging->failures == 0)
+        if (migration->failures == 0)
             LOG(WARN, "arranging_waits", "reason=%.*s", VIEW(m->reason));
-        arranging->due_ms = clock_ms() + (BACKOFF_MIN_MS << arranging->failures);
-        arranging->failures += arranging->failures < DOUBLINGS;
+        migration->due_ms = clock_ms() + (BACKOFF_MIN_MS << migration->failures);
+        migration->failures += migration->failures < DOUBLINGS;
         return;
     }
-    arranging->failures = 0;
+    migration->failures = 0;
     while (message_next(&places, &message)) {
         if (message.tag == PLACE)
             look_at(self, &message.place);
         else if (message.tag == UNLISTED)
             note_closed(self, &message.unlisted);
     }
-    free(arranging->after);
-    arranging->after = m->more ? view_dup(m->next) : NULL;
-    arranging->is_through = !m->more;
+    free(migration->after);
+    migration->after = m->more ? view_dup(m->next) : NULL;
+    migration->is_through = !m->more;
 }
 
 /* End a pass. If the pass found nothing wrong, a checkpoint is due; otherwise repeat. */
 static void
 conclude(struct journal *self)
 {
-    struct arranging *arranging = &self->arranging;
+    struct migration *migration = &self->migration;
 
-    if (arranging->is_right && !litter_lies(self)) {
-        arranging->is_over = true;
+    if (migration->is_right && !garbage_lies(self)) {
+        migration->is_over = true;
         if (self->dirty_ms == 0)
             self->dirty_ms = clock_ms();
         return;
     }
-    arranging->is_through = arranging->is_over = false;
-    arranging->is_right = true;
-    arranging->closed = 0;
-    arranging->since = self->next_seq - 1;
-    arranging->backoff_ms = arranging->backoff_ms ? 2 * arranging->backoff_ms : BACKOFF_MIN_MS;
-    if (arranging->backoff_ms > BACKOFF_MAX_MS)
-        arranging->backoff_ms = BACKOFF_MAX_MS;
-    arranging->due_ms = clock_ms() + arranging->backoff_ms;
+    migration->is_through = migration->is_over = false;
+    migration->is_right = true;
+    migration->closed = 0;
+    migration->since = self->next_seq - 1;
+    migration->backoff_ms = migration->backoff_ms ? 2 * migration->backoff_ms : BACKOFF_MIN_MS;
+    if (migration->backoff_ms > BACKOFF_MAX_MS)
+        migration->backoff_ms = BACKOFF_MAX_MS;
+    migration->due_ms = clock_ms() + migration->backoff_ms;
 }
 
 uint64_t
-arrange_work(struct journal *self)
+migrate_work(struct journal *self)
 {
-    struct arranging *arranging = &self->arranging;
+    struct migration *migration = &self->migration;
 
-    if (!arranging->is_on || arranging->is_asked || arranging->checks > 0 ||
-        self->moves.recalls >= RECALLS_MAX || self->redo || self->is_broken || self->is_finishing ||
-        self->moves.later)
+    if (!migration->is_on || migration->is_asked || migration->checks > 0 ||
+        self->offload.recalls >= RECALLS_MAX || self->redo || self->is_broken ||
+        self->is_finishing || self->offload.later)
         return UINT64_MAX;
-    if (arranging->is_through && self->is_checkpointing)
+    if (migration->is_through && self->is_checkpointing)
         return UINT64_MAX; /* only a new checkpoint covers the whole pass */
-    if (arranging->is_through)
+    if (migration->is_through)
         conclude(self);
-    if (arranging->is_over)
+    if (migration->is_over)
         return UINT64_MAX;
-    if (clock_ms() < arranging->due_ms)
-        return arranging->due_ms;
-    arranging->is_asked = true;
+    if (clock_ms() < migration->due_ms)
+        return migration->due_ms;
+    migration->is_asked = true;
     host_post(self->host, "reader",
         &(struct message){
             .tag = WALK,
             .walk = { .ticket = OWN_ATTEMPT | self->epoch,
                 .path = view_of("/"),
-                .after = view_of(arranging->after ? arranging->after : ""),
+                .after = view_of(migration->after ? migration->after : ""),
                 .limit = 1 + CHECKS_MAX / (self->backup_count + 1),
                 .exact = true },
         },

@@ -1,8 +1,8 @@
 /*
- * away - the journal's records of redirected files.
+ * redirected - the journal's records of redirected files.
  *
- * A redirected file has a row in the catalog's table `away`. Backups (the "keepers") store the
- * content, and the primary has only a stub.
+ * A redirected file has a row in the catalog's table `redirected`. Backups (the "keepers") store
+ * the content, and the primary has only a stub.
  *
  *     change of the path               effect on the row
  *     -----------------------------    ------------------------------------------------
@@ -12,8 +12,8 @@
  *     RENAME of a stub or directory    the row moves; the content stays in place
  *     any other change                 the row is deleted
  *
- * The content id (`kept`) is the seq of the change that wrote the content. So the location of the
- * content does not depend on the file name, and ids are unique.
+ * The content id (`content_id`) is the seq of the change that wrote the content. So the location of
+ * the content does not depend on the file name, and ids are unique.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
@@ -32,41 +32,43 @@
 #include <utlist.h>
 
 void
-away_note_id(void *context, const struct catalog_away *away)
+redirected_note_id(void *context, const struct catalog_redirected *redirected)
 {
-    *(uint64_t *) context = away->kept;
+    *(uint64_t *) context = redirected->content_id;
 }
 
 /* After a crash, each open file may have an unknown keeper. Generated ids are above all seqs. */
 void
-away_open(struct journal *self)
+redirected_open(struct journal *self)
 {
-    self->moves.are_used |= self->conf->redirects || catalog_has_aways(self->catalog);
-    self->moves.due_ms = self->moves.are_used ? 0 : UINT64_MAX;
-    self->moves.doubted = self->next_seq - 1;
-    catalog_aways(self->catalog, true, self->moves.doubted, INT32_MAX, away_note_id,
-        &self->moves.doubted);
+    self->offload.are_used |= self->conf->redirects || catalog_has_redirected(self->catalog);
+    self->offload.due_ms = self->offload.are_used ? 0 : UINT64_MAX;
+    self->offload.doubted = self->next_seq - 1;
+    catalog_redirected_files(self->catalog, true, self->offload.doubted, INT32_MAX,
+        redirected_note_id, &self->offload.doubted);
 }
 
 uint64_t
-kept_now(void)
+content_id_now(void)
 {
-    return KEPT_MADE_UP | clock_wall_ns() % KEPT_MADE_UP; /* the catalog has 63 bits */
+    return CONTENT_ID_GENERATED |
+        clock_wall_ns() % CONTENT_ID_GENERATED; /* the catalog has 63 bits */
 }
 
 uint64_t
-kept_made_up(struct journal *self)
+content_id_generate(struct journal *self)
 {
-    const uint64_t now = kept_now();
+    const uint64_t now = content_id_now();
 
-    self->moves.made_up = now > self->moves.made_up ? now : self->moves.made_up + 1;
-    return self->moves.made_up;
+    self->offload.generated_id =
+        now > self->offload.generated_id ? now : self->offload.generated_id + 1;
+    return self->offload.generated_id;
 }
 
 /* ---- attributes ----------------------------------------------------------------------- */
 
 void
-away_open_attributes(const struct journal *self, const char *path, struct view text,
+redirected_open_attributes(const struct journal *self, const char *path, struct view text,
     struct attributes *plain)
 {
     attributes_fill(plain, text);
@@ -75,40 +77,41 @@ away_open_attributes(const struct journal *self, const char *path, struct view t
 }
 
 void
-away_note_attributes(struct journal *self, const char *path, uint64_t kept, struct view text)
+redirected_note_attributes(struct journal *self, const char *path, uint64_t content_id,
+    struct view text)
 {
     struct attributes attributes;
 
-    away_open_attributes(self, path, text, &attributes);
+    redirected_open_attributes(self, path, text, &attributes);
     if (is_sealing(&self->primary.sealed))
         attributes_seal(self->primary.sealed.keys, path, &attributes);
-    catalog_attributes_put(self->catalog, kept, attributes_view(&attributes));
+    catalog_attributes_put(self->catalog, content_id, attributes_view(&attributes));
 }
 
 /* ---- following the primary's changes ------------------------------------------------ */
 
 /* If the catalog fails here, the next checkpoint fails and reports the cause. */
 static void
-put(struct journal *self, const struct catalog_away *away)
+put(struct journal *self, const struct catalog_redirected *redirected)
 {
     struct report report;
 
-    catalog_away_put(self->catalog, away, &report);
-    if (away->is_open)
-        moves_soon(self);
+    catalog_redirected_put(self->catalog, redirected, &report);
+    if (redirected->is_open)
+        offload_soon(self);
 }
 
 /* Forget the row of the path and, for a directory, the rows below. */
 static void
 forget(struct journal *self, const char *path, bool is_tree)
 {
-    struct catalog_away away;
-    bool is_known = catalog_away_get(self->catalog, path, &away);
+    struct catalog_redirected redirected;
+    bool is_known = catalog_redirected_get(self->catalog, path, &redirected);
 
-    if (is_known && away.is_away)
+    if (is_known && redirected.is_stub)
         map_changes(self, path);
     if (is_known || is_tree)
-        catalog_away_forget(self->catalog, path);
+        catalog_redirected_forget(self->catalog, path);
 }
 
 /* The primary has new content at `path`. Add a row if a policy redirects the file. */
@@ -121,8 +124,8 @@ note_content(struct journal *self, const char *path, const struct op *op)
     if (!plan_redirect(self->conf, path, op->size, &targets))
         return;
     put(self,
-        &(struct catalog_away){ .path = path,
-            .kept = op->seq,
+        &(struct catalog_redirected){ .path = path,
+            .content_id = op->seq,
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
@@ -134,45 +137,45 @@ static void
 note_stub(struct journal *self, const struct op *op)
 {
     put(self,
-        &(struct catalog_away){ .path = op->path,
-            .kept = op->kept,
+        &(struct catalog_redirected){ .path = op->path,
+            .content_id = op->content_id,
             .keepers = body_view(&op->body),
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
-            .is_away = true,
+            .is_stub = true,
             .is_open = true });
-    away_note_attributes(self, op->path, op->kept, op_attributes(op));
+    redirected_note_attributes(self, op->path, op->content_id, op_attributes(op));
     map_changes(self, op->path);
 }
 
 static void
 note_mode(struct journal *self, const struct op *op)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
-    if (!catalog_away_get(self->catalog, op->path, &away))
+    if (!catalog_redirected_get(self->catalog, op->path, &redirected))
         return;
-    away.mode = op->mode;
+    redirected.mode = op->mode;
     if (op->was_ns)
-        away.mtime_ns = op->mtime_ns;
-    put(self, &away);
+        redirected.mtime_ns = op->mtime_ns;
+    put(self, &redirected);
     if (op->was_ns) /* a crash can undo the recall that came before */
-        away_note_attributes(self, op->path, away.kept, op_attributes(op));
+        redirected_note_attributes(self, op->path, redirected.content_id, op_attributes(op));
 }
 
 static void
 note_rename(struct journal *self, const struct op *op)
 {
     forget(self, op->to, op->inode != 0);
-    if (op->kept != 0) {
+    if (op->content_id != 0) {
         map_changes(self, op->path);
         map_changes(self, op->to);
     }
     if (op->inode != 0)
         maps_moved(self, op->path, op->to);
-    if (op->inode != 0 || op->kept != 0) {
-        catalog_away_move(self->catalog, op->path, op->to);
+    if (op->inode != 0 || op->content_id != 0) {
+        catalog_redirected_move(self->catalog, op->path, op->to);
         return;
     }
     forget(self, op->path, false);
@@ -206,11 +209,11 @@ must_wait(const struct journal *self, uint64_t seq)
 }
 
 void
-away_note(struct journal *self, const struct op *op)
+redirected_note(struct journal *self, const struct op *op)
 {
     struct op *copy;
 
-    if (!self->moves.are_used)
+    if (!self->offload.are_used)
         return;
     if (!must_wait(self, op->seq)) {
         note(self, op);
@@ -224,21 +227,22 @@ away_note(struct journal *self, const struct op *op)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .inode = op->inode,
-        .kept = op->kept,
+        .content_id = op->content_id,
         .mode = op->mode,
         .was_ns = op->was_ns };
     op_set_attributes(copy, op_attributes(op));
     body_share(&copy->body, &op->body);
-    DL_APPEND(self->moves.later, copy);
+    DL_APPEND(self->offload.later, copy);
 }
 
 void
-away_doubt(struct journal *self, const char *path)
+redirected_doubt(struct journal *self, const char *path)
 {
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
-    if (self->moves.are_used && catalog_away_get(self->catalog, path, &away) && away.is_away)
-        litter_tidy(self, path, away.kept);
+    if (self->offload.are_used && catalog_redirected_get(self->catalog, path, &redirected) &&
+        redirected.is_stub)
+        garbage_tidy(self, path, redirected.content_id);
 }
 
 /* Queue the recall after the deferred changes, which may have moved the file. */
@@ -253,21 +257,21 @@ on_recall(void *arg, struct envelope *envelope)
     op->path = view_dup(m->path);
     op->is_anew = m->anew;
     body_init(&op->body);
-    DL_APPEND(self->moves.later, op);
-    if (self->moves.later == op)
-        away_catch_up(self);
+    DL_APPEND(self->offload.later, op);
+    if (self->offload.later == op)
+        redirected_catch_up(self);
 }
 
 void
-away_catch_up(struct journal *self)
+redirected_catch_up(struct journal *self)
 {
     struct op *op, *next;
 
-    DL_FOREACH_SAFE(self->moves.later, op, next)
+    DL_FOREACH_SAFE(self->offload.later, op, next)
     {
-        DL_DELETE(self->moves.later, op);
+        DL_DELETE(self->offload.later, op);
         if (op->request > 0)
-            moves_recall(self, op);
+            offload_recall(self, op);
         else
             note(self, op);
         op_free(&op);
@@ -280,7 +284,7 @@ has_changed(const struct journal *self, const char *path)
 {
     const struct op *op;
 
-    DL_FOREACH(self->moves.later, op)
+    DL_FOREACH(self->offload.later, op)
     if (path_overlaps(view_of(path), view_of(op->path)) ||
         (op->to && path_overlaps(view_of(path), view_of(op->to))))
         return true;
@@ -294,27 +298,28 @@ has_changed(const struct journal *self, const char *path)
  * gets another row.
  */
 enum outcome
-away_check(struct journal *self, struct op *op, struct report *report)
+redirected_check(struct journal *self, struct op *op, struct report *report)
 {
     const struct conf_targets *targets;
-    struct catalog_away away;
+    struct catalog_redirected redirected;
 
-    if (has_changed(self, op->path) || !catalog_away_get(self->catalog, op->path, &away) ||
-        away.kept != op->kept || away.is_away)
+    if (has_changed(self, op->path) ||
+        !catalog_redirected_get(self->catalog, op->path, &redirected) ||
+        redirected.content_id != op->content_id || redirected.is_stub)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s has changed since", op->path);
     if (op->size == SIZE_UNKNOWN) {
         forget(self, op->path, false);
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
     }
-    if (away.size != op->size || away.mtime_ns != op->mtime_ns) {
-        arrange_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
+    if (redirected.size != op->size || redirected.mtime_ns != op->mtime_ns) {
+        migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     }
     if (!plan_redirect(self->conf, op->path, op->size, &targets)) /* asked for before a reload */
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
-    if (away.keepers.length == 0)
+    if (redirected.keepers.length == 0)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
-    body_copy(&op->body, away.keepers);
+    body_copy(&op->body, redirected.keepers);
     return DONE;
 }
 
@@ -329,53 +334,56 @@ struct loading {
 
 /* After a change of the keys or of the encryption, the catalog gets the new form at once. */
 static void
-load_attributes(struct journal *self, const struct catalog_away *away, struct attributes *plain)
+load_attributes(struct journal *self, const struct catalog_redirected *redirected,
+    struct attributes *plain)
 {
     const struct sealed_args *sealed = &self->primary.sealed;
     struct attributes stored;
 
-    catalog_attributes_get(self->catalog, away->kept, &stored);
-    away_open_attributes(self, away->path, attributes_view(&stored), plain);
+    catalog_attributes_get(self->catalog, redirected->content_id, &stored);
+    redirected_open_attributes(self, redirected->path, attributes_view(&stored), plain);
     if (plain->length > 0 && sealed->keys &&
         (keys_count(sealed->keys) > 1 ||
             attributes_are_sealed(attributes_view(&stored)) != is_sealing(sealed)))
-        away_note_attributes(self, away->path, away->kept, attributes_view(plain));
+        redirected_note_attributes(self, redirected->path, redirected->content_id,
+            attributes_view(plain));
 }
 
 static void
-load_one(void *context, const struct catalog_away *away)
+load_one(void *context, const struct catalog_redirected *redirected)
 {
     struct loading *loading = context;
     struct attributes attributes;
 
-    loading->last = away->kept;
-    loading->stubs += away->is_away;
-    if (!away->is_away)
+    loading->last = redirected->content_id;
+    loading->stubs += redirected->is_stub;
+    if (!redirected->is_stub)
         return;
-    load_attributes(loading->journal, away, &attributes);
-    tiered_know(loading->primary, away->path,
-        &(struct entry){ .mode = away->mode,
-            .size = away->size,
-            .mtime_ns = away->mtime_ns,
-            .kept = away->kept },
+    load_attributes(loading->journal, redirected, &attributes);
+    tiered_know(loading->primary, redirected->path,
+        &(struct entry){ .mode = redirected->mode,
+            .size = redirected->size,
+            .mtime_ns = redirected->mtime_ns,
+            .content_id = redirected->content_id },
         attributes_view(&attributes));
 }
 
 enum outcome
-away_load(struct journal *self, struct report *report)
+redirected_load(struct journal *self, struct report *report)
 {
     struct backend_args args = self->primary;
     struct loading loading = { .journal = self };
     enum outcome outcome;
 
-    if (!self->moves.are_used)
+    if (!self->offload.are_used)
         return DONE;
     assert(self->primary_kind == tiered_kind(args.wraps));
     args.is_reader = true;
     outcome = self->primary_kind->open(&loading.primary, &args, report);
     if (outcome != DONE)
         return outcome;
-    while (catalog_aways(self->catalog, false, loading.last, 1024, load_one, &loading) == 1024)
+    while (catalog_redirected_files(self->catalog, false, loading.last, 1024, load_one, &loading) ==
+        1024)
         ;
     self->primary_kind->close(&loading.primary);
     LOG(INFO, "stubs_known", "files=%" PRIu64, loading.stubs);
@@ -439,7 +447,7 @@ on_locate(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct naming naming = { 0 };
     uint64_t order[BACKUPS_MAX];
-    struct catalog_away away;
+    struct catalog_redirected redirected;
     struct catalog_version version = { .seq = 0 };
     char *path = view_dup(m->path);
     size_t count = 0;
@@ -447,11 +455,11 @@ on_locate(void *arg, struct envelope *envelope)
     if (!journal_is_changing(self, path))
         catalog_version_get(self->catalog, path, &version);
     free(path);
-    if (m->kept == 0) {
+    if (m->content_id == 0) {
         count = find_copies(self, m->path, order);
-    } else if (catalog_away_find(self->catalog, m->kept, &away)) {
-        naming.keepers = away.keepers;
-        count = order_keepers(self, away.keepers, order);
+    } else if (catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
+        naming.keepers = redirected.keepers;
+        count = order_keepers(self, redirected.keepers, order);
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }

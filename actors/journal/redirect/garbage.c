@@ -1,8 +1,8 @@
 /*
- * litter - garbage collection: content that a backup keeps, but no file needs any more.
+ * garbage - garbage collection: content that a backup keeps, but no file needs any more.
  *
  * A keeper is a backup that keeps the content of a redirected file (offload.c). When the file is
- * changed or removed, the catalog lists the content as litter until every keeper has deleted it. A
+ * changed or removed, the catalog lists the content as garbage until every keeper has deleted it. A
  * crash can lose such entries, so after a start a "sweep" checks the content on each backup. A
  * crash or a lost answer can also leave a file with an unknown keeper. The sweep runs again when no
  * such file is open (unfinished) any more.
@@ -19,16 +19,16 @@
 #include "base/memory.h"
 
 void
-litter_clean(struct journal *self, unsigned backup, uint64_t kept)
+garbage_clean(struct journal *self, unsigned backup, uint64_t content_id)
 {
     char path[KEPT_PATH_BYTES];
-    struct errand *errand;
+    struct offload_task *task;
 
-    kept_path(path, kept);
-    errand = errand_ask(self, CLEANING, backup + 1, path,
+    kept_path(path, content_id);
+    task = offload_task_send(self, CLEANING, backup + 1, path,
         &(struct message_apply){ .kind = REMOVE, .inlined = true }, NULL);
-    errand->backup = backup;
-    errand->kept = kept;
+    task->backup = backup;
+    task->content_id = content_id;
 }
 
 struct sweep {
@@ -38,20 +38,20 @@ struct sweep {
 };
 
 static void
-find_litter(void *context, uint64_t kept, struct view keepers)
+find_garbage(void *context, uint64_t content_id, struct view keepers)
 {
     struct sweep *sweep = context;
 
-    sweep->found[sweep->count] = kept;
+    sweep->found[sweep->count] = content_id;
     sweep->sets[sweep->count++] = journal_targets(sweep->journal, keepers);
 }
 
 void
-litter_tidy(struct journal *self, const char *path, uint64_t kept)
+garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
 {
-    errand_ask(self, TIDYING, 0, path,
-        &(struct message_apply){ .kind = REMOVE, .kept = kept, .inlined = true }, NULL)
-        ->kept = kept;
+    offload_task_send(self, TIDYING, 0, path,
+        &(struct message_apply){ .kind = REMOVE, .content_id = content_id, .inlined = true }, NULL)
+        ->content_id = content_id;
 }
 
 void
@@ -60,59 +60,60 @@ on_left(void *arg, struct envelope *envelope)
     const struct message_left *m = &envelope_message(envelope)->left;
     char *path = view_dup(m->path);
 
-    if (m->kept != 0) /* with 0, the file itself would be removed */
-        litter_tidy(arg, path, m->kept);
+    if (m->content_id != 0) /* with 0, the file itself would be removed */
+        garbage_tidy(arg, path, m->content_id);
     free(path);
 }
 
 /* Remove content that was recalled before a crash, if the file is a stub again. */
 static void
-tidy(void *context, const struct catalog_away *away)
+tidy(void *context, const struct catalog_redirected *redirected)
 {
     struct journal *self = context;
 
-    self->moves.tidy_after = away->kept;
-    if (away->is_away)
-        litter_tidy(self, away->path, away->kept);
+    self->offload.tidy_after = redirected->content_id;
+    if (redirected->is_stub)
+        garbage_tidy(self, redirected->path, redirected->content_id);
 }
 
 static bool
 tidy_some(struct journal *self)
 {
-    if (self->moves.tidy_after == UINT64_MAX || HASH_COUNT(self->moves.errands) >= ERRANDS_MAX)
-        return self->moves.tidy_after != UINT64_MAX;
-    if (catalog_aways(self->catalog, false, self->moves.tidy_after, BATCH, tidy, self) == BATCH)
+    if (self->offload.tidy_after == UINT64_MAX || HASH_COUNT(self->offload.tasks) >= TASKS_MAX)
+        return self->offload.tidy_after != UINT64_MAX;
+    if (catalog_redirected_files(self->catalog, false, self->offload.tidy_after, BATCH, tidy,
+            self) == BATCH)
         return true;
-    self->moves.tidy_after = UINT64_MAX;
+    self->offload.tidy_after = UINT64_MAX;
     return false;
 }
 
 bool
-litter_lies(const struct journal *self)
+garbage_lies(const struct journal *self)
 {
-    if (!self->moves.are_used)
+    if (!self->offload.are_used)
         return false;
-    for (const struct errand *errand = self->moves.errands; errand; errand = errand->hh.next)
-        if (errand->kind == TIDYING)
+    for (const struct offload_task *task = self->offload.tasks; task; task = task->hh.next)
+        if (task->kind == TIDYING)
             return true;
-    return self->moves.tidy_after != UINT64_MAX;
+    return self->offload.tidy_after != UINT64_MAX;
 }
 
 bool
-litter_work(struct journal *self)
+garbage_work(struct journal *self)
 {
     struct sweep sweep = { .journal = self };
 
-    catalog_litter(self->catalog, self->moves.litter_after, BATCH, find_litter, &sweep);
+    catalog_garbage(self->catalog, self->offload.garbage_after, BATCH, find_garbage, &sweep);
     for (size_t i = 0; i < sweep.count; i++) {
-        self->moves.litter_after = sweep.found[i];
+        self->offload.garbage_after = sweep.found[i];
         for (unsigned b = 0; b < self->backup_count; b++)
-            if ((sweep.sets[i] >> b & 1) && errand_may_go(self, b) &&
-                !errand_is_under_way(self, CLEANING, b, sweep.found[i]))
-                litter_clean(self, b, sweep.found[i]);
+            if ((sweep.sets[i] >> b & 1) && offload_task_may_start(self, b) &&
+                !offload_task_is_under_way(self, CLEANING, b, sweep.found[i]))
+                garbage_clean(self, b, sweep.found[i]);
     }
     if (sweep.count < BATCH)
-        self->moves.litter_after = 0;
+        self->offload.garbage_after = 0;
     return tidy_some(self) || sweep.count == BATCH;
 }
 
@@ -120,7 +121,7 @@ litter_work(struct journal *self)
 struct wanted {
     const struct journal *journal;
     unsigned backup;
-    uint64_t *kept;
+    uint64_t *content_id;
     size_t count, room;
 };
 
@@ -135,19 +136,20 @@ has_left(const struct journal *self, struct view keepers)
 }
 
 static void
-add_wanted(void *context, const struct catalog_away *away)
+add_wanted(void *context, const struct catalog_redirected *redirected)
 {
     struct wanted *wanted = context;
 
     /* While a file is open, the backup may be a keeper whose answer is still in transit. */
-    if (!away->is_open && !has_left(wanted->journal, away->keepers) &&
-        !(journal_targets(wanted->journal, away->keepers) >> wanted->backup & 1))
+    if (!redirected->is_open && !has_left(wanted->journal, redirected->keepers) &&
+        !(journal_targets(wanted->journal, redirected->keepers) >> wanted->backup & 1))
         return;
     if (wanted->count == wanted->room) {
         wanted->room = wanted->room ? 2 * wanted->room : 1024;
-        wanted->kept = memory_resize(wanted->kept, wanted->room * sizeof *wanted->kept);
+        wanted->content_id =
+            memory_resize(wanted->content_id, wanted->room * sizeof *wanted->content_id);
     }
-    wanted->kept[wanted->count++] = away->kept;
+    wanted->content_id[wanted->count++] = redirected->content_id;
 }
 
 static void
@@ -156,15 +158,15 @@ sweep(struct journal *self, unsigned backup)
     struct wanted wanted = { .journal = self, .backup = backup };
     struct body body;
 
-    catalog_kept(self->catalog, add_wanted, &wanted); /* includes litter, which is removed later */
+    catalog_kept(self->catalog, add_wanted, &wanted); /* includes garbage, which is removed later */
     body_init(&body);
     if (wanted.count > 0)
-        body_wrap(&body, wanted.kept, wanted.count * sizeof *wanted.kept);
-    self->moves.swept |= UINT64_C(1) << backup;
-    errand_ask(self, SWEEPING, backup + 1, "/",
+        body_wrap(&body, wanted.content_id, wanted.count * sizeof *wanted.content_id);
+    self->offload.swept |= UINT64_C(1) << backup;
+    offload_task_send(self, SWEEPING, backup + 1, "/",
         &(struct message_apply){ .kind = APPLY_SWEEP,
             .size = self->next_seq - 1,
-            .mtime_ns = kept_now(),
+            .mtime_ns = content_id_now(),
             .inlined = true,
             .barrier = true },
         &body);
@@ -176,18 +178,18 @@ is_settled(struct journal *self)
 {
     uint64_t first = UINT64_MAX;
 
-    catalog_aways(self->catalog, true, 0, 1, away_note_id, &first);
-    return first > self->moves.doubted;
+    catalog_redirected_files(self->catalog, true, 0, 1, redirected_note_id, &first);
+    return first > self->offload.doubted;
 }
 
 /* Former keepers may be swept now: after the checkpoint, a crash cannot make them keepers again. */
 void
-litter_committed(struct journal *self)
+garbage_committed(struct journal *self)
 {
-    self->moves.swept &= ~self->moves.unswept;
-    if (self->moves.unswept)
-        moves_soon(self);
-    self->moves.unswept = 0;
+    self->offload.swept &= ~self->offload.unswept;
+    if (self->offload.unswept)
+        offload_soon(self);
+    self->offload.unswept = 0;
 }
 
 /*
@@ -195,22 +197,22 @@ litter_committed(struct journal *self)
  * again, and possibly the only place with the content.
  */
 void
-litter_sweep(struct journal *self)
+garbage_sweep(struct journal *self)
 {
     uint64_t passed;
 
-    if (self->moves.doubted > 0 && is_settled(self)) {
-        self->moves.doubted = 0;
-        self->moves.swept = 0;
+    if (self->offload.doubted > 0 && is_settled(self)) {
+        self->offload.doubted = 0;
+        self->offload.swept = 0;
     }
-    passed = self->moves.swept | self->moves.unswept;
+    passed = self->offload.swept | self->offload.unswept;
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->backups[b].receives && !(passed >> b & 1) && errand_may_go(self, b))
+        if (self->backups[b].receives && !(passed >> b & 1) && offload_task_may_start(self, b))
             sweep(self, b);
 }
 
 struct remaining {
-    uint64_t kept, without;
+    uint64_t content_id, without;
     const struct journal *journal;
     char ids[4 * BACKUPS_MAX];
     size_t length;
@@ -218,11 +220,11 @@ struct remaining {
 };
 
 static void
-keep_others(void *context, uint64_t kept, struct view keepers)
+keep_others(void *context, uint64_t content_id, struct view keepers)
 {
     struct remaining *r = context;
 
-    r->is_found = kept == r->kept;
+    r->is_found = content_id == r->content_id;
     for (size_t i = 0; i + 4 <= keepers.length && r->length + 4 <= sizeof r->ids; i += 4)
         if (journal_targets(r->journal, (struct view){ keepers.at + i, 4 }) != r->without) {
             memcpy(r->ids + r->length, keepers.at + i, 4);
@@ -231,16 +233,17 @@ keep_others(void *context, uint64_t kept, struct view keepers)
 }
 
 void
-litter_cleaned(struct journal *self, const struct errand *errand, const struct message_applied *m)
+garbage_cleaned(struct journal *self, const struct offload_task *task,
+    const struct message_applied *m)
 {
-    struct remaining remaining = { .kept = errand->kept,
-        .without = UINT64_C(1) << errand->backup,
+    struct remaining remaining = { .content_id = task->content_id,
+        .without = UINT64_C(1) << task->backup,
         .journal = self };
 
     if (m->outcome != DONE)
         return;
-    catalog_litter(self->catalog, errand->kept - 1, 1, keep_others, &remaining);
+    catalog_garbage(self->catalog, task->content_id - 1, 1, keep_others, &remaining);
     if (remaining.is_found)
-        catalog_litter_put(self->catalog, errand->kept,
+        catalog_garbage_put(self->catalog, task->content_id,
             (struct view){ remaining.ids, remaining.length });
 }

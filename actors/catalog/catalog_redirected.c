@@ -1,0 +1,308 @@
+/*
+ * The tables of redirected files (`redirected`) and of garbage content (`garbage`).
+ *
+ * When a row of `redirected` is deleted or gets other content, the old content becomes garbage. The
+ * keepers may remove garbage only after the commit of that transaction. Before the commit, a crash
+ * restores the row.
+ */
+
+#include "actors/catalog/catalog_internal.h"
+
+#include "base/names/path.h"
+
+#include <string.h>
+
+static void
+bind_view(sqlite3_stmt *statement, int index, struct view bytes)
+{
+    sqlite3_bind_blob(statement, index, bytes.length ? bytes.at : "", (int) bytes.length,
+        SQLITE_STATIC);
+}
+
+static void
+get_redirected(sqlite3_stmt *statement, struct catalog_redirected *redirected, char *path)
+{
+    redirected->path = catalog_column_path(statement, 0, path);
+    redirected->content_id = catalog_column_number(statement, 1);
+    redirected->keepers = catalog_column_bytes(statement, 2);
+    redirected->size = catalog_column_number(statement, 3);
+    redirected->mtime_ns = catalog_column_number(statement, 4);
+    redirected->mode = (uint32_t) catalog_column_number(statement, 5);
+    redirected->is_stub = catalog_column_number(statement, 6);
+    redirected->is_open = catalog_column_number(statement, 7);
+}
+
+/* Fetch one row. The catalog keeps a copy of the keepers; the path is written to `path`. */
+static bool
+take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_redirected *redirected,
+    char *path)
+{
+    bool found = catalog_row(statement);
+
+    if (found) {
+        get_redirected(statement, redirected, path);
+        free(self->keepers);
+        self->keepers = memory_copy(redirected->keepers.at, redirected->keepers.length);
+        redirected->keepers.at = self->keepers;
+    }
+    return catalog_end_untold(self, statement) && found;
+}
+
+bool
+catalog_is_keeper(struct view keepers, uint32_t id)
+{
+    for (size_t i = 0; i + 4 <= keepers.length; i += 4) {
+        const uint8_t *at = (const uint8_t *) keepers.at + i;
+
+        if ((at[0] | (uint32_t) at[1] << 8 | (uint32_t) at[2] << 16 | (uint32_t) at[3] << 24) == id)
+            return true;
+    }
+    return false;
+}
+
+bool
+catalog_redirected_get(struct catalog *self, const char *path,
+    struct catalog_redirected *redirected)
+{
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_GET);
+    char stored[PATH_BYTES_MAX + 1];
+    bool found;
+
+    catalog_bind_path(statement, 1, path);
+    found = take_one(self, statement, redirected, stored);
+    redirected->path = path;
+    return found;
+}
+
+/* Sets away->path to NULL: the callers do not need the path. */
+bool
+catalog_redirected_find(struct catalog *self, uint64_t content_id,
+    struct catalog_redirected *redirected)
+{
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_FIND);
+    char stored[PATH_BYTES_MAX + 1];
+    bool found;
+
+    catalog_bind_number(statement, 1, content_id);
+    found = take_one(self, statement, redirected, stored);
+    redirected->path = NULL;
+    return found;
+}
+
+size_t
+catalog_redirected_files(struct catalog *self, bool are_open, uint64_t after, size_t limit,
+    void (*each)(void *context, const struct catalog_redirected *), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, are_open ? REDIRECTED_OPEN : REDIRECTED_ALL);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_redirected redirected;
+    size_t count = 0;
+
+    catalog_bind_number(statement, 1, after);
+    catalog_bind_number(statement, 2, limit);
+    for (; catalog_row(statement); count++) {
+        get_redirected(statement, &redirected, stored);
+        each(context, &redirected);
+    }
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+static void
+see(void *context, const struct catalog_redirected *redirected)
+{
+    (void) context;
+    (void) redirected;
+}
+
+static void
+see_garbage(void *context, uint64_t content_id, struct view keepers)
+{
+    (void) context;
+    (void) content_id;
+    (void) keepers;
+}
+
+bool
+catalog_has_redirected(struct catalog *self)
+{
+    return catalog_redirected_files(self, false, 0, 1, see, NULL) > 0 ||
+        catalog_garbage(self, 0, 1, see_garbage, NULL) > 0;
+}
+
+void
+catalog_redirected_in(struct catalog *self, const char *directory,
+    void (*each)(void *context, const struct catalog_redirected *), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_IN);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_range range;
+    struct catalog_redirected redirected;
+
+    catalog_bind_below(statement, 1, &range, directory, "");
+    catalog_bind_number(statement, 3, directory[1] ? strlen(directory) + 2 : 2);
+    while (catalog_row(statement)) {
+        get_redirected(statement, &redirected, stored);
+        each(context, &redirected);
+    }
+    catalog_end_untold(self, statement);
+}
+
+/* ---- changes ---------------------------------------------------------------------- */
+
+static void
+leave_garbage(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_OF);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, self->commits + 1);
+    catalog_run_untold(self, statement);
+}
+
+static bool
+has_other_content(struct catalog *self, const struct catalog_redirected *redirected)
+{
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_GET);
+    bool is_other;
+
+    catalog_bind_path(statement, 1, redirected->path);
+    is_other =
+        catalog_row(statement) && catalog_column_number(statement, 1) != redirected->content_id;
+    return catalog_end_untold(self, statement) && is_other;
+}
+
+/* away->keepers may point into the result of the last get, so do not call a get here. */
+enum outcome
+catalog_redirected_put(struct catalog *self, const struct catalog_redirected *redirected,
+    struct report *report)
+{
+    sqlite3_stmt *statement;
+
+    if (has_other_content(self, redirected))
+        leave_garbage(self, redirected->path);
+    catalog_garbage_put(self, redirected->content_id,
+        view_of("")); /* recovery may redo the change */
+    statement = catalog_begin(self, REDIRECTED_PUT);
+    catalog_bind_path(statement, 1, redirected->path);
+    catalog_bind_number(statement, 2, redirected->content_id);
+    bind_view(statement, 3, redirected->keepers);
+    catalog_bind_number(statement, 4, redirected->size);
+    catalog_bind_number(statement, 5, redirected->mtime_ns);
+    catalog_bind_number(statement, 6, redirected->mode);
+    catalog_bind_number(statement, 7, redirected->is_stub);
+    catalog_bind_number(statement, 8, redirected->is_open);
+    return catalog_run(self, statement, report);
+}
+
+static void
+forget_below(struct catalog *self, const char *path)
+{
+    struct catalog_range range;
+    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_BELOW);
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_number(statement, 3, self->commits + 1);
+    if (!catalog_run_untold(self, statement))
+        return;
+    statement = catalog_begin(self, REDIRECTED_FORGET_BELOW);
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_redirected_forget(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement;
+
+    leave_garbage(self, path);
+    statement = catalog_begin(self, REDIRECTED_FORGET);
+    catalog_bind_path(statement, 1, path);
+    if (catalog_run_untold(self, statement))
+        forget_below(self, path);
+}
+
+void
+catalog_redirected_move(struct catalog *self, const char *path, const char *to)
+{
+    struct catalog_range range;
+    sqlite3_stmt *statement = catalog_begin(self, REDIRECTED_MOVE);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_path(statement, 2, to);
+    if (!catalog_run_untold(self, statement))
+        return;
+    statement = catalog_begin(self, REDIRECTED_MOVE_BELOW);
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_path(statement, 3, to);
+    catalog_bind_number(statement, 4, strlen(path) + 1); /* 1-based position of the slash */
+    catalog_run_untold(self, statement);
+}
+
+/* ---- attributes --------------------------------------------------------------------- */
+
+void
+catalog_attributes_put(struct catalog *self, uint64_t content_id, struct view text)
+{
+    sqlite3_stmt *statement = catalog_begin(self, text.length ? ATTRIBUTES_PUT : ATTRIBUTES_DELETE);
+
+    catalog_bind_number(statement, 1, content_id);
+    if (text.length)
+        bind_view(statement, 2, text);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_attributes_get(struct catalog *self, uint64_t content_id, struct attributes *into)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ATTRIBUTES_GET);
+
+    catalog_bind_number(statement, 1, content_id);
+    attributes_fill(into,
+        catalog_row(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
+    catalog_end_untold(self, statement);
+}
+
+/* ---- garbage ------------------------------------------------------------------------- */
+
+void
+catalog_garbage_put(struct catalog *self, uint64_t content_id, struct view keepers)
+{
+    sqlite3_stmt *statement = catalog_begin(self, keepers.length ? GARBAGE_PUT : GARBAGE_DELETE);
+
+    catalog_bind_number(statement, 1, content_id);
+    if (keepers.length)
+        bind_view(statement, 2, keepers);
+    catalog_run_untold(self, statement);
+}
+
+size_t
+catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
+    void (*each)(void *context, uint64_t content_id, struct view keepers), void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, GARBAGE_SETTLED);
+    size_t count = 0;
+
+    catalog_bind_number(statement, 1, self->commits + 1);
+    catalog_bind_number(statement, 2, after);
+    catalog_bind_number(statement, 3, limit);
+    for (; catalog_row(statement); count++)
+        each(context, catalog_column_number(statement, 0), catalog_column_bytes(statement, 1));
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+void
+catalog_kept(struct catalog *self, void (*each)(void *context, const struct catalog_redirected *),
+    void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, KEPT_ALL);
+    char stored[PATH_BYTES_MAX + 1];
+    struct catalog_redirected redirected;
+
+    while (catalog_row(statement)) {
+        get_redirected(statement, &redirected, stored);
+        each(context, &redirected);
+    }
+    catalog_end_untold(self, statement);
+}
