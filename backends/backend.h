@@ -173,8 +173,8 @@ struct reading {
     size_t got;          /* short only at the end of the file */
     struct entry entry;  /* of the file, or of the directory found instead */
     struct attributes *attributes; /* as in a lookup */
-    unsigned lender;               /* 1 + serial of the backup that served the courier; else 0 */
-    bool shows_damage;             /* compare no checksums; ask no courier after a failure */
+    unsigned served_by; /* 1 + serial of the backup that served the fallback reader; else 0 */
+    bool shows_damage;  /* compare no checksums; ask no fallback reader after a failure */
     /* With encryption: see backends/sealed/sealed.h. */
     const char *owner; /* as in a PUT */
     bool takes_sealed; /* the caller accepts the encrypted bytes as stored */
@@ -207,13 +207,13 @@ struct space {
 };
 
 /* The fallback reader of a tiered place. Fetches content that is elsewhere or unreadable. */
-struct courier {
+struct fallback {
     /*
      * Like backend_kind.read. The reading's entry holds the place's metadata of the file. `why` is
      * the place's own failure; the reading ends with this failure if no backup has the file. `why`
      * is NULL if the content is stored elsewhere.
      */
-    void (*read)(struct courier *, struct reading *, enum outcome, const struct report *why);
+    void (*read)(struct fallback *, struct reading *, enum outcome, const struct report *why);
 };
 
 enum backend_trait {
@@ -267,7 +267,7 @@ struct backend_args {
     struct bucket *bucket; /* s3 */
     struct sealed_args sealed;
     const struct backend_kind *wraps; /* tiered: the kind that stores the files that are here */
-    struct courier *courier;          /* tiered: if NULL, reads of stubs end with ELSEWHERE */
+    struct fallback *fallback;        /* tiered: if NULL, reads of stubs end with ELSEWHERE */
 };
 
 struct backend_kind {

@@ -1,16 +1,16 @@
 /*
  * reader - does two kinds of work: transfers (READ, FETCH: see transfers.h) and searches.
  *
- * A search (LIST, GLOB, GREP, WALK) may take long. So each search is a job that runs in time slices,
- * round robin, and the reader drains its mailbox between two turns. A large tree then delays no
- * other request. A search that has used its share of time ends its page early and returns the
- * position to continue from.
+ * A search (LIST, GLOB, GREP, WALK) may take long. So each search is a job that runs in time
+ * slices, round robin, and the reader drains its mailbox between two turns. A large tree then
+ * delays no other request. A search that has used its share of time ends its page early and returns
+ * the position to continue from.
  */
 
 #include "actors/reader/reader.h"
 
 #include "actors/reader/browse.h"
-#include "actors/reader/courier.h"
+#include "actors/reader/fallback.h"
 #include "actors/reader/search.h"
 #include "actors/reader/transfers.h"
 #include "base/clock.h"
@@ -27,26 +27,26 @@ enum {
 };
 
 /* One search, from its arrival to its answer. */
-struct errand {
+struct task {
     struct reader *reader;
-    uint64_t number; /* the number of the SEEK or WALK */
+    uint64_t number; /* the number of the READ_REQUEST or WALK */
     struct search_args args;
     char *texts; /* the bytes of the views in `args` */
     struct fiber *fiber;
     uint64_t slice_ns, used_ns; /* the start of the current slice; the time of all slices */
     bool has_turn;
-    struct errand *prev, *next; /* in `ready` */
+    struct task *prev, *next; /* in `ready` */
 };
 
 struct reader {
     struct host *host;
     const struct backend_kind *kind;
     struct backend *backend;
-    struct couriers *couriers;
+    struct fallbacks *fallbacks;
     struct transfers *transfers;
     struct browse *browses;
     struct fibers searches;
-    struct errand *ready; /* searches that can continue, the next one first */
+    struct task *ready; /* searches that can continue, the next one first */
 };
 
 static void
@@ -65,8 +65,8 @@ tell_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outco
     const enum cause cause = outcome == DONE ? CAUSE_NONE : report->cause;
     const struct view reason = view_of(outcome == DONE ? "" : report->text);
     const struct view next = view_of(take->next ? take->next : "");
-    struct message message = { .tag = SOUGHT,
-        .sought = { .request = number,
+    struct message message = { .tag = READ_RESPONSE,
+        .read_response = { .request = number,
             .outcome = outcome,
             .cause = cause,
             .reason = reason,
@@ -93,17 +93,17 @@ tell_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outco
 
 /* Go to the end of the list. False: the reader ends. */
 static bool
-await_turn(struct errand *errand)
+await_turn(struct task *task)
 {
-    struct reader *self = errand->reader;
+    struct reader *self = task->reader;
     bool goes_on;
 
-    errand->has_turn = false;
-    DL_APPEND(self->ready, errand);
+    task->has_turn = false;
+    DL_APPEND(self->ready, task);
     keep_awake(self);
-    goes_on = fiber_wait(errand->fiber, &errand->has_turn);
-    DL_DELETE(self->ready, errand);
-    errand->slice_ns = clock_ns();
+    goes_on = fiber_wait(task->fiber, &task->has_turn);
+    DL_DELETE(self->ready, task);
+    task->slice_ns = clock_ns();
     return goes_on;
 }
 
@@ -111,36 +111,36 @@ await_turn(struct errand *errand)
 static bool
 has_time(void *context)
 {
-    struct errand *errand = context;
-    const uint64_t ns = clock_ns() - errand->slice_ns;
+    struct task *task = context;
+    const uint64_t ns = clock_ns() - task->slice_ns;
 
     if (ns < SLICE_NS)
         return true;
-    errand->used_ns += errand->reader->kind->traits & ENDS_AT_ONCE ? ns : SLICE_NS;
-    return errand->used_ns <= SHARE_NS && await_turn(errand);
+    task->used_ns += task->reader->kind->traits & ENDS_AT_ONCE ? ns : SLICE_NS;
+    return task->used_ns <= SHARE_NS && await_turn(task);
 }
 
 static enum outcome
 search(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct reader *self = owner;
-    struct errand *errand = arg;
+    struct task *task = arg;
     struct page page;
     enum outcome outcome;
 
-    errand->fiber = fiber;
-    await_turn(errand);
-    outcome = search_run((struct blocking){ self->kind, self->backend, fiber }, &errand->args,
-        &page, report);
+    task->fiber = fiber;
+    await_turn(task);
+    outcome = search_run((struct blocking){ self->kind, self->backend, fiber }, &task->args, &page,
+        report);
     if (outcome != DONE || fiber_is_cancelled(fiber)) {
         free(page.bytes);
         free(page.next);
         page = (struct page){ 0 };
     }
     if (!fiber_is_cancelled(fiber))
-        tell_page(self, errand->args.kind == SEARCH_WALK, errand->number, outcome, report, &page);
-    free(errand->texts);
-    free(errand);
+        tell_page(self, task->args.kind == SEARCH_WALK, task->number, outcome, report, &page);
+    free(task->texts);
+    free(task);
     return outcome;
 }
 
@@ -150,7 +150,7 @@ woken(void *state)
     struct reader *self = state;
     uint64_t begun = clock_ns();
 
-    couriers_woken(self->couriers);
+    fallbacks_woken(self->fallbacks);
     while (self->ready && clock_ns() - begun < TURN_NS) {
         self->ready->has_turn = true;
         fiber_wake(self->ready->fiber);
@@ -176,69 +176,69 @@ static enum outcome
 begin_search(struct reader *self, uint64_t number, const struct search_args *args,
     struct report *report)
 {
-    struct errand *errand;
+    struct task *task;
 
     if (readable_path(args->path, report) != DONE)
         return REFUSED;
     if (self->searches.running_count == SEARCHES_MAX)
         return report_set(report, RETRY, CAUSE_BUSY, "%d searches are under way already",
             SEARCHES_MAX);
-    errand = memory_new(sizeof *errand);
-    *errand = (struct errand){ .reader = self, .number = number, .args = *args };
-    errand->args.has_time = has_time;
-    errand->args.context = errand;
-    errand->texts = keep_texts(&errand->args);
-    fiber_start(&self->searches, search, NULL, errand);
+    task = memory_new(sizeof *task);
+    *task = (struct task){ .reader = self, .number = number, .args = *args };
+    task->args.has_time = has_time;
+    task->args.context = task;
+    task->texts = keep_texts(&task->args);
+    fiber_start(&self->searches, search, NULL, task);
     return DONE;
 }
 
 static enum outcome
-begin_browse(struct reader *self, const struct message_seek *seek, struct report *report)
+begin_browse(struct reader *self, const struct message_read_request *asked, struct report *report)
 {
-    if (readable_path(seek->path, report) != DONE)
+    if (readable_path(asked->path, report) != DONE)
         return REFUSED;
-    if (seek->after.length > NAME_BYTES_MAX)
+    if (asked->after.length > NAME_BYTES_MAX)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "`after` is longer than a name");
     browse_begin(&self->browses, self->host, self->kind, self->backend,
-        &(struct message_browse){ .request = seek->request,
-            .path = seek->path,
-            .after = seek->after,
-            .limit = seek->limit > 0 ? seek->limit : UINT64_MAX,
+        &(struct message_browse){ .request = asked->request,
+            .path = asked->path,
+            .after = asked->after,
+            .limit = asked->limit > 0 ? asked->limit : UINT64_MAX,
             .detailed = true },
         true);
     return DONE;
 }
 
 static void
-on_seek(void *state, struct envelope *envelope)
+on_read_request(void *state, struct envelope *envelope)
 {
-    static const enum search_kind kinds[SEEK_KINDS] = {
-        [SEEK_LIST] = SEARCH_LIST,
-        [SEEK_GLOB] = SEARCH_GLOB,
-        [SEEK_GREP] = SEARCH_GREP,
+    static const enum search_kind kinds[READER_KINDS] = {
+        [READER_LIST] = SEARCH_LIST,
+        [READER_GLOB] = SEARCH_GLOB,
+        [READER_GREP] = SEARCH_GREP,
     };
     struct reader *self = state;
-    const struct message_seek *seek = &envelope_message(envelope)->seek;
-    const struct search_args args = { .kind = kinds[seek->kind < SEEK_KINDS ? seek->kind : 0],
-        .path = seek->path,
-        .pattern = seek->pattern,
-        .after = seek->after,
-        .limit = seek->limit,
-        .depth = seek->depth,
-        .hidden = seek->hidden,
-        .ignore_case = seek->ignore_case };
+    const struct message_read_request *asked = &envelope_message(envelope)->read_request;
+    const struct search_args args = { .kind = kinds[asked->kind < READER_KINDS ? asked->kind : 0],
+        .path = asked->path,
+        .pattern = asked->pattern,
+        .after = asked->after,
+        .limit = asked->limit,
+        .depth = asked->depth,
+        .hidden = asked->hidden,
+        .ignore_case = asked->ignore_case };
     struct report report;
     enum outcome outcome;
 
-    assert(seek->kind < SEEK_KINDS);
-    if (seek->kind == SEEK_READ) {
-        transfers_seek(self->transfers, seek);
+    assert(asked->kind < READER_KINDS);
+    if (asked->kind == READER_READ) {
+        transfers_read(self->transfers, asked);
         return;
     }
-    outcome = seek->kind == SEEK_DETAILED ? begin_browse(self, seek, &report)
-                                          : begin_search(self, seek->request, &args, &report);
+    outcome = asked->kind == READER_DETAILED ? begin_browse(self, asked, &report)
+                                             : begin_search(self, asked->request, &args, &report);
     if (outcome != DONE)
-        tell_page(self, false, seek->request, outcome, &report, &(struct page){ 0 });
+        tell_page(self, false, asked->request, outcome, &report, &(struct page){ 0 });
 }
 
 static void
@@ -273,12 +273,12 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
     host_drive(host, self->kind, &self->backend);
     self->transfers = transfers_new(host, self->kind, &self->backend);
-    self->couriers = couriers_new(host);
+    self->fallbacks = fallbacks_new(host);
     backend.is_reader = true;
-    backend.courier = courier_of(self->couriers);
+    backend.fallback = fallback_of(self->fallbacks);
     outcome = self->kind->open(&self->backend, &backend, report);
     if (outcome != DONE) {
-        couriers_free(&self->couriers);
+        fallbacks_free(&self->fallbacks);
         transfers_free(&self->transfers);
     }
     return outcome;
@@ -292,7 +292,7 @@ reader_close(void *state)
 
     self->kind->close(&self->backend);
     browses_end(&self->browses, NULL);
-    couriers_free(&self->couriers);
+    fallbacks_free(&self->fallbacks);
     transfers_free(&self->transfers);
     fibers_cancel(&self->searches);
 }
@@ -310,15 +310,15 @@ on_located(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    courier_located(self->couriers, &envelope_message(envelope)->located);
+    fallback_located(self->fallbacks, &envelope_message(envelope)->located);
 }
 
 static void
-on_lent(void *state, struct envelope *envelope)
+on_kept_response(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    courier_lent(self->couriers, &envelope_message(envelope)->lent,
+    fallback_answered(self->fallbacks, &envelope_message(envelope)->kept_response,
         body_view(envelope_body(envelope)));
 }
 
@@ -326,15 +326,15 @@ static void
 on_reconfigure(void *state, struct envelope *envelope)
 {
     (void) envelope;
-    couriers_renew(((struct reader *) state)->couriers);
+    fallbacks_renew(((struct reader *) state)->fallbacks);
 }
 
 static const struct handler handlers[] = {
-    { SEEK, on_seek },
+    { READ_REQUEST, on_read_request },
     { FETCH, on_fetch },
     { WALK, on_walk },
     { LOCATED, on_located },
-    { LENT, on_lent },
+    { KEPT_RESPONSE, on_kept_response },
     { RECONFIGURE, on_reconfigure },
 };
 

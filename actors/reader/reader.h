@@ -4,12 +4,12 @@
 /*
  * reader - the actor that serves slow read requests from the primary.
  *
- *     receives  SEEK     from the router: READ, LIST, GLOB, GREP of clients
+ *     receives  READ_REQUEST     from the router: READ, LIST, GLOB, GREP of clients
  *               FETCH    from stores that catch up: bytes of one file
  *               WALK     from the journal: the entries of a tree, to copy them again
  *               RECONFIGURE from the journal: a reload may replace the replicas to ask
- *     sends     SOUGHT, CHUNK, WALKED
- *               LOCATE, LEND for content that is on backups instead: see actors/reader/courier.h
+ *     sends     READ_RESPONSE, CHUNK, WALKED
+ *               LOCATE, READ_KEPT for content that is on backups instead: see actors/reader/fallback.h
  *
  * The reader has its own handle of the primary's place and changes no file.
  */
@@ -18,7 +18,14 @@
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
 
-enum seek_kind { SEEK_READ, SEEK_LIST, SEEK_GLOB, SEEK_GREP, SEEK_DETAILED, SEEK_KINDS };
+enum reader_kind {
+    READER_READ,
+    READER_LIST,
+    READER_GLOB,
+    READER_GREP,
+    READER_DETAILED,
+    READER_KINDS
+};
 
 enum { PAGE_BYTES_MAX = 256 << 10 }; /* the size limit of a page of entries or matches */
 

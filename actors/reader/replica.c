@@ -18,12 +18,12 @@ enum {
 
 struct replica;
 
-struct errand {
+struct task {
     struct reading reading; /* first: the backend hands back a pointer to it */
     struct replica *replica;
-    struct errand *prev, *next;
+    struct task *prev, *next;
     uint64_t request;
-    bool is_loan; /* requested by a LEND */
+    bool is_loan; /* requested by a READ_KEPT */
     char path[];  /* followed by the owner path, for which the file is read */
 };
 
@@ -41,7 +41,7 @@ struct replica {
     uint64_t open_next_ms;
     bool is_doubtful; /* a read failed: open the place again */
 
-    struct errand *errands;
+    struct task *tasks;
     struct browse *browses;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
 };
@@ -54,13 +54,13 @@ replica_name(char name[REPLICA_NAME_BYTES], uint64_t backup)
 }
 
 static void
-tell_lent(struct replica *self, uint64_t ticket, const struct reading *reading,
+tell_kept_response(struct replica *self, uint64_t ticket, const struct reading *reading,
     enum outcome outcome, const struct report *report, struct body *take_body)
 {
     host_post(self->host, "reader",
         &(struct message){
-            .tag = LENT,
-            .lent = { .ticket = ticket,
+            .tag = KEPT_RESPONSE,
+            .kept_response = { .ticket = ticket,
                 .backup = self->backup,
                 .outcome = outcome,
                 .cause = outcome == DONE ? CAUSE_NONE : report->cause,
@@ -77,20 +77,20 @@ static void
 tell(struct replica *self, uint64_t request, const struct reading *reading, enum outcome outcome,
     const struct report *report, struct body *take_body)
 {
-    struct message message = { .tag = CONSULTED };
-    struct message_consulted *consulted = &message.consulted;
+    struct message message = { .tag = BACKUP_RESPONSE };
+    struct message_backup_response *backup_response = &message.backup_response;
 
-    consulted->request = request;
-    consulted->backup = self->backup;
-    consulted->outcome = outcome;
+    backup_response->request = request;
+    backup_response->backup = self->backup;
+    backup_response->outcome = outcome;
     if (outcome == DONE) {
-        consulted->offset = reading->offset;
-        consulted->size = reading->entry.size;
-        consulted->mode = reading->entry.mode;
-        consulted->mtime_ns = reading->entry.mtime_ns;
+        backup_response->offset = reading->offset;
+        backup_response->size = reading->entry.size;
+        backup_response->mode = reading->entry.mode;
+        backup_response->mtime_ns = reading->entry.mtime_ns;
     } else {
-        consulted->cause = report->cause;
-        consulted->reason = view_of(report->text);
+        backup_response->cause = report->cause;
+        backup_response->reason = view_of(report->text);
     }
     host_post(self->host, "router", &message, take_body);
 }
@@ -98,36 +98,35 @@ tell(struct replica *self, uint64_t request, const struct reading *reading, enum
 /* ---- the handle --------------------------------------------------------------------- */
 
 static void
-answer(struct errand *errand, enum outcome outcome, const struct report *report,
-    struct body *take_body)
+answer(struct task *task, enum outcome outcome, const struct report *report, struct body *take_body)
 {
-    (errand->is_loan ? tell_lent : tell)(errand->replica, errand->request, &errand->reading,
+    (task->is_loan ? tell_kept_response : tell)(task->replica, task->request, &task->reading,
         outcome, report, take_body);
 }
 
 static void
-end_errand(struct errand *errand)
+end_task(struct task *task)
 {
-    struct replica *self = errand->replica;
+    struct replica *self = task->replica;
 
-    DL_DELETE(self->errands, errand);
-    free(errand->reading.into);
-    free(errand);
+    DL_DELETE(self->tasks, task);
+    free(task->reading.into);
+    free(task);
 }
 
 /* After the close, no request completes by itself. */
 static void
 close_place(struct replica *self)
 {
-    struct errand *errand, *next;
+    struct task *task, *next;
 
     self->kind->close(&self->backend);
     self->is_doubtful = false;
     report_set(&self->down, RETRY, CAUSE_NETWORK, "%s is not open", self->args.name);
-    DL_FOREACH_SAFE(self->errands, errand, next)
+    DL_FOREACH_SAFE(self->tasks, task, next)
     {
-        answer(errand, RETRY, &self->down, NULL);
-        end_errand(errand);
+        answer(task, RETRY, &self->down, NULL);
+        end_task(task);
     }
     browses_end(&self->browses, &self->down);
 }
@@ -151,7 +150,7 @@ open_place(struct replica *self)
 static bool
 is_open(struct replica *self)
 {
-    if (self->backend && self->is_doubtful && !self->errands && !self->browses)
+    if (self->backend && self->is_doubtful && !self->tasks && !self->browses)
         close_place(self);
     if (!self->backend && self->may_open && clock_ms() >= self->open_next_ms)
         open_place(self);
@@ -175,8 +174,8 @@ on_opened(void *arg, struct envelope *envelope)
 static void
 on_read(struct reading *reading, enum outcome outcome, const struct report *report)
 {
-    struct errand *errand = (struct errand *) reading;
-    struct replica *self = errand->replica;
+    struct task *task = (struct task *) reading;
+    struct replica *self = task->replica;
     struct body body;
 
     body_init(&body);
@@ -184,45 +183,45 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
         content_body(reading, &body);
     else if (outcome == RETRY)
         self->is_doubtful = true;
-    answer(errand, outcome, report, &body);
+    answer(task, outcome, report, &body);
     if (!self->spare) {
         self->spare = reading->into;
         reading->into = NULL;
     }
-    end_errand(errand);
+    end_task(task);
 }
 
-/* `lend` is NULL for a CONSULT. */
+/* `read_kept` is NULL for a READ_BACKUP. */
 static void
-begin_read(struct replica *self, const struct message_consult *m, const struct message_lend *lend,
-    struct view owner)
+begin_read(struct replica *self, const struct message_read_backup *m,
+    const struct message_read_kept *read_kept, struct view owner)
 {
-    struct errand *errand = memory_new(sizeof *errand + m->path.length + 1 + owner.length + 1);
+    struct task *task = memory_new(sizeof *task + m->path.length + 1 + owner.length + 1);
 
-    memcpy(errand->path, m->path.at, m->path.length);
-    memcpy(errand->path + m->path.length + 1, owner.at, owner.length);
-    errand->replica = self;
-    errand->request = m->request;
-    errand->is_loan = lend != NULL;
-    errand->reading = (struct reading){
-        .path = errand->path,
-        .owner = errand->path + m->path.length + 1,
+    memcpy(task->path, m->path.at, m->path.length);
+    memcpy(task->path + m->path.length + 1, owner.at, owner.length);
+    task->replica = self;
+    task->request = m->request;
+    task->is_loan = read_kept != NULL;
+    task->reading = (struct reading){
+        .path = task->path,
+        .owner = task->path + m->path.length + 1,
         .offset = m->offset,
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
         .length = m->length < CHUNK_BYTES ? (size_t) m->length : CHUNK_BYTES,
-        .shows_damage = lend && lend->shows_damage,
+        .shows_damage = read_kept && read_kept->shows_damage,
         .ended = on_read,
     };
     self->spare = NULL;
-    DL_APPEND(self->errands, errand);
-    self->kind->read(self->backend, &errand->reading);
+    DL_APPEND(self->tasks, task);
+    self->kind->read(self->backend, &task->reading);
 }
 
 static void
-on_consult(void *arg, struct envelope *envelope)
+on_read_backup(void *arg, struct envelope *envelope)
 {
-    const struct message_consult *m = &envelope_message(envelope)->consult;
-    struct message_consult read = *m;
+    const struct message_read_backup *m = &envelope_message(envelope)->read_backup;
+    struct message_read_backup read = *m;
     struct replica *self = arg;
     char path[KEPT_PATH_BYTES];
 
@@ -249,22 +248,22 @@ on_browse(void *arg, struct envelope *envelope)
 }
 
 static void
-on_lend(void *arg, struct envelope *envelope)
+on_read_kept(void *arg, struct envelope *envelope)
 {
-    const struct message_lend *m = &envelope_message(envelope)->lend;
+    const struct message_read_kept *m = &envelope_message(envelope)->read_kept;
     struct replica *self = arg;
     char path[KEPT_PATH_BYTES];
 
     kept_path(path, m->content_id);
     if (!self->is_ahead && is_open(self))
         begin_read(self,
-            &(struct message_consult){ .request = m->ticket,
+            &(struct message_read_backup){ .request = m->ticket,
                 .path = m->content_id ? view_of(path) : m->path,
                 .offset = m->offset,
                 .length = m->length },
             m, m->path);
     else
-        tell_lent(self, m->ticket, NULL, RETRY, &self->down, NULL);
+        tell_kept_response(self, m->ticket, NULL, RETRY, &self->down, NULL);
 }
 
 /* ---- the actor ---------------------------------------------------------------------- */
@@ -293,8 +292,8 @@ replica_close(void *arg)
     struct replica *self = arg;
 
     self->kind->close(&self->backend);
-    while (self->errands)
-        end_errand(self->errands);
+    while (self->tasks)
+        end_task(self->tasks);
     browses_end(&self->browses, NULL);
     free(self->spare);
     backend_args_drop(&self->args);
@@ -303,9 +302,9 @@ replica_close(void *arg)
 
 static const struct handler handlers[] = {
     { OPENED, on_opened },
-    { CONSULT, on_consult },
+    { READ_BACKUP, on_read_backup },
     { BROWSE, on_browse },
-    { LEND, on_lend },
+    { READ_KEPT, on_read_kept },
 };
 
 const struct actor_kind replica_actor = {

@@ -5,12 +5,12 @@
  * replica - the actor that reads from one backup, for clients.
  *
  *     receives  OPENED      from the backup's store
- *               CONSULT     from the router
+ *               READ_BACKUP     from the router
  *               BROWSE      from the router
- *               LEND        from the reader
- *     sends     CONSULTED   to the router
+ *               READ_KEPT        from the reader
+ *     sends     BACKUP_RESPONSE   to the router
  *               BROWSED     to the router
- *               LENT        to the reader
+ *               KEPT_RESPONSE        to the reader
  *
  * The replica has its own handle of the backup's place, so a read waits for no flush. With its own
  * thread, a hanging backup delays no other actor. The replica opens the place only while the store
@@ -24,7 +24,7 @@
 #include "backends/backend.h"
 
 struct replica_args {
-    uint64_t backup; /* the backup's serial number; returned in CONSULTED */
+    uint64_t backup; /* the backup's serial number; returned in BACKUP_RESPONSE */
     const struct backend_kind *kind;
     struct backend_args backend;
     const char *place_id; /* as in struct store_args */

@@ -15,7 +15,7 @@ struct transfer {
     struct reading reading; /* first: the backend hands back a pointer to it */
     struct transfers *all;
     struct line *line;
-    uint64_t number; /* the number of the SEEK or FETCH */
+    uint64_t number; /* the number of the READ_REQUEST or FETCH */
     char *mailbox;   /* of the FETCH, else NULL */
     char *path;
     bool is_carried;              /* the content comes from a backup */
@@ -53,21 +53,21 @@ tell_content(struct transfer *transfer, enum outcome outcome, const struct repor
     struct body *body)
 {
     const struct reading *reading = &transfer->reading;
-    struct message message = { .tag = SOUGHT };
-    struct message_sought *sought = &message.sought;
+    struct message message = { .tag = READ_RESPONSE };
+    struct message_read_response *read_response = &message.read_response;
 
-    sought->request = transfer->number;
-    sought->outcome = outcome;
-    sought->offset = reading->offset;
+    read_response->request = transfer->number;
+    read_response->outcome = outcome;
+    read_response->offset = reading->offset;
     if (outcome == DONE) {
-        sought->size = reading->entry.size;
-        sought->version = reading->entry.version;
-        sought->mode = reading->entry.mode;
-        sought->mtime_ns = reading->entry.mtime_ns;
-        sought->lender = reading->lender;
+        read_response->size = reading->entry.size;
+        read_response->version = reading->entry.version;
+        read_response->mode = reading->entry.mode;
+        read_response->mtime_ns = reading->entry.mtime_ns;
+        read_response->served_by = reading->served_by;
     } else {
-        sought->cause = report->cause;
-        sought->reason = view_of(report->text);
+        read_response->cause = report->cause;
+        read_response->reason = view_of(report->text);
     }
     host_post(transfer->all->host, "router", &message, body);
 }
@@ -190,16 +190,16 @@ ask(struct transfers *self, struct transfer *transfer, struct view path)
 }
 
 void
-transfers_seek(struct transfers *self, const struct message_seek *seek)
+transfers_read(struct transfers *self, const struct message_read_request *asked)
 {
     struct transfer *transfer = memory_new(sizeof *transfer);
 
-    transfer->number = seek->request;
-    transfer->reading = (struct reading){ .offset = seek->offset,
-        .length = seek->limit,
-        .if_version = seek->version,
-        .shows_damage = seek->shows_damage };
-    ask(self, transfer, seek->path);
+    transfer->number = asked->request;
+    transfer->reading = (struct reading){ .offset = asked->offset,
+        .length = asked->limit,
+        .if_version = asked->version,
+        .shows_damage = asked->shows_damage };
+    ask(self, transfer, asked->path);
 }
 
 void

@@ -21,7 +21,8 @@ enum outcome readable_path(struct view path, struct report *);
 struct transfers *transfers_new(struct host *, const struct backend_kind *,
     struct backend **backend);
 void transfers_free(struct transfers **);
-void transfers_seek(struct transfers *, const struct message_seek *); /* SEEK_READ; sends SOUGHT */
+void transfers_read(struct transfers *,
+    const struct message_read_request *); /* READER_READ; sends READ_RESPONSE */
 void transfers_fetch(struct transfers *, const struct message_fetch *); /* sends CHUNK */
 
 #endif

@@ -1,7 +1,7 @@
 /*
  * copies - backups that serve reads. Such a backup is called a "copy" here.
  *
- *     ROUTE ──▶ ROUTED: the copies that may answer ──▶ CONSULT the first by priority
+ *     ROUTE ──▶ ROUTED: the copies that may answer ──▶ READ_BACKUP the first by priority
  *                                  ▲                       │
  *                                  └─ the file is missing or has another version,
  *                                     or the copy fails or is too slow
@@ -92,7 +92,7 @@ renumber(struct request *r)
 }
 
 static void
-consult(struct request *r, struct copy *copy)
+read_backup(struct request *r, struct copy *copy)
 {
     struct router *self = r->router;
     char name[REPLICA_NAME_BYTES];
@@ -101,13 +101,13 @@ consult(struct request *r, struct copy *copy)
     copy->unanswered++;
     r->asked = copy;
     r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
-    DL_APPEND2(self->consulting, r, consult_prev, consult_next);
-    host_wake_at(self->host, self->consulting->due_ms);
+    DL_APPEND2(self->at_backups, r, at_backup_prev, at_backup_next);
+    host_wake_at(self->host, self->at_backups->due_ms);
     replica_name(name, copy->serial);
     host_post(self->host, name,
         &(struct message){
-            .tag = CONSULT,
-            .consult = { .request = r->number,
+            .tag = READ_BACKUP,
+            .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .length = r->length },
@@ -140,7 +140,7 @@ ask_next(struct request *r)
         struct copy *copy = &self->copies[r->turn++];
 
         if (is_ready(r, copy)) {
-            consult(r, copy);
+            read_backup(r, copy);
             return;
         }
     }
@@ -212,7 +212,7 @@ ask_named(struct request *r, struct view backup, const struct message *question)
     }
     r->named = &conf->backups[b];
     r->due_ms = clock_ms() + NAMED_MS;
-    DL_APPEND2(r->router->naming, r, consult_prev, consult_next);
+    DL_APPEND2(r->router->naming, r, at_backup_prev, at_backup_next);
     host_wake_at(r->router->host, r->router->naming->due_ms);
     replica_name(name, r->named->serial);
     host_post(r->router->host, name, question, NULL);
@@ -224,8 +224,8 @@ copies_read(struct request *r, const struct message_read_copy *m)
     r->version = m->version;
     ask_named(r, m->backup,
         &(struct message){
-            .tag = CONSULT,
-            .consult = { .request = r->number,
+            .tag = READ_BACKUP,
+            .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = m->offset,
                 .length = m->length,
@@ -246,8 +246,8 @@ copies_read_place(struct request *r, const struct message_read_place *m)
     r->tag = READ_COPY;
     ask_named(r, m->backup,
         &(struct message){
-            .tag = CONSULT,
-            .consult = { .request = r->number,
+            .tag = READ_BACKUP,
+            .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = m->offset,
                 .length = m->length,
@@ -292,7 +292,7 @@ on_browsed(void *arg, struct envelope *envelope)
 }
 
 static void
-answer_named(struct request *r, const struct message_consulted *m, struct found *found,
+answer_named(struct request *r, const struct message_backup_response *m, struct found *found,
     struct body *take_body)
 {
     struct report report = { .cause = m->cause };
@@ -315,11 +315,11 @@ void
 copies_forget(struct request *r)
 {
     if (r->named)
-        DL_DELETE2(r->router->naming, r, consult_prev, consult_next);
+        DL_DELETE2(r->router->naming, r, at_backup_prev, at_backup_next);
     r->named = NULL;
     if (!r->asked)
         return;
-    DL_DELETE2(r->router->consulting, r, consult_prev, consult_next);
+    DL_DELETE2(r->router->at_backups, r, at_backup_prev, at_backup_next);
     r->asked = NULL;
 }
 
@@ -390,9 +390,9 @@ answer_if_right(struct request *r, struct copy *copy, struct found *found, struc
 }
 
 void
-on_consulted(void *arg, struct envelope *envelope)
+on_backup_response(void *arg, struct envelope *envelope)
 {
-    const struct message_consulted *m = &envelope_message(envelope)->consulted;
+    const struct message_backup_response *m = &envelope_message(envelope)->backup_response;
     struct router *self = arg;
     struct request *r = request_find(self, m->request);
     struct copy *copy = copy_of(self, m->backup);
@@ -452,8 +452,8 @@ void
 copies_woken(struct router *self)
 {
     give_up_named(self);
-    while (self->consulting && self->consulting->due_ms <= clock_ms()) {
-        struct request *r = self->consulting;
+    while (self->at_backups && self->at_backups->due_ms <= clock_ms()) {
+        struct request *r = self->at_backups;
         struct copy *copy = r->asked;
 
         copy->is_stuck = true;
@@ -462,8 +462,8 @@ copies_woken(struct router *self)
         renumber(r);
         ask_next(r);
     }
-    if (self->consulting)
-        host_wake_at(self->host, self->consulting->due_ms);
+    if (self->at_backups)
+        host_wake_at(self->host, self->at_backups->due_ms);
 }
 
 /* A request that names a backup goes on if the backup's replica does. */
@@ -491,13 +491,13 @@ copies_renew(struct router *self)
     copies_open(self);
     for (r = self->requests; r; r = r->hh.next)
         r->doubted = NULL;
-    while (self->consulting) {
-        r = self->consulting;
+    while (self->at_backups) {
+        r = self->at_backups;
         copies_forget(r);
         renumber(r);
         copies_ask(r);
     }
-    DL_FOREACH_SAFE2(self->naming, r, next, consult_next)
+    DL_FOREACH_SAFE2(self->naming, r, next, at_backup_next)
     {
         renew_named(r);
     }

@@ -29,12 +29,12 @@ on_ping(void *arg, struct envelope *envelope)
 }
 
 static void
-seek(struct request *r, const struct message_seek *seek)
+asked(struct request *r, const struct message_read_request *asked)
 {
-    struct message message = { .tag = SEEK, .seek = *seek };
+    struct message message = { .tag = READ_REQUEST, .read_request = *asked };
 
-    message.seek.request = r->number;
-    message.seek.path = view_of(r->path);
+    message.read_request.request = r->number;
+    message.read_request.path = view_of(r->path);
     host_post(r->router->host, "reader", &message, NULL);
 }
 
@@ -91,8 +91,8 @@ begin_list(struct request *r, const struct message *message)
 {
     const struct message_list *m = &message->list;
 
-    seek(r,
-        &(struct message_seek){ .kind = m->detailed ? SEEK_DETAILED : SEEK_LIST,
+    asked(r,
+        &(struct message_read_request){ .kind = m->detailed ? READER_DETAILED : READER_LIST,
             .after = m->after,
             .limit = m->limit,
             .depth = m->depth,
@@ -104,8 +104,8 @@ begin_glob(struct request *r, const struct message *message)
 {
     const struct message_glob *m = &message->glob;
 
-    seek(r,
-        &(struct message_seek){ .kind = SEEK_GLOB,
+    asked(r,
+        &(struct message_read_request){ .kind = READER_GLOB,
             .pattern = m->pattern,
             .after = m->after,
             .limit = m->limit });
@@ -116,8 +116,8 @@ begin_grep(struct request *r, const struct message *message)
 {
     const struct message_grep *m = &message->grep;
 
-    seek(r,
-        &(struct message_seek){ .kind = SEEK_GREP,
+    asked(r,
+        &(struct message_read_request){ .kind = READER_GREP,
             .pattern = m->pattern,
             .after = m->after,
             .limit = m->limit,
@@ -406,9 +406,9 @@ on_status(void *arg, struct envelope *envelope)
 /* ---- answers -------------------------------------------------------------------------- */
 
 void
-on_sought(void *arg, struct envelope *envelope)
+on_read_response(void *arg, struct envelope *envelope)
 {
-    const struct message_sought *m = &envelope_message(envelope)->sought;
+    const struct message_read_response *m = &envelope_message(envelope)->read_response;
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
@@ -416,7 +416,7 @@ on_sought(void *arg, struct envelope *envelope)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->tag == READ || r->tag == READ_PLACE)
-        read_sought(r, m, envelope_body(envelope));
+        read_answered(r, m, envelope_body(envelope));
     else if (m->outcome != DONE)
         request_failed(r, m->outcome, &report);
     else

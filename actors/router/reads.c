@@ -82,7 +82,8 @@ static const char *
 source_of(const struct router *self, const struct found *found)
 {
     const struct conf *conf = self->conf;
-    const size_t b = found->lender ? conf_index_of(conf, found->lender - 1) : conf->backup_count;
+    const size_t b =
+        found->served_by ? conf_index_of(conf, found->served_by - 1) : conf->backup_count;
 
     return b < conf->backup_count ? conf->backups[b].name : conf->primary.name;
 }
@@ -100,7 +101,7 @@ answer_from_primary(struct request *r, const struct found *found, struct body *t
     told.source = source_of(r->router, found);
     told.seq = r->seq;
     if (is_version(r, found)) {
-        if (found->lender)
+        if (found->served_by)
             r->router->tally.redirect++;
         else
             r->router->tally.primary++;
@@ -113,13 +114,13 @@ answer_from_primary(struct request *r, const struct found *found, struct body *t
 }
 
 static void
-seek_read(struct request *r)
+read_by_reader(struct request *r)
 {
     host_post(r->router->host, "reader",
         &(struct message){
-            .tag = SEEK,
-            .seek = { .request = r->number,
-                .kind = SEEK_READ,
+            .tag = READ_REQUEST,
+            .read_request = { .request = r->number,
+                .kind = READER_READ,
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .limit = r->length,
@@ -147,7 +148,7 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
     struct body body;
 
     if (outcome != DONE && is_elsewhere(report->cause)) {
-        seek_read(r); /* the reader can get the content from a backup */
+        read_by_reader(r); /* the reader can get the content from a backup */
         return;
     }
     if (outcome != DONE) {
@@ -155,7 +156,7 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
         return;
     }
     if (reading->got < r->length && reading->offset + reading->got < reading->entry.size) {
-        seek_read(r); /* the request is too large for the router */
+        read_by_reader(r); /* the request is too large for the router */
         return;
     }
     body_copy(&body, (struct view){ reading->into, reading->got });
@@ -194,11 +195,11 @@ read_primary(struct request *r)
     if (!r->router->is_slow && (r->length <= SMALL_READ_BYTES || r->offset == 0))
         read_here(r);
     else
-        seek_read(r);
+        read_by_reader(r);
 }
 
 void
-read_sought(struct request *r, const struct message_sought *m, struct body *body)
+read_answered(struct request *r, const struct message_read_response *m, struct body *body)
 {
     struct report report = { .cause = m->cause };
 
@@ -212,7 +213,7 @@ read_sought(struct request *r, const struct message_sought *m, struct body *body
                 .version = m->version,
                 .mode = m->mode,
                 .mtime_ns = m->mtime_ns,
-                .lender = m->lender },
+                .served_by = m->served_by },
             body);
 }
 

@@ -124,7 +124,7 @@ struct request {
     uint64_t min_seq;
     bool is_for_primary; /* no backup is asked */
     bool is_damaged;     /* as in OFFLOAD */
-    bool shows_damage;   /* as in SEEK */
+    bool shows_damage;   /* as in READ_REQUEST */
     uint64_t seq;        /* the primary's seq of the path, or 0 */
     bool is_sealed;      /* the body is encrypted, for the journal */
     enum change_kind sealed_for;
@@ -135,7 +135,7 @@ struct request {
     struct copy *doubted;             /* a backup that did not answer and may have the only copy */
     uint64_t due_ms;                  /* the time to ask the next backup */
     uint64_t readers;                 /* of an EXPLAIN: the backups that may answer a READ */
-    struct request *consult_prev, *consult_next;
+    struct request *at_backup_prev, *at_backup_next;
 
     /* validate.c */
     void (*step)(struct request *);
@@ -191,7 +191,7 @@ struct router {
     } mended[MENDED_REMEMBERED];
     size_t mended_count;
     struct checksum *checksums[CHECKSUMS_REMEMBERED];
-    struct request *consulting;                   /* the request with the earliest deadline first */
+    struct request *at_backups;                   /* the request with the earliest deadline first */
     struct request *naming;                       /* likewise, for requests that name a backup */
     struct message_tally tally;                   /* counts of finished READs */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
@@ -341,13 +341,13 @@ void explain_routed(struct request *, uint64_t copies); /* backups that may answ
 void read_begin(struct request *, const struct message_read *);
 struct found { /* a file that was read; the body has the bytes from offset on */
     uint64_t offset, size, version, mode, mtime_ns;
-    uint64_t lender;    /* as in SOUGHT */
+    uint64_t served_by; /* as in READ_RESPONSE */
     const char *source; /* as in CONTENT, like the next two fields */
     uint64_t stale_ms, seq;
 };
 void read_answer(struct request *, const struct found *, struct body *take_body);
 void read_primary(struct request *);
-void read_sought(struct request *, const struct message_sought *, struct body *);
+void read_answered(struct request *, const struct message_read_response *, struct body *);
 void read_failed(struct request *, enum outcome, const struct report *);
 
 /* copies.c */
@@ -363,7 +363,7 @@ void copies_forget(struct request *);
 void copies_woken(struct router *);
 void copies_pack(const struct router *, struct body *); /* TALLY and READS */
 void on_routed(void *, struct envelope *);
-void on_consulted(void *, struct envelope *);
+void on_backup_response(void *, struct envelope *);
 
 /* checksums.c */
 enum bytes_verdict { BYTES_PASS, BYTES_WRONG, EARLIER_BYTES_WRONG };
@@ -396,7 +396,7 @@ void on_read_place(void *, struct envelope *);
 void on_repair(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
-void on_sought(void *, struct envelope *);
+void on_read_response(void *, struct envelope *);
 void on_surveyed(void *, struct envelope *);
 
 #endif

@@ -73,11 +73,11 @@ read_stub(struct backend *self, struct reading *reading)
     if (reading->if_version && reading->if_version != reading->entry.version)
         outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
             "%s: %s was replaced while it was read", self->name, path_excerpt(reading->path).text);
-    else if (!wants_nothing(reading) && !self->courier)
+    else if (!wants_nothing(reading) && !self->fallback)
         outcome = report_set(&report, REFUSED, CAUSE_ELSEWHERE,
             "%s: the content of %s is elsewhere", self->name, path_excerpt(reading->path).text);
     if (outcome == DONE && !wants_nothing(reading))
-        self->courier->read(self->courier, reading, RETRY, NULL);
+        self->fallback->read(self->fallback, reading, RETRY, NULL);
     else
         reading->ended(reading, outcome, &report);
 }
@@ -124,9 +124,9 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
 
     if (outcome == DONE && reading->entry.content_id != 0)
         read_stub(self, reading);
-    else if (outcome != DONE && self->courier && !reading->shows_damage &&
+    else if (outcome != DONE && self->fallback && !reading->shows_damage &&
         is_unreadable(reading, report->cause))
-        self->courier->read(self->courier, reading, outcome, report);
+        self->fallback->read(self->fallback, reading, outcome, report);
     else
         reading->ended(reading, outcome, report);
 }
@@ -207,7 +207,7 @@ tiered_open(struct backend **backend, const struct backend_args *args, struct re
     self->name = memory_copy(args->name, strlen(args->name));
     self->kind = args->wraps;
     self->fibers = blocking_fibers(self, self->kind);
-    self->courier = args->courier;
+    self->fallback = args->fallback;
     self->is_in_pieces = !(args->wraps->traits & RENAMES_WHOLE);
     outcome = stubs_open(self, args->place ? args->place : "", report);
     if (outcome == DONE)
@@ -226,7 +226,7 @@ open_at_once(struct backend **backend, const struct backend_args *args, struct r
     return tiered_open(backend, args, report);
 }
 
-/* The traits of a kind that keeps files on disk. They do not apply to the courier. */
+/* The traits of a kind that keeps files on disk. They do not apply to the fallback reader. */
 #define TIERED(opener, how_it_ends)                                                               \
     {                                                                                             \
         .name = "tiered",                                                                         \

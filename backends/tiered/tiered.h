@@ -3,10 +3,10 @@
 
 /*
  * tiered - a place where some files have their content elsewhere. A stub is the entry of such a
- * file. The courier reads the content from backups.
+ * file. The fallback reader reads the content from backups.
  *
  *     lookup, list      a stub appears like any other file
- *     read              of a stub: through the courier, or fails with ELSEWHERE
+ *     read              of a stub: through the fallback reader, or fails with ELSEWHERE
  *     STUB              removes the content; the stub stays
  *     PUT               stores the content here, and removes the stub
  *     RENAME, REMOVE,   work on stubs as on other files

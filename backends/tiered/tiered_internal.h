@@ -23,7 +23,7 @@ struct backend {
     const struct backend_kind *kind; /* the wrapped kind */
     struct backend *here;
     struct backend *stubs;
-    struct courier *courier;
+    struct fallback *fallback;
     struct task *tasks;
     struct fibers fibers; /* for lookups, reads and listings */
     /*

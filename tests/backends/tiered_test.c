@@ -69,34 +69,34 @@ a_stub_is_there_like_a_file(void)
     scene_end(&scene);
 }
 
-struct test_courier {
-    struct courier courier; /* must be first */
+struct test_fallback {
+    struct fallback fallback; /* must be first */
     uint64_t asked;
     enum cause why; /* why the local content cannot be read */
 };
 
 static void
-bring(struct courier *courier, struct reading *reading, enum outcome outcome,
+bring(struct fallback *fallback, struct reading *reading, enum outcome outcome,
     const struct report *why)
 {
     const struct report fine = { .cause = CAUSE_NONE };
 
     check(outcome != DONE);
-    ((struct test_courier *) courier)->asked = reading->entry.content_id;
-    ((struct test_courier *) courier)->why = why ? why->cause : CAUSE_NONE;
+    ((struct test_fallback *) fallback)->asked = reading->entry.content_id;
+    ((struct test_fallback *) fallback)->why = why ? why->cause : CAUSE_NONE;
     memset(reading->into, '!', reading->length);
     reading->got = reading->length;
     reading->ended(reading, DONE, &fine);
 }
 
 static void
-open_reader(struct scene *scene, struct test_courier *courier)
+open_reader(struct scene *scene, struct test_fallback *fallback)
 {
     const struct backend_args args = { .name = "reader",
         .place = scene->place,
         .is_reader = true,
         .wraps = backend_kind_find("local"),
-        .courier = &courier->courier };
+        .fallback = &fallback->fallback };
 
     check(scene->kind->open(&scene->backend, &args, &scene->report) == DONE);
 }
@@ -104,7 +104,7 @@ open_reader(struct scene *scene, struct test_courier *courier)
 static void
 its_content_comes_by_the_courier_or_not_at_all(void)
 {
-    struct test_courier courier = { .courier.read = bring };
+    struct test_fallback fallback = { .fallback.read = bring };
     struct scene scene;
     struct backend *own;
     char bytes[2];
@@ -116,9 +116,9 @@ its_content_comes_by_the_courier_or_not_at_all(void)
     check(read_at(&scene, "/s", 0, bytes, 0, 0) == DONE && scene.entry.size == 9);
     check(read_at(&scene, "/s", 9, bytes, 2, 0) == DONE && scene.got == 0);
     own = scene.backend;
-    open_reader(&scene, &courier);
+    open_reader(&scene, &fallback);
     check(read_at(&scene, "/s", 3, bytes, 2, 8) == DONE && scene.got == 2 && bytes[0] == '!');
-    check(courier.asked == 8);
+    check(fallback.asked == 8);
     check(read_at(&scene, "/s", 3, bytes, 2, 77) == RETRY && scene.report.cause == CAUSE_CONFLICT);
     scene.kind->close(&scene.backend);
     scene.backend = own;
@@ -422,7 +422,7 @@ has_it_or_is_not_there(struct scene *scene, const char *directory)
 static void
 who_looks_meanwhile_always_sees_it(void)
 {
-    struct test_courier courier = { .courier.read = bring };
+    struct test_fallback fallback = { .fallback.read = bring };
     struct scene scene, reader;
     pthread_t thread;
     char bytes[2];
@@ -430,7 +430,7 @@ who_looks_meanwhile_always_sees_it(void)
     scene_begin(&scene, &subject);
     check(offload(&scene, "/a/f", 4, 7) == DONE && offload(&scene, "/e/f", 4, 8) == DONE);
     reader = scene;
-    open_reader(&reader, &courier);
+    open_reader(&reader, &fallback);
     check(pthread_create(&thread, NULL, go_and_come, &scene) == 0);
     while (pthread_tryjoin_np(thread, NULL) != 0) {
         check(names_are(&reader, "/a", "f|"));
@@ -450,7 +450,7 @@ static const struct test tests[] = {
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
     { "a stub is there like a file", a_stub_is_there_like_a_file },
-    { "its content comes by the courier, or not at all",
+    { "its content comes by the fallback reader, or not at all",
         its_content_comes_by_the_courier_or_not_at_all },
     { "new content is here again", new_content_is_here_again },
     { "a put that fails leaves the stub", a_put_that_fails_leaves_the_stub },

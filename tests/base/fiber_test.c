@@ -8,7 +8,7 @@
 
 enum { JOBS = 1000 };
 
-static struct errand {
+static struct task {
     struct fiber *fiber;
     bool has_begun, may_end, has_returned, has_ended;
 } errands[JOBS];
@@ -16,24 +16,24 @@ static struct errand {
 static enum outcome
 wait_once(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct errand *errand = arg;
+    struct task *task = arg;
     bool is_over;
 
-    check(owner == errands && (errand == errands || errand[-1].has_begun));
-    errand->fiber = fiber;
-    errand->has_begun = true;
-    is_over = !fiber || fiber_wait(fiber, &errand->may_end);
-    errand->has_returned = true;
-    return report_set(report, is_over ? REFUSED : RETRY, CAUSE_IO, "job %td", errand - errands);
+    check(owner == errands && (task == errands || task[-1].has_begun));
+    task->fiber = fiber;
+    task->has_begun = true;
+    is_over = !fiber || fiber_wait(fiber, &task->may_end);
+    task->has_returned = true;
+    return report_set(report, is_over ? REFUSED : RETRY, CAUSE_IO, "job %td", task - errands);
 }
 
 static void
 on_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
 {
-    struct errand *errand = arg;
+    struct task *task = arg;
 
-    check(owner == errands && outcome == REFUSED && atoi(report->text + 4) == errand - errands);
-    errand->has_ended = true;
+    check(owner == errands && outcome == REFUSED && atoi(report->text + 4) == task - errands);
+    task->has_ended = true;
 }
 
 static void
@@ -48,10 +48,10 @@ start(struct fibers *fibers, size_t limit, size_t count)
 static void *
 release(void *arg)
 {
-    struct errand *errand = arg;
+    struct task *task = arg;
 
-    errand->may_end = true;
-    fiber_wake(errand->fiber);
+    task->may_end = true;
+    fiber_wake(task->fiber);
     return NULL;
 }
 

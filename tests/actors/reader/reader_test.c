@@ -21,11 +21,13 @@ a_range_of_a_file_is_read(void)
 
     begin_reader();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct message_sought *sought =
-            seek(bytes("/default/resources/a.txt", rows[i].offset, rows[i].length));
+        const struct message_read_response *read_response =
+            ask_reader(bytes("/default/resources/a.txt", rows[i].offset, rows[i].length));
 
-        check(sought->outcome == DONE && sought->size == 8 && sought->offset == rows[i].offset);
-        check((sought->mode & 0777) == 0640 && sought->version != 0 && sought->mtime_ns != 0);
+        check(read_response->outcome == DONE && read_response->size == 8 &&
+            read_response->offset == rows[i].offset);
+        check((read_response->mode & 0777) == 0640 && read_response->version != 0 &&
+            read_response->mtime_ns != 0);
         check(view_is(body_view(envelope_body(heard)), rows[i].expected));
     }
     end_reader();
@@ -36,7 +38,7 @@ a_large_file_comes_in_chunks_of_one_version(void)
 {
     enum { SIZE = 3 * CHUNK_BYTES + 1000 };
     char *content = malloc(SIZE), *got = malloc(SIZE);
-    struct message_seek what = bytes("/default/resources/large", 0, UINT64_MAX);
+    struct message_read_request what = bytes("/default/resources/large", 0, UINT64_MAX);
     size_t length = 0;
 
     check(content && got);
@@ -45,21 +47,22 @@ a_large_file_comes_in_chunks_of_one_version(void)
     begin_reader();
     make_file("/default/resources/large", content, SIZE);
     do {
-        const struct message_sought *sought = seek(what);
+        const struct message_read_response *read_response = ask_reader(what);
         struct view body = body_view(envelope_body(heard));
 
-        check(sought->outcome == DONE && sought->size == SIZE && body.length <= CHUNK_BYTES);
+        check(read_response->outcome == DONE && read_response->size == SIZE &&
+            body.length <= CHUNK_BYTES);
         memcpy(got + length, body.at, body.length);
         length += body.length;
         what.offset = length;
-        what.version = sought->version;
+        what.version = read_response->version;
     } while (length < SIZE);
     check(memcmp(content, got, SIZE) == 0);
 
     run_in_place("cd '%s/default/resources' && echo other >n && mv n large%s", "");
     what.offset = 0;
-    check(seek(what)->outcome == RETRY);
-    check(envelope_message(heard)->sought.cause == CAUSE_CONFLICT);
+    check(ask_reader(what)->outcome == RETRY);
+    check(envelope_message(heard)->read_response.cause == CAUSE_CONFLICT);
     end_reader();
     free(content);
     free(got);
@@ -116,23 +119,26 @@ a_store_fetches_into_its_own_mailbox(void)
 static void
 a_long_search_keeps_nobody_waiting(void)
 {
-    struct message search = { .tag = SEEK, .seek = grep("/default/resources/many", "(x+)+y") };
-    struct message read = { .tag = SEEK, .seek = bytes("/default/resources/a.txt", 0, 100) };
+    struct message search = { .tag = READ_REQUEST,
+        .read_request = grep("/default/resources/many", "(x+)+y") };
+    struct message read = { .tag = READ_REQUEST,
+        .read_request = bytes("/default/resources/a.txt", 0, 100) };
     int before = 0;
 
     begin_reader();
     run_in_place("mkdir '%s/default/resources/many' && cd '%1$s/default/resources/many' && "
                  "seq -f 'line %%g of some file%s' 20000 | split -l 10 -a 5",
         "");
-    for (search.seek.request = 1; search.seek.request <= 20; search.seek.request++)
+    for (search.read_request.request = 1; search.read_request.request <= 20;
+         search.read_request.request++)
         tell_reader(&search);
-    read.seek.request = 99;
+    read.read_request.request = 99;
     tell_reader(&read);
-    while (hear(router_inbox)->sought.request != 99)
+    while (hear(router_inbox)->read_response.request != 99)
         before++;
     check(before == 0); /* each search must read 2,000 files */
     for (int i = before; i < 20; i++)
-        check(hear(router_inbox)->sought.outcome == DONE);
+        check(hear(router_inbox)->read_response.outcome == DONE);
     end_reader();
 }
 
@@ -237,7 +243,7 @@ a_backend_that_ends_late_gives_the_same_answers(void)
     check(gives(list("/default/resources", 2),
         ".dot/ .dot/in.txt a/ a/b/ a/b.txt a-b.md a.txt z.bin "));
     check(gives(grep("/default/resources", "two"), ".dot/in.txt:1 .dotfile:1 a/b.txt:1 a.txt:2 "));
-    check(seek(bytes("/default/resources/a.txt", 4, 3))->outcome == DONE);
+    check(ask_reader(bytes("/default/resources/a.txt", 4, 3))->outcome == DONE);
     check(view_is(body_view(envelope_body(heard)), "two"));
     check(is_refused(grep("/default/none", "x"), CAUSE_NOT_FOUND));
     end_reader();
@@ -247,41 +253,44 @@ static void
 more_than_it_can_bear_are_told_to_come_again(void)
 {
     enum { MANY = 600 };
-    struct message message = { .tag = SEEK, .seek = list("/default/resources", 0) };
-    struct message read = { .tag = SEEK, .seek = bytes("/default/resources/a.txt", 0, 100) };
+    struct message message = { .tag = READ_REQUEST, .read_request = list("/default/resources", 0) };
+    struct message read = { .tag = READ_REQUEST,
+        .read_request = bytes("/default/resources/a.txt", 0, 100) };
     int done = 0, busy = 0;
     bool answered[MANY] = { false };
 
     begin_late(false);
     for (uint64_t i = 0; i < MANY; i++) {
-        message.seek.request = read.seek.request = i;
+        message.read_request.request = read.read_request.request = i;
         tell_reader(i % 2 ? &message : &read);
     }
     for (int i = 0; i < MANY; i++) {
-        const struct message_sought *sought = &hear(router_inbox)->sought;
+        const struct message_read_response *read_response = &hear(router_inbox)->read_response;
 
-        check(!answered[sought->request]);
-        answered[sought->request] = true;
-        done += sought->outcome == DONE;
-        busy += sought->outcome == RETRY && sought->cause == CAUSE_BUSY;
+        check(!answered[read_response->request]);
+        answered[read_response->request] = true;
+        done += read_response->outcome == DONE;
+        busy += read_response->outcome == RETRY && read_response->cause == CAUSE_BUSY;
     }
     check(done + busy == MANY && done >= 256);
-    check(seek(message.seek)->outcome == DONE);
+    check(ask_reader(message.read_request)->outcome == DONE);
     end_reader();
 }
 
 static void
 it_stops_though_requests_never_end(void)
 {
-    struct message search = { .tag = SEEK, .seek = grep("/default/resources", "x") };
-    struct message read = { .tag = SEEK, .seek = bytes("/default/resources/a.txt", 0, 100) };
+    struct message search = { .tag = READ_REQUEST,
+        .read_request = grep("/default/resources", "x") };
+    struct message read = { .tag = READ_REQUEST,
+        .read_request = bytes("/default/resources/a.txt", 0, 100) };
 
     begin_late(true);
     for (int i = 0; i < 600; i++)
         tell_reader(i % 2 ? &search : &read);
     for (int i = 256; i < 300; i++)
-        check(hear(router_inbox)->sought.outcome == RETRY);
-    check(envelope_message(heard)->sought.cause == CAUSE_BUSY);
+        check(hear(router_inbox)->read_response.outcome == RETRY);
+    check(envelope_message(heard)->read_response.cause == CAUSE_BUSY);
     end_reader();
 }
 

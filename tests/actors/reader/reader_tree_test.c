@@ -7,7 +7,7 @@
 static void
 a_directory_is_listed_in_byte_order(void)
 {
-    struct message_seek hidden = list("/default/resources", 1);
+    struct message_read_request hidden = list("/default/resources", 1);
 
     begin_reader();
     check(gives(list("/default/resources", 1), ".dot/ a/ a-b.md a.txt z.bin "));
@@ -43,7 +43,7 @@ an_entry_says_what_it_is(void)
     struct view rest;
 
     begin_reader();
-    check(seek(list("/default/resources/a/b", 1))->count == 1);
+    check(ask_reader(list("/default/resources/a/b", 1))->count == 1);
     rest = body_view(envelope_body(heard));
     check(message_next(&rest, &message) && message.tag == ENTRY);
     check(view_is(message.entry.uri, "viking://resources/a/b/c.txt"));
@@ -55,18 +55,18 @@ an_entry_says_what_it_is(void)
 static void
 a_listing_goes_on_where_it_was_though_that_is_gone(void)
 {
-    struct message_seek what = list("/default/resources", 0);
+    struct message_read_request what = list("/default/resources", 0);
     char *next;
 
     begin_reader();
     what.limit = 5; /* up to a/b/c.txt */
-    check(seek(what)->more);
-    next = view_dup(envelope_message(heard)->sought.next);
+    check(ask_reader(what)->more);
+    next = view_dup(envelope_message(heard)->read_response.next);
     run_in_place("rm -r '%s/default/resources/a/b'%s", "");
     what.after = view_of(next);
     what.limit = 0;
     gathered[0] = '\0';
-    seek(what);
+    ask_reader(what);
     gather_body();
     check(strcmp(gathered, "a/b.txt a-b.md a.txt z.bin ") == 0);
     free(next);
@@ -81,7 +81,7 @@ a_place_to_go_on_that_was_never_given_is_refused(void)
 
     begin_reader();
     for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
-        struct message_seek what = list("/default/resources", 0);
+        struct message_read_request what = list("/default/resources", 0);
 
         what.after = view_of(foreign[i]);
         check(is_refused(what, CAUSE_INVALID_ARGUMENT));
@@ -91,7 +91,7 @@ a_place_to_go_on_that_was_never_given_is_refused(void)
             0) /* possibly valid: the file may be a directory now */
             check(is_refused(what, CAUSE_INVALID_ARGUMENT));
         else
-            check(seek(what)->outcome == DONE);
+            check(ask_reader(what)->outcome == DONE);
     }
     end_reader();
 }
@@ -114,7 +114,7 @@ paths_are_found_by_pattern(void)
 static void
 lines_are_found_by_expression(void)
 {
-    struct message_seek what = grep("/default/resources", "two");
+    struct message_read_request what = grep("/default/resources", "two");
 
     begin_reader();
     check(gives(what, ".dot/in.txt:1 .dotfile:1 a/b.txt:1 a.txt:2 "));
@@ -126,7 +126,7 @@ lines_are_found_by_expression(void)
     check(gives(grep("/default/resources/a.txt", "o"), "a.txt:1 a.txt:2 "));
     check(gives(grep("/default/resources", "nowhere"), ""));
     check(is_refused(grep("/default/resources", "a(b"), CAUSE_INVALID_ARGUMENT));
-    check(view_is(envelope_message(heard)->sought.reason,
+    check(view_is(envelope_message(heard)->read_response.reason,
         "the pattern is not valid at byte 3: missing closing parenthesis"));
     end_reader();
 }

@@ -90,21 +90,21 @@ say_opened(bool is_open)
 static void
 ask(uint64_t request, const char *path, uint64_t offset, uint64_t length)
 {
-    say((struct message){ .tag = CONSULT,
-        .consult = { .request = request,
+    say((struct message){ .tag = READ_BACKUP,
+        .read_backup = { .request = request,
             .path = view_of(path),
             .offset = offset,
             .length = length } });
 }
 
-static const struct message_consulted *
+static const struct message_backup_response *
 hear(void)
 {
     envelope_close(&heard);
     heard = inbox_wait(router, -1, PATIENCE_MS);
-    check(heard && envelope_message(heard)->tag == CONSULTED);
-    check(envelope_message(heard)->consulted.backup == BACKUP);
-    return &envelope_message(heard)->consulted;
+    check(heard && envelope_message(heard)->tag == BACKUP_RESPONSE);
+    check(envelope_message(heard)->backup_response.backup == BACKUP);
+    return &envelope_message(heard)->backup_response;
 }
 
 static bool
@@ -132,7 +132,7 @@ nothing_is_read_before_the_store_has_the_place_open(void)
 {
     begin("");
     ask(1, "/a", 0, 100);
-    check(hear()->outcome == RETRY && envelope_message(heard)->consulted.request == 1);
+    check(hear()->outcome == RETRY && envelope_message(heard)->backup_response.request == 1);
     say_opened(true);
     ask(2, "/a", 0, 100);
     check(is_heard("hello"));
@@ -156,14 +156,14 @@ parts_come_with_what_is_known_of_the_whole(void)
         { 99, 100, "" },
         { 0, 0, "" },
     };
-    const struct message_consulted *m;
+    const struct message_backup_response *m;
 
     begin("");
     say_opened(true);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         ask(i, "/a", rows[i].offset, rows[i].length);
         check(is_heard(rows[i].text));
-        m = &envelope_message(heard)->consulted;
+        m = &envelope_message(heard)->backup_response;
         check(m->request == i && m->offset == rows[i].offset && m->size == 5 && m->mtime_ns > 0);
     }
     end();
@@ -175,8 +175,8 @@ what_is_not_there_is_told_and_no_failure(void)
     begin("");
     say_opened(true);
     ask(1, "/none", 0, 100);
-    check(
-        hear()->outcome == REFUSED && envelope_message(heard)->consulted.cause == CAUSE_NOT_FOUND);
+    check(hear()->outcome == REFUSED &&
+        envelope_message(heard)->backup_response.cause == CAUSE_NOT_FOUND);
     ask(2, "/", 0, 100);
     check(hear()->cause == CAUSE_IS_A_DIRECTORY);
     ask(3, "/a", 0, 100);
@@ -198,7 +198,7 @@ many_at_once_do_not_disturb_each_other(void)
     for (uint64_t i = 0; i < 30; i++)
         ask(i, i % 3 ? "/large" : "/a", i % 3 ? i * 50000 : 0, UINT64_MAX);
     for (uint64_t i = 0; i < 30; i++) {
-        const struct message_consulted *m = hear();
+        const struct message_backup_response *m = hear();
         struct view bytes = body_view(envelope_body(heard));
 
         check(m->outcome == DONE);
@@ -274,8 +274,8 @@ a_place_that_is_ahead_is_read_by_name_only(void)
     say((struct message){ .tag = OPENED, .opened = { .is_open = true, .ahead = true } });
     ask(1, "/a", 0, 100);
     check(hear()->outcome == RETRY);
-    say((struct message){ .tag = CONSULT,
-        .consult = { .path = view_of("/a"), .length = 100, .named = true } });
+    say((struct message){ .tag = READ_BACKUP,
+        .read_backup = { .path = view_of("/a"), .length = 100, .named = true } });
     check(is_heard("hello"));
     check(lists("/", "", 9, "/a ", false));
     end();
@@ -335,7 +335,7 @@ a_read_may_end_late_or_with_the_place(void)
     may_end = false;
     ask(2, "/a", 0, 100);
     say_opened(false);
-    check(hear()->outcome == RETRY && envelope_message(heard)->consulted.request == 2);
+    check(hear()->outcome == RETRY && envelope_message(heard)->backup_response.request == 2);
     end();
     kind = NULL;
 }
@@ -370,7 +370,8 @@ another_place_is_not_read(void)
     say_opened(true);
     ask(1, "/a", 0, 100);
     check(hear()->outcome == RETRY);
-    check(strstr(envelope_message(heard)->consulted.reason.at, "not the place that was there"));
+    check(
+        strstr(envelope_message(heard)->backup_response.reason.at, "not the place that was there"));
     end();
 }
 

@@ -355,7 +355,8 @@ a_stranger_cannot_speak_for_an_actor(void)
         (struct message){ .tag = COMMITTED,
             .committed = { .request = UINT64_C(1) << 32 | 2, .is_final = true } });
     client_say(client,
-        (struct message){ .tag = SOUGHT, .sought = { .request = UINT64_C(1) << 32 | 2 } });
+        (struct message){ .tag = READ_RESPONSE,
+            .read_response = { .request = UINT64_C(1) << 32 | 2 } });
     client_say(client, (struct message){ .tag = STAGED, .staged = { .request = 1 } });
     client_say(client, (struct message){ .tag = SURVEYED, .surveyed = { .request = 1 } });
     client_say(client, (struct message){ .tag = FATAL, .fatal = { view_of("stop") } });

@@ -165,15 +165,15 @@ read_from_all(void)
 uint64_t
 asked(unsigned copy)
 {
-    check(envelope_message(scene_next(scene_replicas[copy]))->tag == CONSULT);
-    return envelope_message(scene_heard)->consult.request;
+    check(envelope_message(scene_next(scene_replicas[copy]))->tag == READ_BACKUP);
+    return envelope_message(scene_heard)->read_backup.request;
 }
 
 void
 reply(uint64_t request, unsigned copy, enum outcome outcome, enum cause cause, const char *text)
 {
-    scene_say((struct message){ .tag = CONSULTED,
-                  .consulted = { .request = request,
+    scene_say((struct message){ .tag = BACKUP_RESPONSE,
+                  .backup_response = { .request = request,
                       .backup = copy,
                       .outcome = outcome,
                       .cause = cause,

@@ -115,43 +115,44 @@ hear(struct inbox *inbox)
     return envelope_message(heard);
 }
 
-const struct message_sought *
-seek(struct message_seek what)
+const struct message_read_response *
+ask_reader(struct message_read_request what)
 {
-    const struct message message = { .tag = SEEK, .seek = what };
+    const struct message message = { .tag = READ_REQUEST, .read_request = what };
 
     tell_reader(&message);
-    check(hear(router_inbox)->tag == SOUGHT);
-    check(envelope_message(heard)->sought.request == what.request);
-    return &envelope_message(heard)->sought;
+    check(hear(router_inbox)->tag == READ_RESPONSE);
+    check(envelope_message(heard)->read_response.request == what.request);
+    return &envelope_message(heard)->read_response;
 }
 
-struct message_seek
+struct message_read_request
 list(const char *path, uint64_t depth)
 {
-    return (struct message_seek){ .kind = SEEK_LIST, .path = view_of(path), .depth = depth };
+    return (
+        struct message_read_request){ .kind = READER_LIST, .path = view_of(path), .depth = depth };
 }
 
-struct message_seek
+struct message_read_request
 glob(const char *path, const char *pattern)
 {
-    return (struct message_seek){ .kind = SEEK_GLOB,
+    return (struct message_read_request){ .kind = READER_GLOB,
         .path = view_of(path),
         .pattern = view_of(pattern) };
 }
 
-struct message_seek
+struct message_read_request
 grep(const char *path, const char *pattern)
 {
-    return (struct message_seek){ .kind = SEEK_GREP,
+    return (struct message_read_request){ .kind = READER_GREP,
         .path = view_of(path),
         .pattern = view_of(pattern) };
 }
 
-struct message_seek
+struct message_read_request
 bytes(const char *path, uint64_t offset, uint64_t length)
 {
-    return (struct message_seek){ .kind = SEEK_READ,
+    return (struct message_read_request){ .kind = READER_READ,
         .path = view_of(path),
         .offset = offset,
         .limit = length };
@@ -201,28 +202,29 @@ gather_body(void)
 
 /* Read all pages, with at most `limit` items per page. */
 const char *
-all_pages(struct message_seek what, uint64_t limit)
+all_pages(struct message_read_request what, uint64_t limit)
 {
     char *after = memory_print("%s", "");
-    const struct message_sought *sought;
+    const struct message_read_response *read_response;
 
     gathered[0] = '\0';
     what.limit = limit;
     do {
         what.after = view_of(after);
-        sought = seek(what);
-        check(sought->outcome == DONE);
-        check(gather_body() == sought->count && (limit == 0 || sought->count <= limit));
+        read_response = ask_reader(what);
+        check(read_response->outcome == DONE);
+        check(
+            gather_body() == read_response->count && (limit == 0 || read_response->count <= limit));
         free(after);
-        after = view_dup(sought->next);
-        check(sought->more == (after[0] != '\0'));
-    } while (sought->more);
+        after = view_dup(read_response->next);
+        check(read_response->more == (after[0] != '\0'));
+    } while (read_response->more);
     free(after);
     return gathered;
 }
 
 bool
-gives(struct message_seek what, const char *expected)
+gives(struct message_read_request what, const char *expected)
 {
     for (uint64_t limit = 0; limit < 4; limit++)
         if (strcmp(all_pages(what, limit), expected) != 0) {
@@ -233,9 +235,10 @@ gives(struct message_seek what, const char *expected)
 }
 
 bool
-is_refused(struct message_seek what, enum cause cause)
+is_refused(struct message_read_request what, enum cause cause)
 {
-    const struct message_sought *sought = seek(what);
+    const struct message_read_response *read_response = ask_reader(what);
 
-    return sought->outcome == REFUSED && sought->cause == cause && sought->reason.length > 0;
+    return read_response->outcome == REFUSED && read_response->cause == cause &&
+        read_response->reason.length > 0;
 }

@@ -28,21 +28,21 @@ void end_reader(void);
 
 void tell_reader(const struct message *);
 const struct message *hear(struct inbox *);
-const struct message_sought *seek(struct message_seek);
+const struct message_read_response *ask_reader(struct message_read_request);
 
-struct message_seek list(const char *path, uint64_t depth);
-struct message_seek glob(const char *path, const char *pattern);
-struct message_seek grep(const char *path, const char *pattern);
-struct message_seek bytes(const char *path, uint64_t offset, uint64_t length);
+struct message_read_request list(const char *path, uint64_t depth);
+struct message_read_request glob(const char *path, const char *pattern);
+struct message_read_request grep(const char *path, const char *pattern);
+struct message_read_request bytes(const char *path, uint64_t offset, uint64_t length);
 
 extern char gathered[1 << 20];
 
 /* Append every message in the body to the gathered text. Returns the number of messages. */
 uint64_t gather_body(void);
 /* Read all pages, with at most `limit` items per page. */
-const char *all_pages(struct message_seek, uint64_t limit);
+const char *all_pages(struct message_read_request, uint64_t limit);
 /* The result is `expected` with any page size. */
-bool gives(struct message_seek, const char *expected);
-bool is_refused(struct message_seek, enum cause);
+bool gives(struct message_read_request, const char *expected);
+bool is_refused(struct message_read_request, enum cause);
 
 #endif

@@ -1,0 +1,304 @@
+#include "actors/reader/fallback.h"
+
+#include "actors/reader/replica.h"
+#include "base/clock.h"
+#include "base/memory.h"
+#include "conf/conf.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <uthash.h>
+
+enum {
+    PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
+    LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
+    OPENING_MS = 3000,        /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
+    BACKOFF_MS = 20,          /* delay between attempts during that time */
+};
+
+struct fallback_read {
+    UT_hash_handle hh; /* by ticket */
+    uint64_t ticket;
+    struct reading *reading;
+    uint64_t keepers[BACKUPS_MAX]; /* serial numbers; not asked yet */
+    size_t keeper_count;
+    uint64_t due_ms;
+    bool is_backing_off;
+    struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
+    enum outcome outcome;
+    bool is_damaged; /* the primary has the file, but damaged */
+    bool has_hash;
+    uint8_t hash[CONTENT_HASH_BYTES];
+};
+
+struct fallbacks {
+    struct fallback fallback; /* first member: the backend returns a pointer to it */
+    struct host *host;
+    struct fallback_read *reads;
+    uint64_t next_ticket;
+    uint64_t opening_until_ms;
+};
+
+static void
+number(struct fallbacks *self, struct fallback_read *task)
+{
+    task->ticket = ++self->next_ticket;
+    HASH_ADD(hh, self->reads, ticket, sizeof task->ticket, task);
+}
+
+static void
+locate(struct fallbacks *self, struct fallback_read *task)
+{
+    task->due_ms = UINT64_MAX; /* the journal always answers */
+    task->is_backing_off = false;
+    number(self, task);
+    host_post(self->host, "journal",
+        &(struct message){
+            .tag = LOCATE,
+            .locate = { .ticket = task->ticket,
+                .content_id = task->reading->entry.content_id,
+                .path = view_of(task->reading->path) },
+        },
+        NULL);
+}
+
+static void
+read_elsewhere(struct fallback *fallback, struct reading *reading, enum outcome outcome,
+    const struct report *why)
+{
+    struct fallback_read *task = memory_new(sizeof *task);
+
+    task->reading = reading;
+    task->outcome = outcome;
+    task->is_damaged = why != NULL;
+    if (why)
+        task->report = *why;
+    else
+        report_set(&task->report, RETRY, CAUSE_NETWORK, "nobody is known to keep it");
+    locate((struct fallbacks *) fallback, task);
+}
+
+void
+fallbacks_renew(struct fallbacks *self)
+{
+    const uint64_t last = self->next_ticket; /* later tickets were already asked again */
+    struct fallback_read *task, *next;
+
+    self->opening_until_ms = clock_ms() + CLOSING_MS + OPENING_MS;
+    HASH_ITER(hh, self->reads, task, next)
+    {
+        if (task->ticket > last)
+            break;
+        HASH_DEL(self->reads, task);
+        locate(self, task);
+    }
+}
+
+struct fallbacks *
+fallbacks_new(struct host *host)
+{
+    struct fallbacks *self = memory_new(sizeof *self);
+
+    self->fallback.read = read_elsewhere;
+    self->host = host;
+    self->opening_until_ms = clock_ms() + OPENING_MS;
+    return self;
+}
+
+static void
+forget(struct fallbacks *self, struct fallback_read *task)
+{
+    HASH_DEL(self->reads, task);
+    free(task);
+}
+
+void
+fallbacks_free(struct fallbacks **fallbacks)
+{
+    struct fallback_read *task, *next;
+
+    if (!*fallbacks)
+        return;
+    HASH_ITER(hh, (*fallbacks)->reads, task, next)
+    {
+        forget(*fallbacks, task);
+    }
+    free(*fallbacks);
+    *fallbacks = NULL;
+}
+
+struct fallback *
+fallback_of(struct fallbacks *self)
+{
+    return &self->fallback;
+}
+
+static void
+end(struct fallbacks *self, struct fallback_read *task, enum outcome outcome)
+{
+    struct reading *reading = task->reading;
+    struct report report = task->report;
+
+    forget(self, task);
+    reading->ended(reading, outcome, &report);
+}
+
+/* Each attempt gets a new ticket, so a late answer finds no read. */
+static void
+ask_next(struct fallbacks *self, struct fallback_read *task)
+{
+    const struct reading *reading = task->reading;
+    char name[REPLICA_NAME_BYTES];
+
+    if (task->keeper_count == 0 && clock_ms() < self->opening_until_ms) {
+        task->is_backing_off = true;
+        task->due_ms = clock_ms() + BACKOFF_MS;
+        host_wake_at(self->host, task->due_ms);
+        return;
+    }
+    if (task->keeper_count == 0) {
+        end(self, task, task->outcome);
+        return;
+    }
+    HASH_DEL(self->reads, task);
+    number(self, task);
+    replica_name(name, task->keepers[0]);
+    task->keeper_count--;
+    memmove(task->keepers, task->keepers + 1, task->keeper_count * sizeof *task->keepers);
+    task->due_ms = clock_ms() + (task->keeper_count ? PATIENCE_MS : LAST_PATIENCE_MS);
+    host_wake_at(self->host, task->due_ms);
+    host_post(self->host, name,
+        &(struct message){
+            .tag = READ_KEPT,
+            .read_kept = { .ticket = task->ticket,
+                .content_id = reading->entry.content_id,
+                .path = view_of(reading->path),
+                .offset = reading->offset,
+                .length = reading->length,
+                .shows_damage = reading->shows_damage },
+        },
+        NULL);
+}
+
+static struct fallback_read *
+find(struct fallbacks *self, uint64_t ticket)
+{
+    struct fallback_read *task;
+
+    HASH_FIND(hh, self->reads, &ticket, sizeof ticket, task);
+    return task;
+}
+
+void
+fallback_located(struct fallbacks *self, const struct message_located *m)
+{
+    struct fallback_read *task = find(self, m->ticket);
+
+    if (!task)
+        return;
+    assert(m->keepers.length <= sizeof task->keepers);
+    task->keeper_count = m->keepers.length / sizeof *task->keepers;
+    memcpy(task->keepers, m->keepers.at, m->keepers.length);
+    task->has_hash = m->hash.length == sizeof task->hash;
+    if (task->has_hash)
+        memcpy(task->hash, m->hash.at, sizeof task->hash);
+    if (m->absent.length > 0)
+        report_set(&task->report, RETRY, CAUSE_NETWORK,
+            "its content is kept by %.*s, which is not configured any more", VIEW(m->absent));
+    ask_next(self, task);
+}
+
+/* For a damaged file, keep the primary's report, which is more useful. */
+static void
+excuse(struct fallback_read *task, enum outcome outcome, enum cause cause, const char *what,
+    struct view reason)
+{
+    if (!task->is_damaged)
+        task->outcome = report_set(&task->report, outcome, cause, "%s%.*s", what, VIEW(reason));
+}
+
+/*
+ * Compare the mtime, which is the time of the change, and the size unless the damage hides it. A
+ * backup without pending paths can still have an older file: from before it became a backup, or
+ * from a time when it received no changes. A copy without checksums may have lost its end.
+ */
+static bool
+is_same(const struct fallback_read *task, const struct message_kept_response *m)
+{
+    const struct entry *entry = &task->reading->entry;
+    struct entry kept_response = *entry;
+
+    kept_response.size = entry->size > 0 ? m->size : 0;
+    kept_response.mtime_ns = m->mtime_ns;
+    kept_response.least_ns = m->least_ns;
+    kept_response.most_ns = m->most_ns;
+    return task->is_damaged ? !entry_difference(entry, &kept_response) : m->size == entry->size;
+}
+
+/*
+ * Only a whole file can be checked. The last keeper is not checked: a wrong record must not make
+ * the only copy unreadable.
+ */
+static bool
+has_other_hash(const struct fallback_read *task, const struct message_kept_response *m,
+    struct view bytes)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    if (!task->has_hash || task->keeper_count == 0 || bytes.length != m->size)
+        return false;
+    content_hash_write(hash, XXH3_128bits(bytes.at, bytes.length));
+    return memcmp(hash, task->hash, sizeof hash) != 0;
+}
+
+void
+fallback_answered(struct fallbacks *self, const struct message_kept_response *m, struct view bytes)
+{
+    struct fallback_read *task = find(self, m->ticket);
+    struct reading *reading;
+
+    if (!task)
+        return;
+    reading = task->reading;
+    if (m->outcome == DONE && is_same(task, m) && bytes.length <= reading->length &&
+        !has_other_hash(task, m, bytes)) {
+        memcpy(reading->into, bytes.at, bytes.length);
+        reading->got = bytes.length;
+        reading->sealed_size = 0;
+        reading->entry.size = m->size; /* a damaged file may show a wrong size */
+        reading->served_by = 1 + (unsigned) m->backup;
+        end(self, task, DONE);
+        return;
+    }
+    if (m->outcome == DONE)
+        excuse(task, RETRY, CAUSE_DAMAGED, "what a backup keeps of it is damaged", view_of(""));
+    else if (m->cause == CAUSE_DAMAGED)
+        excuse(task, m->outcome, CAUSE_DAMAGED, "its content is kept elsewhere: ", m->reason);
+    else
+        excuse(task, RETRY, CAUSE_NETWORK,
+            "its content is kept elsewhere, and cannot be had from there now: ", m->reason);
+    ask_next(self, task);
+}
+
+void
+fallbacks_woken(struct fallbacks *self)
+{
+    uint64_t now = clock_ms();
+    struct fallback_read *task, *next;
+
+    HASH_ITER(hh, self->reads, task, next)
+    {
+        if (task->due_ms <= now && task->is_backing_off) {
+            HASH_DEL(self->reads, task);
+            locate(self, task);
+        } else if (task->due_ms <= now) {
+            excuse(task, RETRY, CAUSE_TIMEOUT,
+                "its content is kept elsewhere, and does not come from there", view_of(""));
+            ask_next(self, task);
+        } else if (task->due_ms != UINT64_MAX) {
+            host_wake_at(self->host, task->due_ms);
+        }
+    }
+}
