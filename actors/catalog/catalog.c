@@ -42,7 +42,7 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA cell_size_check = ON;"
                                "PRAGMA trusted_schema = OFF;";
 
-#define SHEET "CREATE TABLE sheet (directory BLOB PRIMARY KEY) WITHOUT ROWID;"
+#define SYNC_LOG_ROW "CREATE TABLE sheet (directory BLOB PRIMARY KEY) WITHOUT ROWID;"
 #define REDIRECTED                                                                            \
     "CREATE TABLE away (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL," \
     " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"               \
@@ -79,12 +79,12 @@ static const char schema[] =
     " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
     " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
     " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX lag_by_seq ON lag (backup, seq);" SHEET REDIRECTED;
+    "CREATE INDEX lag_by_seq ON lag (backup, seq);" SYNC_LOG_ROW REDIRECTED;
 
 /* upgrades[n] converts format n to format n + 1. */
 static const char *const upgrades[FORMAT] = {
     [1] = "ALTER TABLE lag DROP COLUMN clear;", /* never used */
-    [2] = SHEET,
+    [2] = SYNC_LOG_ROW,
     [3] = REDIRECTED,
 };
 

@@ -186,9 +186,9 @@ void catalog_pending_in(struct catalog *, uint32_t backup, const char *directory
 void catalog_pending_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
 
 /* Directories whose OpenViking sync log may list pending paths. */
-enum outcome catalog_sheet_put(struct catalog *, const char *directory, struct report *);
-void catalog_sheet_delete(struct catalog *, const char *directory);
-void catalog_sheets(struct catalog *, void (*each)(void *context, const char *directory),
+enum outcome catalog_sync_log_put(struct catalog *, const char *directory, struct report *);
+void catalog_sync_log_delete(struct catalog *, const char *directory);
+void catalog_sync_logs(struct catalog *, void (*each)(void *context, const char *directory),
     void *context);
 
 /* The previous content at the path becomes garbage, unless the content id is the same. */

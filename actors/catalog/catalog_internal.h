@@ -82,9 +82,9 @@
     STATEMENT(HELD_BELOW,                                                                       \
         "SELECT path, size, is_missing FROM held"                                               \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3 ORDER BY path LIMIT ?4")                \
-    STATEMENT(SHEET_PUT, "INSERT OR REPLACE INTO sheet VALUES (?1)")                            \
-    STATEMENT(SHEET_ALL, "SELECT directory FROM sheet")                                         \
-    STATEMENT(SHEET_DELETE, "DELETE FROM sheet WHERE directory = ?1")                           \
+    STATEMENT(SYNC_LOG_PUT, "INSERT OR REPLACE INTO sheet VALUES (?1)")                         \
+    STATEMENT(SYNC_LOG_ALL, "SELECT directory FROM sheet")                                      \
+    STATEMENT(SYNC_LOG_DELETE, "DELETE FROM sheet WHERE directory = ?1")                        \
     STATEMENT(REDIRECTED_PUT,                                                                   \
         "INSERT OR REPLACE INTO away VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")                  \
     STATEMENT(REDIRECTED_GET, "SELECT * FROM away WHERE path = ?1")                             \

@@ -347,7 +347,7 @@ void on_mend(void *, struct envelope *);
 void on_route(void *, struct envelope *);
 size_t routes_fresh(struct journal *, const char *path, uint64_t serials[BACKUPS_MAX]);
 
-/* adopt.c */
+/* takeover.c */
 /* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
 void hand_over(struct journal *);
 

@@ -6,12 +6,12 @@
  *
  *     recovery_open.c   opens the catalog, the queue and the journal
  *     recovery.c        replays the journal
- *     adopt.c           takes over OpenViking's state
- *     adopt_map.c       takes over OpenViking's redirected files
+ *     takeover.c           takes over OpenViking's state
+ *     takeover_map.c       takes over OpenViking's redirected files
  */
 
 #include "actors/journal/journal_internal.h"
-#include "actors/openviking/sidecar.h"
+#include "actors/openviking/metafile.h"
 
 struct again;
 struct noted;
@@ -58,18 +58,19 @@ void recovery_compare(struct journal *, unsigned backup); /* if necessary */
 enum outcome recovery_begin(struct journal *, struct report *);
 
 /* Put the paths that OpenViking lists as pending into the catalog. The backups must have ids. */
-enum outcome adopt(struct journal *, const struct sidecar_home *primary, struct report *);
+enum outcome take_over(struct journal *, const struct metafile_home *primary, struct report *);
 /*
  * Take over .redirect.json, directory by directory, also for directories without that file.
  * is_behind: the journal has changes that the catalog does not know yet.
  */
 struct maps;
-struct maps *maps_adopt_begin(struct journal *, const struct sidecar_home *primary, bool is_behind);
+struct maps *maps_take_over_begin(struct journal *, const struct metafile_home *primary,
+    bool is_behind);
 /* According to its log, OpenViking has changed this name in the next directory. */
-void maps_adopt_changed(struct maps *, const char *name);
-void maps_adopt(struct maps *, const char *directory, bool is_there);
-bool maps_adopt_end(struct maps **); /* false: the next start must try again */
+void maps_take_over_changed(struct maps *, const char *name);
+void maps_take_over(struct maps *, const char *directory, bool is_there);
+bool maps_take_over_end(struct maps **); /* false: the next start must try again */
 /* Before the first change: writes the global number, and removes the logs.  Cannot fail. */
-void adopt_end(struct journal *, const struct sidecar_home *primary);
+void takeover_end(struct journal *, const struct metafile_home *primary);
 
 #endif

@@ -340,14 +340,14 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
 }
 
 static enum outcome
-open_backups(struct journal *self, const struct sidecar_home *primary, struct report *report)
+open_backups(struct journal *self, const struct metafile_home *primary, struct report *report)
 {
     enum outcome outcome = DONE;
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = recovery_name_backup(self, b, report);
     if (outcome == DONE && primary->backend)
-        outcome = adopt(self, primary, report);
+        outcome = take_over(self, primary, report);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++) {
         outcome = recovery_know_backup(self, b, report);
         recovery_open_queue(self, b);
@@ -360,11 +360,11 @@ static enum outcome
 open_known(struct journal *self, uint64_t epoch, const struct journal_args *args,
     struct report *report)
 {
-    struct sidecar_home primary = { .backend = NULL };
+    struct metafile_home primary = { .backend = NULL };
     enum outcome outcome = DONE;
 
     if (args->hands_over)
-        outcome = sidecar_open(&primary, args->primary_kind, &args->primary, report);
+        outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
     if (outcome == DONE)
         outcome = open_backups(self, &primary, report);
     if (outcome == DONE)
@@ -372,8 +372,8 @@ open_known(struct journal *self, uint64_t epoch, const struct journal_args *args
     if (self->next_seq <= args->since)
         self->next_seq = args->since + 1;
     if (outcome == DONE && args->hands_over)
-        adopt_end(self, &primary);
-    sidecar_close(&primary);
+        takeover_end(self, &primary);
+    metafile_close(&primary);
     return outcome;
 }
 

@@ -2,16 +2,16 @@
 
 #include "actors/openviking/synclog.h"
 
-static struct sidecar
-state_in(const struct sidecar_home *home)
+static struct metafile
+state_in(const struct metafile_home *home)
 {
-    return (struct sidecar){ home, "/_system", GLOBAL_NAME };
+    return (struct metafile){ home, "/_system", GLOBAL_NAME };
 }
 
 enum outcome
-global_read(const struct sidecar_home *home, struct global *found, struct report *report)
+global_read(const struct metafile_home *home, struct global *found, struct report *report)
 {
-    const struct sidecar state = state_in(home);
+    const struct metafile state = state_in(home);
     const char *flaw = NULL;
     enum outcome outcome;
     size_t length;
@@ -19,7 +19,7 @@ global_read(const struct sidecar_home *home, struct global *found, struct report
 
     *found = (struct global){ .is_there = false };
     report_set(report, REFUSED, CAUSE_DAMAGED, "it makes no sense");
-    outcome = sidecar_read(&state, GLOBAL_BYTES_MAX, &text, &length, report);
+    outcome = metafile_read(&state, GLOBAL_BYTES_MAX, &text, &length, report);
     if (outcome == RETRY && home->root < 0)
         return RETRY;
     if (outcome != DONE)
@@ -28,22 +28,22 @@ global_read(const struct sidecar_home *home, struct global *found, struct report
         found->is_there =
             synclog_read_global((struct view){ text, length }, &found->next_seq, &flaw);
     if (flaw)
-        sidecar_give_up(&state, report->cause, flaw);
+        metafile_give_up(&state, report->cause, flaw);
     free(text);
     return DONE;
 }
 
 enum outcome
-global_write(const struct sidecar_home *home, uint64_t next_seq, struct report *report)
+global_write(const struct metafile_home *home, uint64_t next_seq, struct report *report)
 {
-    const struct sidecar state = state_in(home);
-    enum outcome outcome = sidecar_make_directory(&state, report);
+    const struct metafile state = state_in(home);
+    enum outcome outcome = metafile_make_directory(&state, report);
     char *text;
 
     if (outcome != DONE)
         return outcome;
     text = synclog_print_global(next_seq);
-    outcome = sidecar_put(&state, view_of(text), report);
+    outcome = metafile_put(&state, view_of(text), report);
     free(text);
     return outcome;
 }

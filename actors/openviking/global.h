@@ -15,7 +15,7 @@
  *     any other number                OpenViking ran
  */
 
-#include "actors/openviking/sidecar.h"
+#include "actors/openviking/metafile.h"
 #include "base/outcome.h"
 
 #include <stdbool.h>
@@ -27,8 +27,8 @@
 
 /*
  * A billion changes in one run.  The lead is smaller than the range of numbers that a start skips
- * without a catalog (cli/knarrd/places/primary.c).  If a run passes the number, knarr still uses no number
- * twice: the journal or the primary's marker has the higher number.
+ * without a catalog (cli/knarrd/places/primary.c).  If a run passes the number, knarr still uses no
+ * number twice: the journal or the primary's marker has the higher number.
  */
 #define GLOBAL_LEAD (UINT64_C(1) << 30)
 
@@ -39,9 +39,9 @@ struct global {
 
 /* A damaged file is renamed. */
 /* RETRY: the bucket does not answer. */
-enum outcome global_read(const struct sidecar_home *, struct global *, struct report *);
+enum outcome global_read(const struct metafile_home *, struct global *, struct report *);
 /* The number is durable after DONE. */
-enum outcome global_write(const struct sidecar_home *, uint64_t next_seq, struct report *);
+enum outcome global_write(const struct metafile_home *, uint64_t next_seq, struct report *);
 
 static inline bool
 global_is_ahead(uint64_t next_seq)

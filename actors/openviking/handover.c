@@ -30,8 +30,8 @@ struct handover {
     char last[PATH_BYTES_MAX + 1]; /* the last row of a page */
 
     /* The current log. */
-    struct sidecar log;
-    struct sidecar_draft draft;
+    struct metafile log;
+    struct metafile_draft draft;
     bool has_draft;
     uint64_t whole, whole_seq; /* a bit for each backup that lacks the whole directory */
     unsigned source;           /* the backup whose rows are read; backup_count: the listing */
@@ -52,7 +52,7 @@ is_missing(const struct report *report)
 }
 
 static enum outcome
-sync_logs(const struct sidecar_home *primary, bool is_careless, struct report *report)
+sync_logs(const struct metafile_home *primary, bool is_careless, struct report *report)
 {
     if (is_careless || primary->root < 0 || disk->syncfs(primary->root) == 0)
         return DONE;
@@ -167,7 +167,7 @@ static void
 append(struct handover *self, const char *text)
 {
     if (self->outcome == DONE)
-        self->outcome = sidecar_append(&self->draft, view_of(text), &self->report);
+        self->outcome = metafile_append(&self->draft, view_of(text), &self->report);
 }
 
 static void
@@ -180,7 +180,7 @@ append_entry(struct handover *self, const char *key, const struct synclog_entry 
         self->has_draft ? "," : "{\"entries\":{", key, pending->seq, op);
 
     if (!self->has_draft)
-        self->outcome = sidecar_begin(&self->log, &self->draft, &self->report);
+        self->outcome = metafile_begin(&self->log, &self->draft, &self->report);
     self->has_draft = true;
     append(self, text);
     for (unsigned b = 0; b < self->args->backup_count; b++) {
@@ -223,7 +223,7 @@ static void
 on_row(void *context, const struct catalog_pending *pending_row)
 {
     struct handover *self = context;
-    const struct sidecar_home *primary = self->args->primary;
+    const struct metafile_home *primary = self->args->primary;
     struct pending pending = { .seq = 0 };
     struct report report;
     struct entry found;
@@ -288,21 +288,21 @@ write_entries(struct handover *self)
 static enum outcome
 place_log(struct handover *self)
 {
-    enum outcome outcome = sidecar_end(&self->draft, &self->report);
+    enum outcome outcome = metafile_end(&self->draft, &self->report);
 
     if (outcome == DONE)
-        outcome = sidecar_place(&self->log, &self->report);
+        outcome = metafile_place(&self->log, &self->report);
     if (outcome == DONE || self->report.cause != CAUSE_IS_A_DIRECTORY)
         return outcome;
-    sidecar_give_up(&self->log, CAUSE_DAMAGED, "it is a directory");
-    return sidecar_place(&self->log, &self->report);
+    metafile_give_up(&self->log, CAUSE_DAMAGED, "it is a directory");
+    return metafile_place(&self->log, &self->report);
 }
 
 /* A directory that no longer exists needs no log. */
 static enum outcome
 write_log(struct handover *self, const char *directory)
 {
-    self->log = (struct sidecar){ self->args->primary, directory, SYNC_LOG };
+    self->log = (struct metafile){ self->args->primary, directory, SYNC_LOG };
     self->has_draft = false;
     self->outcome = DONE;
     find_whole(self);
@@ -311,7 +311,7 @@ write_log(struct handover *self, const char *directory)
         append(self, "}}");
         if (goes_on(self))
             self->outcome = place_log(self);
-        sidecar_drop(&self->draft);
+        metafile_drop(&self->draft);
     }
     return self->outcome == DONE || is_missing(&self->report) ? DONE : self->outcome;
 }
@@ -328,7 +328,7 @@ record_batch(const struct handover_args *args, const struct directory *directory
     const size_t most = args->primary->root < 0 ? 1 : BATCH_DIRECTORIES;
 
     for (*count = 0; directory && *count < most; directory = directory->hh.next, ++*count)
-        if (catalog_sheet_put(args->catalog, directory->path, report) != DONE)
+        if (catalog_sync_log_put(args->catalog, directory->path, report) != DONE)
             return REFUSED;
     return catalog_checkpoint(args->catalog, catalog_checkpoint_seq(args->catalog), report);
 }
@@ -382,7 +382,7 @@ handover_write(const struct handover_args *args, struct report *report)
 
 struct clearing {
     struct catalog *catalog;
-    const struct sidecar_home *primary;
+    const struct metafile_home *primary;
     bool has_removed;
     enum outcome outcome;
     struct report *report;
@@ -397,9 +397,9 @@ remove_log(void *context, const char *directory)
 
     if (self->outcome == RETRY && self->primary->root < 0)
         return; /* every further request to the bucket could wait for a timeout */
-    outcome = sidecar_remove(&(struct sidecar){ self->primary, directory, SYNC_LOG }, &report);
+    outcome = metafile_remove(&(struct metafile){ self->primary, directory, SYNC_LOG }, &report);
     if (outcome == DONE) {
-        catalog_sheet_delete(self->catalog, directory);
+        catalog_sync_log_delete(self->catalog, directory);
         self->has_removed = true;
         return;
     }
@@ -408,12 +408,12 @@ remove_log(void *context, const char *directory)
 }
 
 enum outcome
-handover_clear(struct catalog *catalog, const struct sidecar_home *primary, bool is_careless,
+handover_clear(struct catalog *catalog, const struct metafile_home *primary, bool is_careless,
     struct report *report)
 {
     struct clearing self = { .catalog = catalog, .primary = primary, .report = report };
 
-    catalog_sheets(catalog, remove_log, &self);
+    catalog_sync_logs(catalog, remove_log, &self);
     if (self.has_removed && sync_logs(primary, is_careless, report) != DONE)
         return RETRY;
     return self.outcome;

@@ -16,11 +16,11 @@
  */
 
 #include "actors/catalog/catalog.h"
-#include "actors/openviking/sidecar.h"
+#include "actors/openviking/metafile.h"
 
 struct handover_args {
     struct catalog *catalog; /* contains all pending paths, and may be committed */
-    const struct sidecar_home *primary;
+    const struct metafile_home *primary;
     struct handover_backup {
         uint32_t id;
         const char *name;
@@ -35,7 +35,7 @@ struct handover_args {
 enum outcome handover_write(const struct handover_args *, struct report *);
 
 /* Removes the logs of the catalog's directories.  A log that stays remains in the catalog. */
-enum outcome handover_clear(struct catalog *, const struct sidecar_home *primary, bool is_careless,
+enum outcome handover_clear(struct catalog *, const struct metafile_home *primary, bool is_careless,
     struct report *);
 
 #endif

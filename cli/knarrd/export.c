@@ -24,7 +24,7 @@ enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 struct exporting {
     struct restore places;  /* the workspace and the catalog */
     struct copier_side out; /* the primary, for changes */
-    struct sidecar_home primary;
+    struct metafile_home primary;
     char **accounts; /* the directories at the primary's root */
     size_t account_count;
     uint64_t redirected, last_kept;
@@ -56,19 +56,19 @@ open_primary(struct exporting *self, struct report *report)
         return refuse_unfinished(report);
     backend_args_of(conf, &conf->primary, &args);
     args.wraps = backend_kind_of(conf, &conf->primary);
-    return sidecar_open(&self->primary, tiered_kind(args.wraps), &args, report);
+    return metafile_open(&self->primary, tiered_kind(args.wraps), &args, report);
 }
 
 /* global_read() would rename a file that a wrong key cannot decrypt. */
 static enum outcome
 check_stop(struct exporting *self, struct report *report)
 {
-    const struct sidecar global = { &self->primary, "/_system", GLOBAL_NAME };
+    const struct metafile global = { &self->primary, "/_system", GLOBAL_NAME };
     const char *flaw;
     uint64_t next_seq;
     size_t length;
     char *text;
-    enum outcome outcome = sidecar_read(&global, GLOBAL_BYTES_MAX, &text, &length, report);
+    enum outcome outcome = metafile_read(&global, GLOBAL_BYTES_MAX, &text, &length, report);
 
     if (outcome == DONE &&
         !(text && synclog_read_global((struct view){ text, length }, &next_seq, &flaw) &&
@@ -164,13 +164,13 @@ remove_old_state(struct exporting *self, struct report *report)
 static void
 warn_of_accounts(const struct exporting *self)
 {
-    const struct sidecar file = { &self->primary, "/_system", "accounts.json" };
+    const struct metafile file = { &self->primary, "/_system", "accounts.json" };
     json_t *registry = NULL;
     struct report report;
     size_t length;
     char *text;
 
-    if (sidecar_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &report) == DONE && text)
+    if (metafile_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &report) == DONE && text)
         registry = json_loadb(text, length, 0, NULL);
     for (size_t i = 0; i < self->account_count; i++) {
         if (json_object_get(json_object_get(registry, "accounts"), self->accounts[i]))
@@ -277,7 +277,7 @@ export_workspace(const struct conf *conf, struct report *report)
         free(self.accounts[i]);
     free(self.accounts);
     restore_close(&self.out);
-    sidecar_close(&self.primary);
+    metafile_close(&self.primary);
     restore_leave(&self.places);
     return outcome;
 }

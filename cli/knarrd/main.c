@@ -22,7 +22,6 @@
 #include "base/log.h"
 #include "cli/knarrd/doctor/doctor.h"
 #include "cli/knarrd/export.h"
-#include "cli/knarrd/forecast.h"
 #include "cli/knarrd/help.h"
 #include "cli/knarrd/init/init.h"
 #include "cli/knarrd/keys/keyring.h"
@@ -30,6 +29,7 @@
 #include "cli/knarrd/places/primary.h"
 #include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/places/workspace.h"
+#include "cli/knarrd/plan.h"
 #include "cli/knarrd/prune.h"
 #include "cli/knarrd/restore/restore.h"
 #include "cli/knarrd/server/serve.h"
@@ -151,14 +151,14 @@ static int
 do_plan(struct run *run)
 {
     struct conf *next = NULL;
-    struct forecast forecast;
+    struct plan_preview preview;
     int status = load(run->arguments[0], &next);
 
     if (status == EXIT_DONE) {
-        status = finish(forecast_make(&forecast, run->conf, next, &run->report), &run->report);
+        status = finish(plan_preview_make(&preview, run->conf, next, &run->report), &run->report);
         if (status == EXIT_DONE)
-            (run->options->wants_json ? forecast_print_json : forecast_print)(&forecast);
-        forecast_fini(&forecast);
+            (run->options->wants_json ? plan_preview_print_json : plan_preview_print)(&preview);
+        plan_preview_fini(&preview);
     }
     conf_free(&next);
     return status;

@@ -13,7 +13,7 @@ enum { TEXT_BYTES = 4096 };
 #define GLOBAL "_system/.multiwrite.global.json"
 
 static char place[96];
-static struct sidecar_home primary;
+static struct metafile_home primary;
 static struct report report;
 
 static void
@@ -31,7 +31,7 @@ begin_on(const char *files, const struct backend_kind *kind, const struct backen
     begin_catalog();
     snprintf(place, sizeof place, "%s/primary", catalog_directory);
     run(files);
-    check(sidecar_open(&primary, kind,
+    check(metafile_open(&primary, kind,
               &(struct backend_args){ .name = "primary", .place = place, .wraps = wraps },
               &report) == DONE);
 }
@@ -45,7 +45,7 @@ begin(const char *files)
 static void
 end(void)
 {
-    sidecar_close(&primary);
+    metafile_close(&primary);
     end_catalog();
 }
 

@@ -19,16 +19,16 @@ enum { FILE_BYTES = 3000, FIRST_ID = 1000000, CLIENT = 99 };
 
 /* Write OpenViking's own log of pending changes. The change is pending for every backup. */
 static enum outcome
-write_log(const struct sidecar_home *primary, uint64_t seq, bool is_committed,
+write_log(const struct metafile_home *primary, uint64_t seq, bool is_committed,
     struct report *report)
 {
-    const struct sidecar log = { primary, PLACE, SYNC_LOG };
+    const struct metafile log = { primary, PLACE, SYNC_LOG };
     char *text =
         memory_print("{\"entries\":{\"a\":{\"latest_seq\":%" PRIu64
                      ",\"primary_committed\":%s,\"op\":{\"type\":\"SyncFile\",\"size\":%d},"
                      "\"backends\":{}}}}",
             seq, is_committed ? "true" : "false", FILE_BYTES);
-    const enum outcome outcome = sidecar_put(&log, view_of(text), report);
+    const enum outcome outcome = metafile_put(&log, view_of(text), report);
 
     free(text);
     return outcome;
@@ -74,7 +74,7 @@ write_file(const struct conf *conf, uint64_t id, struct report *report)
 
 /* In OpenViking's order: the sequence number, the intent, the file, the commit. */
 static enum outcome
-change(const struct conf *conf, const struct sidecar_home *primary, uint64_t seq,
+change(const struct conf *conf, const struct metafile_home *primary, uint64_t seq,
     struct report *report)
 {
     const uint64_t id = FIRST_ID + world->lives;
@@ -103,7 +103,7 @@ guest_run(const struct conf *conf)
 {
     void (*const at_change)(const char *, const char *) = sim_disk_at_change;
     const uint64_t bad_until_ns = sim_device(0)->bad_until_ns;
-    struct sidecar_home primary;
+    struct metafile_home primary;
     struct backend_args args;
     struct global global = { .is_there = false };
     struct report report = { CAUSE_NONE, "it finds no number" };
@@ -112,14 +112,14 @@ guest_run(const struct conf *conf)
     sim_disk_at_change = NULL;
     sim_device(0)->bad_until_ns = 0;
     backend_args_of(conf, &conf->primary, &args);
-    outcome = sidecar_open(&primary, backend_kind_of(conf, &conf->primary), &args, &report);
+    outcome = metafile_open(&primary, backend_kind_of(conf, &conf->primary), &args, &report);
     if (outcome == DONE)
         outcome = global_read(&primary, &global, &report);
     if (outcome == DONE && global.next_seq > world->last_seq)
         outcome = change(conf, &primary, global.next_seq, &report);
     sim_trace("OpenViking ran, and took number %" PRIu64 ": %s", global.next_seq,
         outcome == DONE ? "done" : report.text);
-    sidecar_close(&primary);
+    metafile_close(&primary);
     sim_disk_at_change = at_change;
     sim_device(0)->bad_until_ns = bad_until_ns;
 }

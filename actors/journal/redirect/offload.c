@@ -201,7 +201,7 @@ forget_row(struct journal *self, const struct catalog_redirected *redirected)
 
 /* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
 static bool
-is_adopted(const struct catalog_redirected *redirected)
+is_taken_over(const struct catalog_redirected *redirected)
 {
     return redirected->is_stub && redirected->keepers.length == 0;
 }
@@ -222,7 +222,7 @@ ask_missing(struct journal *self, const struct catalog_redirected *redirected, u
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((missing >> b & 1) && may_keep(self, b) &&
             !offload_task_is_under_way(self, KEEPING, b, redirected->content_id) &&
-            (is_adopted(redirected) ||
+            (is_taken_over(redirected) ||
                 !queue_is_pending(self->queues, b, redirected->path, &stale)))
             ask_to_keep(self, b, redirected);
 }
@@ -243,7 +243,7 @@ consider(struct journal *self, const struct catalog_redirected *redirected)
 
     wanted =
         plan_redirect(self->conf, redirected->path, redirected->size, &targets) ? targets->set : 0;
-    if (is_adopted(redirected))
+    if (is_taken_over(redirected))
         wanted = UINT64_MAX;
     if (wanted & ~keepers)
         ask_missing(self, redirected, wanted & ~keepers);

@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/openviking/sidecar.h"
+#include "actors/openviking/metafile.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
@@ -89,7 +89,7 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
         if (++self->looked_at % 1024 == 0 && clock_ms() > self->until_ms)
             self->is_cut_short = true;
         self->temporaries += name_is_temporary(name);
-        self->unread += strncmp(name, SIDECAR_ASIDE, strlen(SIDECAR_ASIDE)) == 0;
+        self->unread += strncmp(name, METAFILE_ASIDE, strlen(METAFILE_ASIDE)) == 0;
         if (name_is_temporary(name))
             continue; /* its content is removed with the directory */
         self->stages += is_stage;
@@ -109,7 +109,7 @@ tell_unread(struct patient *patient, const char *place, const char *label, uint6
 {
     char *fix =
         memory_print("nothing is lost: the backups were compared. Look at them if you like, "
-                     "and remove them: find '%s' -name '" SIDECAR_ASIDE "*'",
+                     "and remove them: find '%s' -name '" METAFILE_ASIDE "*'",
             place);
 
     check_warn(patient->checks, label, fix,

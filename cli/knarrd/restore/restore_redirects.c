@@ -3,8 +3,8 @@
  * the files.
  */
 
+#include "actors/openviking/metafile.h"
 #include "actors/openviking/redirectmap.h"
-#include "actors/openviking/sidecar.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
 #include "backends/tiered/tiered.h"
@@ -47,7 +47,7 @@ restore_is_redirected(const struct restore *self, const struct conf_backend *bac
 /* ---- the directories that a known file is in ------------------------------------------------ */
 
 struct making {
-    const struct sidecar_home *primary;
+    const struct metafile_home *primary;
     uint64_t last;
     enum outcome outcome;
     struct report *report;
@@ -58,16 +58,16 @@ make_directory(void *context, const struct catalog_redirected *redirected)
 {
     struct making *making = context;
     char *directory = view_dup(path_parent(view_of(redirected->path)));
-    const struct sidecar map = { making->primary, directory, MAP_NAME };
+    const struct metafile map = { making->primary, directory, MAP_NAME };
 
     making->last = redirected->content_id;
     if (redirected->is_stub && making->outcome == DONE)
-        making->outcome = sidecar_make_directory(&map, making->report);
+        making->outcome = metafile_make_directory(&map, making->report);
     free(directory);
 }
 
 static enum outcome
-make_directories(struct restore *self, const struct sidecar_home *primary, struct report *report)
+make_directories(struct restore *self, const struct metafile_home *primary, struct report *report)
 {
     struct making making = { .primary = primary, .report = report };
 
@@ -104,7 +104,7 @@ add(json_t *maps, const char *path, const char *backup)
 }
 
 static bool
-is_on_primary(const struct sidecar_home *primary, const char *path)
+is_on_primary(const struct metafile_home *primary, const char *path)
 {
     struct report untold;
     struct entry entry;
@@ -114,7 +114,7 @@ is_on_primary(const struct sidecar_home *primary, const char *path)
 
 static enum outcome
 find_redirected(struct restore *self, const struct conf_backend *backup,
-    const struct sidecar_home *primary, json_t *maps, struct report *report)
+    const struct metafile_home *primary, json_t *maps, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
     struct copier_side side = { NULL, NULL };
@@ -140,7 +140,7 @@ find_redirected(struct restore *self, const struct conf_backend *backup,
 }
 
 static enum outcome
-write_maps(json_t *maps, const struct sidecar_home *primary, struct report *report)
+write_maps(json_t *maps, const struct metafile_home *primary, struct report *report)
 {
     enum outcome outcome = DONE;
     const char *directory;
@@ -148,13 +148,13 @@ write_maps(json_t *maps, const struct sidecar_home *primary, struct report *repo
 
     json_object_foreach(maps, directory, map)
     {
-        const struct sidecar file = { primary, directory, MAP_NAME };
+        const struct metafile file = { primary, directory, MAP_NAME };
         char *text = redirectmap_print(json_incref(map));
 
         if (outcome == DONE)
-            outcome = sidecar_make_directory(&file, report);
+            outcome = metafile_make_directory(&file, report);
         if (outcome == DONE)
-            outcome = sidecar_put(&file, view_of(text), report);
+            outcome = metafile_put(&file, view_of(text), report);
         free(text);
     }
     return outcome;
@@ -175,7 +175,7 @@ add_targets(void *context, const struct policy *rule)
 
 /* If a target does not answer, --missing can restore its files later. */
 static enum outcome
-make_maps(struct restore *self, const struct sidecar_home *primary, struct report *report)
+make_maps(struct restore *self, const struct metafile_home *primary, struct report *report)
 {
     struct targets targets = { .conf = self->conf };
     json_t *maps = json_object();
@@ -199,7 +199,7 @@ enum outcome
 restore_redirects(struct restore *self, struct report *report)
 {
     const struct conf_backend *backend = &self->conf->primary;
-    struct sidecar_home primary = { .backend = NULL };
+    struct metafile_home primary = { .backend = NULL };
     struct backend_args args;
     enum outcome outcome;
 
@@ -207,9 +207,9 @@ restore_redirects(struct restore *self, struct report *report)
         return DONE;
     backend_args_of(self->conf, backend, &args);
     args.wraps = backend_kind_of(self->conf, backend);
-    outcome = sidecar_open(&primary, tiered_kind(args.wraps), &args, report);
+    outcome = metafile_open(&primary, tiered_kind(args.wraps), &args, report);
     if (outcome == DONE)
         outcome = (self->catalog ? make_directories : make_maps)(self, &primary, report);
-    sidecar_close(&primary);
+    metafile_close(&primary);
     return outcome;
 }

@@ -1,4 +1,4 @@
-#include "cli/knarrd/forecast.h"
+#include "cli/knarrd/plan.h"
 
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
@@ -30,7 +30,7 @@ find_renamed(const struct conf *in, const struct conf *other, const struct conf_
 }
 
 static void
-add(struct forecast *self, const struct conf_backend *was, const struct conf_backend *is)
+add(struct plan_preview *self, const struct conf_backend *was, const struct conf_backend *is)
 {
     enum fate fate = KEPT;
 
@@ -41,11 +41,11 @@ add(struct forecast *self, const struct conf_backend *was, const struct conf_bac
     else if (!is_same_place(was, is))
         fate = MOVED;
     self->backups[self->backup_count++] =
-        (struct backup_forecast){ .was = was, .is = is, .fate = fate };
+        (struct backup_preview){ .was = was, .is = is, .fate = fate };
 }
 
 static void
-match(struct forecast *self, const struct conf *was, const struct conf *is)
+match(struct plan_preview *self, const struct conf *was, const struct conf *is)
 {
     for (size_t i = 0; i < is->backup_count; i++) {
         const struct conf_backend *old = conf_find_backup(was, is->backups[i].name);
@@ -75,12 +75,12 @@ count(struct share *share, uint64_t size)
 
 /* A removed backup keeps its files, so the files do not count. */
 static void
-judge(struct forecast *self, const struct conf *was, const struct conf *is, const char *path,
+judge(struct plan_preview *self, const struct conf *was, const struct conf *is, const char *path,
     uint64_t size)
 {
     count(&self->all, size);
     for (size_t i = 0; i < self->backup_count; i++) {
-        struct backup_forecast *backup = &self->backups[i];
+        struct backup_preview *backup = &self->backups[i];
         bool had = gets(was, backup->was, path, size), has = gets(is, backup->is, path, size);
 
         if (has && !had)
@@ -93,7 +93,7 @@ judge(struct forecast *self, const struct conf *was, const struct conf *is, cons
 }
 
 static enum outcome
-walk_all(struct forecast *self, const struct backend_kind *kind, struct backend *primary,
+walk_all(struct plan_preview *self, const struct backend_kind *kind, struct backend *primary,
     const struct conf *was, const struct conf *is, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
@@ -111,14 +111,14 @@ walk_all(struct forecast *self, const struct backend_kind *kind, struct backend 
 }
 
 enum outcome
-forecast_make(struct forecast *self, const struct conf *was, const struct conf *is,
+plan_preview_make(struct plan_preview *self, const struct conf *was, const struct conf *is,
     struct report *report)
 {
     const struct backend_kind *kind = backend_kind_of(was, &was->primary);
     struct backend *primary;
     enum outcome outcome;
 
-    *self = (struct forecast){ 0 };
+    *self = (struct plan_preview){ 0 };
     conf_compare(was, is, &self->settings);
     match(self, was, is);
     if (!(kind->traits & KEEPS_OVER_RESTART))
@@ -135,7 +135,7 @@ forecast_make(struct forecast *self, const struct conf *was, const struct conf *
 }
 
 void
-forecast_fini(struct forecast *self)
+plan_preview_fini(struct plan_preview *self)
 {
     conf_changes_free(&self->settings);
 }
@@ -143,7 +143,7 @@ forecast_fini(struct forecast *self)
 /* ---- output ---------------------------------------------------------------------------------- */
 
 /*
- * A forecast as a table, and as JSON:
+ * A plan as a table, and as JSON:
  *
  *     {"needs_restart":..., "settings":[{"path":..., "from":..., "to":..., "restart":...}, ...],
  *      "files":..., "bytes":...,
@@ -160,7 +160,7 @@ static const char *const fate_names[FATES] = {
 };
 
 static const struct conf_backend *
-who(const struct backup_forecast *backup)
+who(const struct backup_preview *backup)
 {
     return backup->is ? backup->is : backup->was;
 }
@@ -174,7 +174,7 @@ print_share(const char *what, const struct share *share)
 }
 
 static void
-print_backup(const struct backup_forecast *backup)
+print_backup(const struct backup_preview *backup)
 {
     printf("%-8s  backup '%s'", fate_names[backup->fate], who(backup)->name);
     if (backup->fate == RENAMED)
@@ -189,7 +189,7 @@ print_backup(const struct backup_forecast *backup)
 }
 
 void
-forecast_print(const struct forecast *self)
+plan_preview_print(const struct plan_preview *self)
 {
     for (size_t i = 0; i < self->settings.count; i++) {
         const struct conf_change *change = &self->settings.at[i];
@@ -226,12 +226,12 @@ settings_json(const struct conf_changes *changes)
 }
 
 static json_t *
-backups_json(const struct forecast *self)
+backups_json(const struct plan_preview *self)
 {
     json_t *list = json_array();
 
     for (size_t i = 0; i < self->backup_count; i++) {
-        const struct backup_forecast *backup = &self->backups[i];
+        const struct backup_preview *backup = &self->backups[i];
 
         json_array_append_new(list,
             json_pack("{s:s, s:s?, s:s, s:o, s:o, s:o}", "name", who(backup)->name, "was",
@@ -243,7 +243,7 @@ backups_json(const struct forecast *self)
 }
 
 void
-forecast_print_json(const struct forecast *self)
+plan_preview_print_json(const struct plan_preview *self)
 {
     json_t *all = json_pack("{s:b, s:o, s:I, s:I, s:o}", "needs_restart",
         (int) conf_changes_need_restart(&self->settings), "settings",

@@ -33,16 +33,16 @@ enum { MAP_BYTES_MAX = 64 << 20 };
 
 struct maps {
     struct journal *journal;
-    const struct sidecar_home *primary;
+    const struct metafile_home *primary;
     struct backend *backups[BACKUPS_MAX]; /* opened on first use */
     bool is_down[BACKUPS_MAX];
     bool is_behind;  /* the catalog is behind the journal */
     json_t *changed; /* names in this directory's sync log */
-    uint64_t adopted, unread;
+    uint64_t taken_over, unread;
 };
 
 struct maps *
-maps_adopt_begin(struct journal *journal, const struct sidecar_home *primary, bool is_behind)
+maps_take_over_begin(struct journal *journal, const struct metafile_home *primary, bool is_behind)
 {
     struct maps *self = memory_new(sizeof *self);
 
@@ -54,7 +54,7 @@ maps_adopt_begin(struct journal *journal, const struct sidecar_home *primary, bo
 }
 
 void
-maps_adopt_changed(struct maps *self, const char *name)
+maps_take_over_changed(struct maps *self, const char *name)
 {
     json_object_set_new(self->changed, name, json_true());
 }
@@ -155,7 +155,7 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path)
 /* ---- one directory ------------------------------------------------------------------------ */
 
 static void
-adopt_stub(struct maps *self, const char *path, const struct looking *found)
+take_over_stub(struct maps *self, const char *path, const struct looking *found)
 {
     const struct entry *entry = &found->entry;
     const struct catalog_redirected redirected = {
@@ -169,7 +169,7 @@ adopt_stub(struct maps *self, const char *path, const struct looking *found)
     };
     struct report report;
 
-    self->adopted++;
+    self->taken_over++;
     catalog_redirected_put(self->journal->catalog, &redirected,
         &report); /* a failure breaks the catalog */
     redirected_note_attributes(self->journal, path, redirected.content_id,
@@ -178,7 +178,7 @@ adopt_stub(struct maps *self, const char *path, const struct looking *found)
 
 /* False: the state of the file cannot be decided yet. */
 static bool
-adopt_entry(struct maps *self, const char *path, const json_t *targets)
+take_over_entry(struct maps *self, const char *path, const json_t *targets)
 {
     struct journal *journal = self->journal;
     struct looking there = look_at_targets(self, targets, path), here;
@@ -195,7 +195,7 @@ adopt_entry(struct maps *self, const char *path, const json_t *targets)
     if (here.outcome != DONE && !here.is_missing)
         return false;
     if (here.outcome != DONE || here.entry.mtime_ns < found->mtime_ns)
-        adopt_stub(self, path, &there);
+        take_over_stub(self, path, &there);
     return true;
 }
 
@@ -223,7 +223,7 @@ find_missing(void *context, const struct catalog_redirected *redirected)
 static void
 forget_missing(struct maps *self, const char *directory, const json_t *entries, bool is_partial)
 {
-    const struct sidecar_home *primary = self->primary;
+    const struct metafile_home *primary = self->primary;
     struct missing missing = { entries, json_array() };
     const json_t *name;
     size_t i;
@@ -262,7 +262,7 @@ is_to_be_asked(const struct maps *self, enum map_state state, const char *path)
 }
 
 static void
-adopt_entries(struct maps *self, const char *directory, json_t *entries)
+take_over_entries(struct maps *self, const char *directory, json_t *entries)
 {
     const char *name;
     json_t *targets;
@@ -275,7 +275,7 @@ adopt_entries(struct maps *self, const char *directory, json_t *entries)
         char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
 
         if (is_to_be_asked(self, state, path))
-            is_whole = adopt_entry(self, path, targets) && is_whole;
+            is_whole = take_over_entry(self, path, targets) && is_whole;
         free(path);
     }
     if (!is_whole)
@@ -284,20 +284,20 @@ adopt_entries(struct maps *self, const char *directory, json_t *entries)
 }
 
 void
-maps_adopt(struct maps *self, const char *directory, bool is_there)
+maps_take_over(struct maps *self, const char *directory, bool is_there)
 {
-    const struct sidecar map = { self->primary, directory, MAP_NAME };
+    const struct metafile map = { self->primary, directory, MAP_NAME };
     json_t *entries = NULL;
     struct report report = { CAUSE_NONE, "" };
     size_t length = 0;
     char *text = NULL;
 
-    if (!is_there || sidecar_read(&map, MAP_BYTES_MAX, &text, &length, &report) == DONE)
+    if (!is_there || metafile_read(&map, MAP_BYTES_MAX, &text, &length, &report) == DONE)
         entries = redirectmap_read((struct view){ text, length }, directory, &report);
     if (entries)
-        adopt_entries(self, directory, entries);
+        take_over_entries(self, directory, entries);
     else
-        sidecar_give_up(&map, report.cause, report.text);
+        metafile_give_up(&map, report.cause, report.text);
     if (!entries && report.cause != CAUSE_DAMAGED)
         leave_for_later(self, directory, report.text);
     else if (!entries)
@@ -309,13 +309,13 @@ maps_adopt(struct maps *self, const char *directory, bool is_there)
 
 /* True if no work is left for the next start. */
 bool
-maps_adopt_end(struct maps **maps)
+maps_take_over_end(struct maps **maps)
 {
     struct maps *self = *maps;
     bool is_whole = self->unread == 0;
 
-    LOG(INFO, "redirects_adopted", "files=%" PRIu64 " unknown_directories=%" PRIu64, self->adopted,
-        self->unread);
+    LOG(INFO, "redirects_adopted", "files=%" PRIu64 " unknown_directories=%" PRIu64,
+        self->taken_over, self->unread);
     for (unsigned b = 0; b < self->journal->backup_count; b++)
         if (self->backups[b])
             self->journal->backups[b].kind->close(&self->backups[b]);

@@ -1,19 +1,19 @@
 /*
- * Metadata files in a bucket are ordinary objects.  A draft is an unfinished PUT, so readers see only
- * the complete file.
+ * Metadata files in a bucket are ordinary objects.  A draft is an unfinished PUT, so readers see
+ * only the complete file.
  */
-#include "actors/openviking/sidecar_internal.h"
+#include "actors/openviking/metafile_internal.h"
 
 #include "base/memory.h"
 
 enum outcome
-sidecar_open(struct sidecar_home *home, const struct backend_kind *kind,
+metafile_open(struct metafile_home *home, const struct backend_kind *kind,
     const struct backend_args *args, struct report *report)
 {
     struct backend_args own = *args;
     enum outcome outcome;
 
-    /* In a directory, sidecar.c writes without the backend. */
+    /* In a directory, metafile.c writes without the backend. */
     own.is_reader = (args->wraps ? args->wraps : kind)->directory != NULL;
     home->kind = kind;
     home->sealed = args->sealed;
@@ -25,7 +25,7 @@ sidecar_open(struct sidecar_home *home, const struct backend_kind *kind,
 }
 
 void
-sidecar_close(struct sidecar_home *home)
+metafile_close(struct metafile_home *home)
 {
     if (home->backend)
         home->kind->close(&home->backend);
@@ -40,7 +40,7 @@ is_missing(const struct report *report)
 }
 
 static enum outcome
-read_all(const struct sidecar *self, const char *path, size_t size, char **text, size_t *length,
+read_all(const struct metafile *self, const char *path, size_t size, char **text, size_t *length,
     struct report *report)
 {
     struct reading reading = { .path = path };
@@ -62,10 +62,10 @@ read_all(const struct sidecar *self, const char *path, size_t size, char **text,
 }
 
 enum outcome
-stored_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *length,
+stored_read(const struct metafile *self, size_t bytes_max, char **text, size_t *length,
     struct report *report)
 {
-    char *path = sidecar_path(self, "");
+    char *path = metafile_path(self, "");
     struct entry entry;
     enum outcome outcome =
         backend_look(self->home->kind, self->home->backend, path, &entry, report);
@@ -87,11 +87,13 @@ stored_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *l
 }
 
 static enum outcome
-change(const struct sidecar *self, enum change_kind kind, const char *before, struct report *report)
+change(const struct metafile *self, enum change_kind kind, const char *before,
+    struct report *report)
 {
-    char *path = sidecar_path(self, ""), *to = before ? sidecar_path(self, before) : NULL;
+    char *path = metafile_path(self, ""), *to = before ? metafile_path(self, before) : NULL;
     enum outcome outcome = backend_do(self->home->kind, self->home->backend,
-        &(struct change){ .kind = kind, .path = path, .to = to, .seq = SIDECAR_SEQ }, NULL, report);
+        &(struct change){ .kind = kind, .path = path, .to = to, .seq = METAFILE_SEQ }, NULL,
+        report);
 
     free(path);
     free(to);
@@ -99,15 +101,15 @@ change(const struct sidecar *self, enum change_kind kind, const char *before, st
 }
 
 bool
-stored_set_aside(const struct sidecar *self)
+stored_set_aside(const struct metafile *self)
 {
     struct report report;
 
-    return change(self, RENAME, SIDECAR_ASIDE, &report) == DONE;
+    return change(self, RENAME, METAFILE_ASIDE, &report) == DONE;
 }
 
 enum outcome
-stored_remove(const struct sidecar *self, struct report *report)
+stored_remove(const struct metafile *self, struct report *report)
 {
     enum outcome outcome = change(self, REMOVE, NULL, report);
 
@@ -118,7 +120,7 @@ stored_remove(const struct sidecar *self, struct report *report)
 
 struct stored_draft {
     struct change change; /* first */
-    const struct sidecar_home *home;
+    const struct metafile_home *home;
     size_t unconsumed; /* bytes of the caller that the backend still needs */
     bool has_ended;
     enum outcome outcome;
@@ -150,9 +152,9 @@ has_failed(const struct stored_draft *draft, struct report *report)
 }
 
 enum outcome
-stored_begin(const struct sidecar *self, struct stored_draft **draft, struct report *report)
+stored_begin(const struct metafile *self, struct stored_draft **draft, struct report *report)
 {
-    const struct sidecar_home *home = self->home;
+    const struct metafile_home *home = self->home;
     struct entry entry;
     enum outcome outcome = backend_look(home->kind, home->backend, self->directory, &entry, report);
 
@@ -164,12 +166,12 @@ stored_begin(const struct sidecar *self, struct stored_draft **draft, struct rep
     (*draft)->home = home;
     (*draft)->change = (struct change){
         .kind = PUT,
-        .path = sidecar_path(self, ""),
-        .seq = SIDECAR_SEQ,
+        .path = metafile_path(self, ""),
+        .seq = METAFILE_SEQ,
         .size = SIZE_UNKNOWN,
         .expected = 1, /* OpenViking decrypts only files with a single block */
         .is_aside = true,
-        .mode = SIDECAR_MODE,
+        .mode = METAFILE_MODE,
         .ended = on_ended,
         .consumed = on_consumed,
     };
@@ -180,7 +182,7 @@ stored_begin(const struct sidecar *self, struct stored_draft **draft, struct rep
 enum outcome
 stored_write(struct stored_draft *draft, struct view bytes, struct report *report)
 {
-    const struct sidecar_home *home = draft->home;
+    const struct metafile_home *home = draft->home;
 
     draft->unconsumed = bytes.length;
     if (!draft->has_ended && bytes.length > 0)

@@ -1,5 +1,5 @@
 /*
- * adopt - a start takes over the pending paths of OpenViking, and a stop hands them back.
+ * takeover - a start takes over the pending paths of OpenViking, and a stop hands them back.
  *
  *     /_system/.multiwrite.global.json   the next number, which tells whether OpenViking
  *                                        ran after knarr (actors/openviking/global.h)
@@ -38,9 +38,9 @@
 #include <utlist.h>
 
 #define STAGES ".encrypt_stage"
-#define ADOPTED "adopted" /* 1: the takeover is complete */
-#define LEAST "least"     /* the lowest number that OpenViking has not used */
-#define STUCK "stuck"     /* 1 + the old global number, if the start could not write a new number */
+#define TAKEN_OVER "adopted" /* 1: the takeover is complete */
+#define LEAST "least"        /* the lowest number that OpenViking has not used */
+#define STUCK "stuck" /* 1 + the old global number, if the start could not write a new number */
 
 enum { FAILURES_MAX = UINT16_MAX };
 enum { HANDOVER_MS = 4000 }; /* for the last checkpoint and the logs; a stop has 8 s */
@@ -50,9 +50,9 @@ struct folder {
     char path[];
 };
 
-struct adoption {
+struct takeover {
     struct journal *journal;
-    const struct sidecar_home *primary;
+    const struct metafile_home *primary;
     struct folder *left;
     const char *directory; /* of the current log */
     uint64_t last_seq;
@@ -72,7 +72,7 @@ takes_away(enum synclog_op op)
 }
 
 static void
-enqueue(struct adoption *self, unsigned b, const char *path, unsigned kind, uint64_t seq,
+enqueue(struct takeover *self, unsigned b, const char *path, unsigned kind, uint64_t seq,
     const struct synclog_entry *entry, const struct synclog_copy *copy)
 {
     struct journal *journal = self->journal;
@@ -114,7 +114,7 @@ is_concerned(const struct journal *journal, unsigned b)
 
 /* The state of the backups in this directory is unknown. */
 static void
-enqueue_directory(struct adoption *self, const char *path)
+enqueue_directory(struct takeover *self, const char *path)
 {
     for (unsigned b = 0; b < self->journal->backup_count; b++)
         if (is_concerned(self->journal, b))
@@ -122,7 +122,7 @@ enqueue_directory(struct adoption *self, const char *path)
 }
 
 static void
-enqueue_entry(struct adoption *self, unsigned b, const char *path,
+enqueue_entry(struct takeover *self, unsigned b, const char *path,
     const struct synclog_entry *entry)
 {
     const struct synclog_copy copy = synclog_copy(entry, self->journal->backups[b].name);
@@ -140,14 +140,14 @@ enqueue_entry(struct adoption *self, unsigned b, const char *path,
 static void
 on_entry(void *context, const struct synclog_entry *entry)
 {
-    struct adoption *self = context;
+    struct takeover *self = context;
     char *path;
 
     if (entry->latest_seq > self->last_seq)
         self->last_seq = entry->latest_seq;
     if (entry->latest_seq > self->journal->redo->last_seq &&
         entry->latest_seq > self->journal->checkpoint_seq)
-        maps_adopt_changed(self->maps, entry->name);
+        maps_take_over_changed(self->maps, entry->name);
     if (!entry->name[0] || strchr(entry->name, '/'))
         return; /* no name in this directory */
     path = memory_print("%s/%s", self->directory[1] ? self->directory : "", entry->name);
@@ -160,9 +160,9 @@ on_entry(void *context, const struct synclog_entry *entry)
 /* ---- directories --------------------------------------------------------------------------- */
 
 static void
-read_log(struct adoption *self)
+read_log(struct takeover *self)
 {
-    const struct sidecar log = { self->primary, self->directory, SYNC_LOG };
+    const struct metafile log = { self->primary, self->directory, SYNC_LOG };
     const uint64_t pending = self->pending;
     const char *flaw = NULL;
     struct report report = { .cause = CAUSE_DAMAGED };
@@ -170,17 +170,18 @@ read_log(struct adoption *self)
     char *text;
 
     self->logs++;
-    if (sidecar_read(&log, SYNCLOG_BYTES_MAX, &text, &length, &report) != DONE)
+    if (metafile_read(&log, SYNCLOG_BYTES_MAX, &text, &length, &report) != DONE)
         flaw = report.text;
     else if (length > 0) /* an empty log has no entries */
         synclog_read((struct view){ text, length }, on_entry, self, &flaw);
     free(text);
     if (!flaw && self->pending > pending && self->outcome == DONE)
-        self->outcome = catalog_sheet_put(self->journal->catalog, self->directory, &self->report);
+        self->outcome =
+            catalog_sync_log_put(self->journal->catalog, self->directory, &self->report);
     if (!flaw)
         return;
     self->unread++;
-    sidecar_give_up(&log, report.cause, flaw);
+    metafile_give_up(&log, report.cause, flaw);
     enqueue_directory(self, self->directory);
 }
 
@@ -195,7 +196,7 @@ is_directory(int directory, const char *name, unsigned char type)
 }
 
 static void
-push(struct adoption *self, const char *above, const char *name)
+push(struct takeover *self, const char *above, const char *name)
 {
     size_t length = strlen(above) + 1 + strlen(name);
     struct folder *folder = memory_new(sizeof *folder + length + 1);
@@ -223,7 +224,7 @@ is_internal(const char *name)
 }
 
 static void
-note(struct adoption *self, const char *path, const char *name, bool is_directory,
+note(struct takeover *self, const char *path, const char *name, bool is_directory,
     struct finds *finds)
 {
     if (strcmp(name, SYNC_LOG) == 0)
@@ -260,7 +261,7 @@ drop_stages(int above)
 }
 
 static enum outcome
-find_on_disk(struct adoption *self, const char *path, struct finds *finds, struct report *report)
+find_on_disk(struct takeover *self, const char *path, struct finds *finds, struct report *report)
 {
     int directory = disk->openat(self->primary->root, path[1] ? path + 1 : ".",
         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
@@ -282,7 +283,7 @@ find_on_disk(struct adoption *self, const char *path, struct finds *finds, struc
 /* ---- a primary in a bucket ---- */
 
 struct visit {
-    struct adoption *adoption;
+    struct takeover *takeover;
     const char *path;
     struct finds *finds;
 };
@@ -292,14 +293,14 @@ on_found(void *context, const char *name, const struct entry *entry)
 {
     const struct visit *visit = context;
 
-    note(visit->adoption, visit->path, name, entry->is_directory, visit->finds);
+    note(visit->takeover, visit->path, name, entry->is_directory, visit->finds);
     return true;
 }
 
 static enum outcome
-find_stored(struct adoption *self, const char *path, struct finds *finds, struct report *report)
+find_stored(struct takeover *self, const char *path, struct finds *finds, struct report *report)
 {
-    const struct sidecar_home *primary = self->primary;
+    const struct metafile_home *primary = self->primary;
     struct visit visit = { self, path, finds };
     char *stages = memory_print("%s/" STAGES, path[1] ? path : "");
     enum outcome outcome =
@@ -316,7 +317,7 @@ find_stored(struct adoption *self, const char *path, struct finds *finds, struct
 /* ---- all directories ---- */
 
 static void
-look_into(struct adoption *self, const char *path)
+look_into(struct takeover *self, const char *path)
 {
     struct finds finds = { .has_log = false };
     struct report report;
@@ -336,11 +337,11 @@ look_into(struct adoption *self, const char *path)
     self->directory = path;
     if (finds.has_log)
         read_log(self);
-    maps_adopt(self->maps, path, finds.has_map); /* needs the pending paths of the log */
+    maps_take_over(self->maps, path, finds.has_map); /* needs the pending paths of the log */
 }
 
 static void
-look_everywhere(struct adoption *self)
+look_everywhere(struct takeover *self)
 {
     push(self, "/", "");
     while (self->left) {
@@ -357,17 +358,17 @@ look_everywhere(struct adoption *self)
 
 /* The backups are compared as a whole, because OpenViking or others may have written to them. */
 static enum outcome
-conclude(struct adoption *self, struct report *report)
+conclude(struct takeover *self, struct report *report)
 {
     struct journal *journal = self->journal;
     enum outcome outcome = self->outcome;
-    bool is_whole = maps_adopt_end(&self->maps);
+    bool is_whole = maps_take_over_end(&self->maps);
 
     *report = self->report;
     for (unsigned b = 0; b < journal->backup_count && outcome == DONE; b++)
         outcome = recovery_doubt_whole(journal, b, report);
     if (outcome == DONE)
-        outcome = catalog_set_number(journal->catalog, ADOPTED, is_whole, report);
+        outcome = catalog_set_number(journal->catalog, TAKEN_OVER, is_whole, report);
     if (outcome == DONE)
         outcome = catalog_set_number(journal->catalog, LEAST, journal->redo->least_seq, report);
     if (outcome == DONE)
@@ -396,12 +397,12 @@ is_ours(struct journal *journal, const struct global *global)
 }
 
 enum outcome
-adopt(struct journal *journal, const struct sidecar_home *primary, struct report *report)
+take_over(struct journal *journal, const struct metafile_home *primary, struct report *report)
 {
-    struct adoption self = { .journal = journal,
+    struct takeover self = { .journal = journal,
         .primary = primary,
         .now_ms = clock_wall_ns() / 1000000 };
-    bool is_new = catalog_number(journal->catalog, ADOPTED) == 0;
+    bool is_new = catalog_number(journal->catalog, TAKEN_OVER) == 0;
     struct global global;
 
     if (global_read(primary, &global, report) != DONE)
@@ -414,7 +415,7 @@ adopt(struct journal *journal, const struct sidecar_home *primary, struct report
     if (is_new && journal->redo->least_seq == 0 && global.is_there &&
         global_is_ahead(global.next_seq))
         journal->redo->forgot = true;
-    self.maps = maps_adopt_begin(journal, primary,
+    self.maps = maps_take_over_begin(journal, primary,
         journal->redo->last_seq > journal->checkpoint_seq &&
             (!is_new || journal->redo->least_seq > 0));
     look_everywhere(&self);
@@ -424,7 +425,7 @@ adopt(struct journal *journal, const struct sidecar_home *primary, struct report
 }
 
 static void
-remove_logs(struct journal *journal, const struct sidecar_home *primary)
+remove_logs(struct journal *journal, const struct metafile_home *primary)
 {
     struct report report;
 
@@ -434,7 +435,7 @@ remove_logs(struct journal *journal, const struct sidecar_home *primary)
 
 /* The number changes first, because the exact number says that the logs are complete. */
 void
-adopt_end(struct journal *journal, const struct sidecar_home *primary)
+takeover_end(struct journal *journal, const struct metafile_home *primary)
 {
     const uint64_t found = journal->redo->foretold_seq;
     const bool is_far = global_is_ahead(found) && found >= journal->next_seq + GLOBAL_LEAD / 2;
@@ -452,7 +453,7 @@ adopt_end(struct journal *journal, const struct sidecar_home *primary)
 /* ---- once in a stop -------------------------------------------------------------------------- */
 
 static enum outcome
-write_handover(struct journal *journal, const struct sidecar_home *primary, struct report *report)
+write_handover(struct journal *journal, const struct metafile_home *primary, struct report *report)
 {
     const bool is_stuck = catalog_number(journal->catalog, STUCK) > 0; /* see is_ours() */
     struct handover_backup backups[BACKUPS_MAX];
@@ -482,7 +483,7 @@ write_handover(struct journal *journal, const struct sidecar_home *primary, stru
 void
 hand_over(struct journal *journal)
 {
-    struct sidecar_home primary = { .backend = NULL };
+    struct metafile_home primary = { .backend = NULL };
     struct report report;
 
     if (queues_save(journal->queues, SIZE_MAX, &report) != DONE ||
@@ -490,15 +491,15 @@ hand_over(struct journal *journal)
         journal_break(journal, &report);
         return;
     }
-    if (sidecar_open(&primary, journal->primary_kind, &journal->primary, &report) != DONE ||
+    if (metafile_open(&primary, journal->primary_kind, &journal->primary, &report) != DONE ||
         write_handover(journal, &primary, &report) != DONE)
         LOG(WARN, "handover_not_finished", "reason=%s", log_quote(report.text));
-    sidecar_close(&primary);
+    metafile_close(&primary);
 }
 
 bool
 journal_has_handed_over(struct catalog *catalog, uint64_t next_seq)
 {
-    return catalog_number(catalog, ADOPTED) > 0 && catalog_number(catalog, STUCK) == 0 &&
+    return catalog_number(catalog, TAKEN_OVER) > 0 && catalog_number(catalog, STUCK) == 0 &&
         next_seq == global_exact(catalog_checkpoint_seq(catalog) + 1);
 }

@@ -69,7 +69,7 @@ a_tree_below_is_passed_over_at_once(void)
 }
 
 static void
-note_sheet(void *context, const char *directory)
+note_sync_log(void *context, const char *directory)
 {
     gather(context, &(struct catalog_pending){ .path = directory });
 }
@@ -78,14 +78,14 @@ static void
 sheets_travel_with_the_checkpoint(void)
 {
     begin_catalog();
-    check(catalog_sheet_put(catalog, "/b", &catalog_report) == DONE);
-    check(catalog_sheet_put(catalog, "/a", &catalog_report) == DONE);
-    check(catalog_sheet_put(catalog, "/a", &catalog_report) == DONE);
+    check(catalog_sync_log_put(catalog, "/b", &catalog_report) == DONE);
+    check(catalog_sync_log_put(catalog, "/a", &catalog_report) == DONE);
+    check(catalog_sync_log_put(catalog, "/a", &catalog_report) == DONE);
     check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
-    catalog_sheet_delete(catalog, "/b"); /* a crash follows */
+    catalog_sync_log_delete(catalog, "/b"); /* a crash follows */
     reopen_catalog();
     gathered[0] = '\0';
-    catalog_sheets(catalog, note_sheet, &gathered);
+    catalog_sync_logs(catalog, note_sync_log, &gathered);
     check(strcmp(gathered, "/a /b ") == 0);
     end_catalog();
 }

@@ -1,4 +1,4 @@
-#include "actors/openviking/sidecar_internal.h"
+#include "actors/openviking/metafile_internal.h"
 
 #include "base/crypto/seal.h"
 #include "base/disk.h"
@@ -12,7 +12,7 @@
 enum { DIRECTORY_MODE = 0755, NAME_ROOM = 64 };
 
 static int
-open_directory(const struct sidecar *self)
+open_directory(const struct metafile *self)
 {
     const char *path = self->directory[1] ? self->directory + 1 : ".";
 
@@ -21,14 +21,14 @@ open_directory(const struct sidecar *self)
 
 /* Backends hide names with this prefix, and remove such files after a crash. */
 static void
-name_draft(const struct sidecar *self, char name[NAME_ROOM])
+name_draft(const struct metafile *self, char name[NAME_ROOM])
 {
     /* No change has such a high number. */
     snprintf(name, NAME_ROOM, BACKEND_TEMPORARY "ffffffffffffff%02x", (unsigned) self->name[1]);
 }
 
 static enum outcome
-failed(const struct sidecar *self, const char *act, struct report *report)
+failed(const struct metafile *self, const char *act, struct report *report)
 {
     return report_errno(report, errno, "cannot %s %s in %.200s", act, self->name, self->directory);
 }
@@ -36,13 +36,13 @@ failed(const struct sidecar *self, const char *act, struct report *report)
 /* ---- encryption --------------------------------------------------------------------- */
 
 char *
-sidecar_path(const struct sidecar *self, const char *before)
+metafile_path(const struct metafile *self, const char *before)
 {
     return memory_print("%s/%s%s", self->directory[1] ? self->directory : "", before, self->name);
 }
 
 static enum outcome
-open_text(const struct sidecar *self, char **text, size_t *length, struct report *report)
+open_text(const struct metafile *self, char **text, size_t *length, struct report *report)
 {
     const struct view stored = { *text, *length };
     struct bytes plain = { NULL, 0, 0 };
@@ -53,7 +53,7 @@ open_text(const struct sidecar *self, char **text, size_t *length, struct report
         (!seal_is(stored) && !is_sealing(&self->home->sealed)) ||
         (!seal_is(stored) && self->home->sealed.allows_other))
         return DONE;
-    path = sidecar_path(self, "");
+    path = metafile_path(self, "");
     outcome = seal_open(self->home->sealed.keys, path, stored, &plain, report);
     free(path);
     free(*text);
@@ -67,7 +67,7 @@ open_text(const struct sidecar *self, char **text, size_t *length, struct report
 /* ---- reading ------------------------------------------------------------------------ */
 
 static enum outcome
-read_open(const struct sidecar *self, int fd, size_t bytes_max, char **text, size_t *length,
+read_open(const struct metafile *self, int fd, size_t bytes_max, char **text, size_t *length,
     struct report *report)
 {
     struct stat found;
@@ -92,7 +92,7 @@ read_open(const struct sidecar *self, int fd, size_t bytes_max, char **text, siz
 }
 
 enum outcome
-sidecar_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *length,
+metafile_read(const struct metafile *self, size_t bytes_max, char **text, size_t *length,
     struct report *report)
 {
     enum outcome outcome = DONE;
@@ -120,7 +120,7 @@ sidecar_read(const struct sidecar *self, size_t bytes_max, char **text, size_t *
 }
 
 static bool
-set_aside(const struct sidecar *self)
+set_aside(const struct metafile *self)
 {
     char *aside;
     int directory;
@@ -129,7 +129,7 @@ set_aside(const struct sidecar *self)
     if (self->home->root < 0)
         return stored_set_aside(self);
     directory = open_directory(self);
-    aside = memory_print(SIDECAR_ASIDE "%s", self->name);
+    aside = memory_print(METAFILE_ASIDE "%s", self->name);
     is_aside = directory >= 0 && disk->renameat(directory, self->name, directory, aside) == 0;
     if (directory >= 0)
         disk->close(directory);
@@ -138,19 +138,19 @@ set_aside(const struct sidecar *self)
 }
 
 void
-sidecar_give_up(const struct sidecar *self, enum cause cause, const char *why)
+metafile_give_up(const struct metafile *self, enum cause cause, const char *why)
 {
     const bool is_aside = cause == CAUSE_DAMAGED && set_aside(self);
 
     LOG(WARN, "metadata_unread", "directory=%s name=%s set_aside=%s%s reason=%s",
-        log_quote(self->directory), self->name, is_aside ? SIDECAR_ASIDE : "no",
+        log_quote(self->directory), self->name, is_aside ? METAFILE_ASIDE : "no",
         is_aside ? self->name : "", log_quote(why));
 }
 
 /* ---- writing ------------------------------------------------------------------------ */
 
 static enum outcome
-write_stored(struct sidecar_draft *draft, struct view bytes, struct report *report)
+write_stored(struct metafile_draft *draft, struct view bytes, struct report *report)
 {
     if (disk_write_all(draft->fd, bytes.at, bytes.length, (off_t) draft->size_bytes) != 0)
         return report_errno(report, errno, "cannot write metadata");
@@ -159,7 +159,7 @@ write_stored(struct sidecar_draft *draft, struct view bytes, struct report *repo
 }
 
 static enum outcome
-write_bytes(struct sidecar_draft *draft, struct bytes *bytes, struct report *report)
+write_bytes(struct metafile_draft *draft, struct bytes *bytes, struct report *report)
 {
     const enum outcome outcome =
         write_stored(draft, (struct view){ bytes->at, bytes->length }, report);
@@ -169,10 +169,10 @@ write_bytes(struct sidecar_draft *draft, struct bytes *bytes, struct report *rep
 }
 
 static enum outcome
-begin_sealing(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+begin_sealing(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
     struct bytes header = { NULL, 0, 0 };
-    char *path = sidecar_path(self, "");
+    char *path = metafile_path(self, "");
 
     draft->sealing = sealing_new(self->home->sealed.keys, path, SEAL_WHOLE, &header);
     free(path);
@@ -180,7 +180,7 @@ begin_sealing(const struct sidecar *self, struct sidecar_draft *draft, struct re
 }
 
 enum outcome
-sidecar_begin(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+metafile_begin(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
     char name[NAME_ROOM];
 
@@ -194,14 +194,14 @@ sidecar_begin(const struct sidecar *self, struct sidecar_draft *draft, struct re
     draft->directory = open_directory(self);
     if (draft->directory >= 0)
         draft->fd = disk->openat(draft->directory, name,
-            O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, SIDECAR_MODE);
+            O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, METAFILE_MODE);
     if (draft->fd < 0)
         return failed(self, "write", report);
     return is_sealing(&self->home->sealed) ? begin_sealing(self, draft, report) : DONE;
 }
 
 static enum outcome
-write_out(struct sidecar_draft *draft, struct view bytes, struct report *report)
+write_out(struct metafile_draft *draft, struct view bytes, struct report *report)
 {
     struct bytes sealed = { NULL, 0, 0 };
 
@@ -215,7 +215,7 @@ write_out(struct sidecar_draft *draft, struct view bytes, struct report *report)
 
 /* Writes the rest of the buffer, and the authentication tag. */
 static enum outcome
-complete(struct sidecar_draft *draft, struct report *report)
+complete(struct metafile_draft *draft, struct report *report)
 {
     enum outcome outcome = write_out(draft, (struct view){ draft->buffer, draft->used }, report);
     struct bytes tag = { NULL, 0, 0 };
@@ -228,7 +228,7 @@ complete(struct sidecar_draft *draft, struct report *report)
 }
 
 enum outcome
-sidecar_append(struct sidecar_draft *draft, struct view bytes, struct report *report)
+metafile_append(struct metafile_draft *draft, struct view bytes, struct report *report)
 {
     enum outcome outcome = DONE;
 
@@ -246,7 +246,7 @@ sidecar_append(struct sidecar_draft *draft, struct view bytes, struct report *re
 }
 
 void
-sidecar_drop(struct sidecar_draft *draft)
+metafile_drop(struct metafile_draft *draft)
 {
     struct bytes tag = { NULL, 0, 0 };
 
@@ -262,25 +262,25 @@ sidecar_drop(struct sidecar_draft *draft)
 }
 
 enum outcome
-sidecar_end(struct sidecar_draft *draft, struct report *report)
+metafile_end(struct metafile_draft *draft, struct report *report)
 {
     enum outcome outcome = draft->fd >= 0 || draft->stored ? complete(draft, report) : DONE;
 
     if (outcome == DONE && draft->stored)
         outcome = stored_end(draft->stored, report);
-    sidecar_drop(draft);
+    metafile_drop(draft);
     return outcome;
 }
 
 enum outcome
-sidecar_place(const struct sidecar *self, struct report *report)
+metafile_place(const struct metafile *self, struct report *report)
 {
     enum outcome outcome = DONE;
     char name[NAME_ROOM];
     int directory;
 
     if (self->home->root < 0)
-        return DONE; /* sidecar_end() has created the object */
+        return DONE; /* metafile_end() has created the object */
     directory = open_directory(self);
     name_draft(self, name);
     if (directory < 0 || disk->renameat(directory, name, directory, self->name) != 0)
@@ -291,7 +291,7 @@ sidecar_place(const struct sidecar *self, struct report *report)
 }
 
 enum outcome
-sidecar_remove(const struct sidecar *self, struct report *report)
+metafile_remove(const struct metafile *self, struct report *report)
 {
     enum outcome outcome = DONE;
     char name[NAME_ROOM];
@@ -311,15 +311,15 @@ sidecar_remove(const struct sidecar *self, struct report *report)
 }
 
 enum outcome
-sidecar_make_directory(const struct sidecar *self, struct report *report)
+metafile_make_directory(const struct metafile *self, struct report *report)
 {
-    const struct sidecar_home *home = self->home;
+    const struct metafile_home *home = self->home;
 
     if (home->root < 0)
         return backend_do(home->kind, home->backend,
             &(struct change){ .kind = MKDIR,
                 .path = self->directory,
-                .seq = SIDECAR_SEQ,
+                .seq = METAFILE_SEQ,
                 .mode = DIRECTORY_MODE },
             NULL, report);
     if (disk->mkdirat(home->root, self->directory + 1, DIRECTORY_MODE) != 0 && errno != EEXIST)
@@ -329,30 +329,30 @@ sidecar_make_directory(const struct sidecar *self, struct report *report)
 
 /* Syncs the content first, and then the name. */
 static enum outcome
-place_durably(const struct sidecar *self, struct sidecar_draft *draft, struct report *report)
+place_durably(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
     enum outcome outcome = complete(draft, report);
 
     if (outcome == DONE && disk->datasync(draft->fd) != 0)
         outcome = failed(self, "sync", report);
     if (outcome == DONE)
-        outcome = sidecar_place(self, report);
+        outcome = metafile_place(self, report);
     if (outcome == DONE && disk->sync(draft->directory) != 0)
         outcome = failed(self, "sync the name of", report);
     return outcome;
 }
 
 enum outcome
-sidecar_put(const struct sidecar *self, struct view text, struct report *report)
+metafile_put(const struct metafile *self, struct view text, struct report *report)
 {
-    struct sidecar_draft *draft = memory_resize(NULL, sizeof *draft);
-    enum outcome outcome = sidecar_begin(self, draft, report);
+    struct metafile_draft *draft = memory_resize(NULL, sizeof *draft);
+    enum outcome outcome = metafile_begin(self, draft, report);
 
     if (outcome == DONE)
-        outcome = sidecar_append(draft, text, report);
+        outcome = metafile_append(draft, text, report);
     if (outcome == DONE)
-        outcome = draft->stored ? sidecar_end(draft, report) : place_durably(self, draft, report);
-    sidecar_drop(draft);
+        outcome = draft->stored ? metafile_end(draft, report) : place_durably(self, draft, report);
+    metafile_drop(draft);
     free(draft);
     return outcome;
 }

@@ -1,0 +1,26 @@
+#ifndef ACTORS_OPENVIKING_METAFILE_INTERNAL_H
+#define ACTORS_OPENVIKING_METAFILE_INTERNAL_H
+
+/* metafile_internal - the functions of metafile_store.c, for a primary in a bucket. */
+
+#include "actors/openviking/metafile.h"
+
+enum { METAFILE_MODE = 0644 };
+
+#define METAFILE_SEQ UINT64_MAX /* for all changes; they never overlap */
+
+/* `before` is a prefix for the name. */
+char *metafile_path(const struct metafile *, const char *before);
+
+enum outcome stored_read(const struct metafile *, size_t bytes_max, char **text, size_t *length,
+    struct report *);
+bool stored_set_aside(const struct metafile *);
+enum outcome stored_remove(const struct metafile *, struct report *);
+
+enum outcome stored_begin(const struct metafile *, struct stored_draft **, struct report *);
+enum outcome stored_write(struct stored_draft *, struct view, struct report *);
+/* Completes the object.  Call stored_drop() afterwards. */
+enum outcome stored_end(struct stored_draft *, struct report *);
+void stored_drop(struct stored_draft **);
+
+#endif
