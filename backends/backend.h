@@ -104,8 +104,8 @@ struct change {
     bool has_left;  /* result of STUB, or RENAME of a stub: the file below could not be removed */
     bool yields;    /* PUT in a bucket: do not replace another writer's object; CONFLICT, RETRY */
     bool is_aside;  /* PUT: do not create the directory again if it was removed meanwhile */
-    /* PUT with encryption: see backends/sealed/sealed.h. */
-    bool is_sealed;    /* the bytes are encrypted, and `size` is the encrypted size */
+    /* PUT with encryption: see backends/encrypted/encrypted.h. */
+    bool is_encrypted; /* the bytes are encrypted, and `size` is the encrypted size */
     const char *owner; /* the file belongs to the account of this path instead; or NULL */
     uint64_t expected; /* with SIZE_UNKNOWN: the expected number of bytes; 0: unknown */
     /*
@@ -175,11 +175,11 @@ struct reading {
     struct attributes *attributes; /* as in a lookup */
     unsigned served_by; /* 1 + serial of the backup that served the fallback reader; else 0 */
     bool shows_damage;  /* compare no checksums; ask no fallback reader after a failure */
-    /* With encryption: see backends/sealed/sealed.h. */
-    const char *owner; /* as in a PUT */
-    bool takes_sealed; /* the caller accepts the encrypted bytes as stored */
-    bool is_hasty;     /* end with ELSEWHERE, REFUSED, if decryption or a check would take long */
-    uint64_t sealed_size; /* stored size of the file if the bytes are encrypted; else 0 */
+    /* With encryption: see backends/encrypted/encrypted.h. */
+    const char *owner;    /* as in a PUT */
+    bool takes_encrypted; /* the caller accepts the encrypted bytes as stored */
+    bool is_hasty; /* end with ELSEWHERE, REFUSED, if decryption or a check would take long */
+    uint64_t encrypted_size; /* stored size of the file if the bytes are encrypted; else 0 */
     void (*ended)(struct reading *, enum outcome, const struct report *);
 };
 
@@ -226,8 +226,8 @@ enum backend_trait {
     RUNS_IN_ORDER = 1 << 6,      /* a flush covers every change that ends before the flush ends */
 };
 
-/* How a place encrypts files, see backends/sealed/sealed.h. */
-struct sealed_args {
+/* How a place encrypts files, see backends/encrypted/encrypted.h. */
+struct encrypted_args {
     const struct backend_kind *kind; /* the wrapped kind, which stores the files */
     struct keys *keys;               /* NULL: no encryption anywhere */
     const char *owner;      /* all files belong to this path's account; NULL: by their own path */
@@ -237,7 +237,7 @@ struct sealed_args {
 };
 
 static inline bool
-is_sealing(const struct sealed_args *args)
+is_encrypting(const struct encrypted_args *args)
 {
     return args->keys && !args->is_plain;
 }
@@ -265,7 +265,7 @@ struct backend_args {
     uint64_t keep_days;
 
     struct bucket *bucket; /* s3 */
-    struct sealed_args sealed;
+    struct encrypted_args encrypted;
     const struct backend_kind *wraps; /* tiered: the kind that stores the files that are here */
     struct fallback *fallback;        /* tiered: if NULL, reads of stubs end with ELSEWHERE */
 };

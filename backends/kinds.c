@@ -54,7 +54,7 @@ backend_args_keep(struct backend_args *kept, const struct backend_args *given)
     kept->name = memory_copy(given->name, strlen(given->name));
     kept->place = memory_copy(place, strlen(place));
     bucket_hold(kept->bucket);
-    keys_hold(kept->sealed.keys);
+    keys_hold(kept->encrypted.keys);
 }
 
 void
@@ -63,5 +63,5 @@ backend_args_drop(struct backend_args *kept)
     free((char *) (uintptr_t) kept->name);
     free((char *) (uintptr_t) kept->place);
     bucket_free(&kept->bucket);
-    keys_free(&kept->sealed.keys);
+    keys_free(&kept->encrypted.keys);
 }

@@ -9,7 +9,7 @@
  *
  * A name is an HTTP token in lower case. A value may be empty, and has any bytes except NUL, CR and
  * LF. Only the S3 backend interprets names. In an encrypted place, the whole text is encrypted
- * (backends/sealed/sealed.h).
+ * (backends/encrypted/encrypted.h).
  */
 
 #include "base/outcome.h"

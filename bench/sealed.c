@@ -1,7 +1,7 @@
 /*
- * sealed - counts the bytes that a program encrypts.
+ * encrypted - counts the bytes that a program encrypts.
  *
- *     LD_PRELOAD=libsealed.so KNARR_SEALED=FILE knarrd ...
+ *     LD_PRELOAD=libsealed.so KNARR_ENCRYPTED=FILE knarrd ...
  *
  * Replaces the one libcrypto function that does all encryption. FILE has the count after the
  * program ends.
@@ -15,7 +15,7 @@
 
 typedef int update(EVP_CIPHER_CTX *, unsigned char *, int *, const unsigned char *, int);
 
-static uint64_t sealed_bytes; /* atomic */
+static uint64_t encrypted_bytes; /* atomic */
 
 __attribute__((visibility("default"))) int
 EVP_CipherUpdate(EVP_CIPHER_CTX *cipher, unsigned char *out, int *out_length,
@@ -28,7 +28,7 @@ EVP_CipherUpdate(EVP_CIPHER_CTX *cipher, unsigned char *out, int *out_length,
         __atomic_store_n(&real, next, __ATOMIC_RELAXED);
     }
     if (out && EVP_CIPHER_CTX_is_encrypting(cipher)) /* without `out`: only authenticated */
-        __atomic_fetch_add(&sealed_bytes, (uint64_t) length, __ATOMIC_RELAXED);
+        __atomic_fetch_add(&encrypted_bytes, (uint64_t) length, __ATOMIC_RELAXED);
     return next(cipher, out, out_length, in, length);
 }
 
@@ -39,6 +39,7 @@ tell(void)
     FILE *const out = path ? fopen(path, "w") : NULL;
     if (!out)
         return;
-    fprintf(out, "%llu\n", (unsigned long long) __atomic_load_n(&sealed_bytes, __ATOMIC_RELAXED));
+    fprintf(out, "%llu\n",
+        (unsigned long long) __atomic_load_n(&encrypted_bytes, __ATOMIC_RELAXED));
     fclose(out);
 }

@@ -230,7 +230,7 @@ static const struct key backup_keys[] = {
     { ROW_WORD("refill", conf_backend, refill, refill_words) },
     { ROW_FLAG("history", conf_backend, has_history, true) },
     { ROW_NUMBER("keep_days", conf_backend, keep_days, 0, 0, INT64_MAX, NULL) },
-    { ROW_FLAG("encryption.enabled", conf_backend, is_sealed, false) },
+    { ROW_FLAG("encryption.enabled", conf_backend, is_encrypted, false) },
 };
 
 static const struct object backup_object = OBJECT("a backup", backup_keys);
@@ -264,7 +264,8 @@ conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
     return strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0 &&
         was->max_bytes == is->max_bytes && was->refill == is->refill &&
         was->keep_days == is->keep_days && was->receives == is->receives &&
-        was->is_sealed == is->is_sealed && (!was->bucket || bucket_equal(was->bucket, is->bucket));
+        was->is_encrypted == is->is_encrypted &&
+        (!was->bucket || bucket_equal(was->bucket, is->bucket));
 }
 
 const struct conf_backend *

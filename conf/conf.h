@@ -57,10 +57,10 @@ struct conf_backend {
     unsigned read_priority;
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
-    bool is_sealed; /* files are encrypted */
+    bool is_encrypted; /* files are encrypted */
     /*
-     * Names the backup's store and replica in a server: the slot, plus a multiple of BACKUPS_MAX. At
-     * a start, the index. A reload keeps the number as long as these actors continue.
+     * Names the backup's store and replica in a server: the slot, plus a multiple of BACKUPS_MAX.
+     * At a start, the index. A reload keeps the number as long as these actors continue.
      */
     uint64_t serial;
 };
@@ -131,8 +131,8 @@ struct conf {
     uint64_t key_id;                /* of the root key, or 0 */
     struct keys *keys;              /* NULL: no encryption, or no key yet, or a key in Vault */
     bool allows_plain;      /* accept unencrypted files where encrypted files are expected */
-    bool seals_whole;       /* use OpenViking's layout also for large files */
-    uint64_t segments_from; /* otherwise, files from this size on (bytes) use SEAL_SEGMENTS */
+    bool encrypts_whole;    /* use OpenViking's layout also for large files */
+    uint64_t segments_from; /* otherwise, files from this size on (bytes) use LAYOUT_SEGMENTS */
 
     struct conf_backend primary;
     struct conf_backend *backups;

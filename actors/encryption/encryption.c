@@ -1,6 +1,6 @@
 #include "actors/encryption/encryption.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 
 struct encryption {
     struct host *host;
@@ -8,19 +8,19 @@ struct encryption {
 };
 
 static void
-on_seal(void *arg, struct envelope *envelope)
+on_encrypt(void *arg, struct envelope *envelope)
 {
-    const struct message_seal *m = &envelope_message(envelope)->seal;
+    const struct message_encrypt *m = &envelope_message(envelope)->encrypt;
     struct encryption *self = arg;
-    struct bytes sealed = { NULL, 0, 0 };
+    struct bytes encrypted = { NULL, 0, 0 };
     char *path = view_dup(m->path);
     struct body body;
 
-    seal_whole(self->keys, path, body_view(envelope_body(envelope)), &sealed);
+    cipher_encrypt(self->keys, path, body_view(envelope_body(envelope)), &encrypted);
     free(path);
-    body_wrap(&body, sealed.at, sealed.length);
+    body_wrap(&body, encrypted.at, encrypted.length);
     host_post(self->host, "router",
-        &(struct message){ .tag = SEALED, .sealed = { .request = m->request } }, &body);
+        &(struct message){ .tag = ENCRYPTED, .encrypted = { .request = m->request } }, &body);
 }
 
 static enum outcome
@@ -44,7 +44,7 @@ encryption_close(void *arg)
 }
 
 static const struct handler handlers[] = {
-    { SEAL, on_seal },
+    { ENCRYPT, on_encrypt },
 };
 
 const struct actor_kind encryption_actor = {

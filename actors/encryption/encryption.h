@@ -4,13 +4,13 @@
 /*
  * encryption - the actor that encrypts the content from clients before the journal logs it.
  *
- *     receives   SEAL      from the router
- *     sends      SEALED
+ *     receives   ENCRYPT      from the router
+ *     sends      ENCRYPTED
  *
  * Content is encrypted once: the journal, the primary and every encrypted backup get the same
  * bytes. Another thread of the team runs the router meanwhile, if other clients wait. The
  * primary's store encrypts a file that is too large for one message while staging the file
- * (backends/sealed/sealed.h).
+ * (backends/encrypted/encrypted.h).
  */
 
 #include "actors/runtime/actor.h"

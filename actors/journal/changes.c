@@ -61,7 +61,7 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->request = m->request;
     op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
     op->is_tail = m->kind & IS_TAIL;
-    op->is_sealed = m->kind & BODY_IS_SEALED;
+    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
     op->path = view_dup(m->path);
     op->to = dup_or_null(m->to);
     op->stage = dup_or_null(m->stage);

@@ -82,7 +82,7 @@ journal_backup_of(const struct journal *self, uint64_t store)
 uint64_t
 journal_kind(const struct op *op)
 {
-    return op->kind | (op->is_sealed ? BODY_IS_SEALED : 0) | (op->is_tail ? IS_TAIL : 0);
+    return op->kind | (op->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (op->is_tail ? IS_TAIL : 0);
 }
 
 void
@@ -234,7 +234,8 @@ static void
 tell_apply(struct journal *self, unsigned backup, const struct order *order)
 {
     /* With encryption, every body in memory is encrypted. */
-    const uint64_t sealed = order->body && is_sealing(&self->primary.sealed) ? BODY_IS_SEALED : 0;
+    const uint64_t encrypted =
+        order->body && is_encrypting(&self->primary.encrypted) ? BODY_IS_ENCRYPTED : 0;
     struct message message = {
         .tag = APPLY,
         .apply = {
@@ -242,7 +243,7 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
             .seq = order->seq,
             .kind = order->kind == SYNC_PRUNE ? APPLY_PRUNE
                 : order->kind == SYNC_PATH    ? PUT
-                                             : order->kind | sealed,
+                                             : order->kind | encrypted,
             .path = view_of(order->path),
             .to = view_of(order->to ? order->to : ""),
             .size = order->size,

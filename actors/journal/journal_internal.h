@@ -63,11 +63,11 @@ struct op {
     uint64_t content_id; /* content id: for STUB, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash, is_sealed; /* is_sealed: the body is encrypted */
-    bool is_tail;             /* the stage has only the new bytes of an append */
-    bool is_anew;             /* RECALL: the field `anew` */
-    struct body body;         /* of a STUB: the keepers */
-    char *attributes;         /* as in COMMIT; or NULL */
+    bool has_hash, is_encrypted; /* is_encrypted: the body is encrypted */
+    bool is_tail;                /* the stage has only the new bytes of an append */
+    bool is_anew;                /* RECALL: the field `anew` */
+    struct body body;            /* of a STUB: the keepers */
+    char *attributes;            /* as in COMMIT; or NULL */
     size_t attribute_bytes;
     uint64_t was_ns;      /* as in COMMIT */
     struct report report; /* the reason for an abort */

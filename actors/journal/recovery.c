@@ -74,7 +74,7 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     op->seq = seq;
     op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
     op->is_tail = m->kind & IS_TAIL;
-    op->is_sealed = m->kind & BODY_IS_SEALED;
+    op->is_encrypted = m->kind & BODY_IS_ENCRYPTED;
     op->path = view_dup(m->path);
     op->to = m->to.length > 0 ? view_dup(m->to) : NULL;
     op->stage = m->stage.length > 0 ? view_dup(m->stage) : NULL;

@@ -17,7 +17,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define SEALED "sealed" /* catalog number: starts since encryption was turned on */
+#define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
 
 #define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
 
@@ -300,16 +300,16 @@ must_forget(struct journal *self)
 {
     enum { ENOUGH = 2 };
     const uint64_t starts =
-        self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, SEALED);
-    const bool is_sealing_now = is_sealing(&self->primary.sealed);
+        self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, ENCRYPTED);
+    const bool is_encrypting_now = is_encrypting(&self->primary.encrypted);
     struct report report;
 
-    catalog_set_number(self->catalog, SEALED,
-        !is_sealing_now       ? 0
+    catalog_set_number(self->catalog, ENCRYPTED,
+        !is_encrypting_now    ? 0
             : starts < ENOUGH ? starts + 1
                               : starts,
         &report);
-    return is_sealing_now && starts < ENOUGH;
+    return is_encrypting_now && starts < ENOUGH;
 }
 
 static enum outcome

@@ -1,6 +1,6 @@
 #include "actors/openviking/metafile_internal.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -49,12 +49,12 @@ open_text(const struct metafile *self, char **text, size_t *length, struct repor
     enum outcome outcome = DONE;
     char *path;
 
-    if (*length == 0 || !self->home->sealed.keys ||
-        (!seal_is(stored) && !is_sealing(&self->home->sealed)) ||
-        (!seal_is(stored) && self->home->sealed.allows_other))
+    if (*length == 0 || !self->home->encrypted.keys ||
+        (!cipher_is_encrypted(stored) && !is_encrypting(&self->home->encrypted)) ||
+        (!cipher_is_encrypted(stored) && self->home->encrypted.allows_other))
         return DONE;
     path = metafile_path(self, "");
-    outcome = seal_open(self->home->sealed.keys, path, stored, &plain, report);
+    outcome = cipher_decrypt(self->home->encrypted.keys, path, stored, &plain, report);
     free(path);
     free(*text);
     bytes_add(&plain, (struct view){ "", 1 });
@@ -169,12 +169,12 @@ write_bytes(struct metafile_draft *draft, struct bytes *bytes, struct report *re
 }
 
 static enum outcome
-begin_sealing(const struct metafile *self, struct metafile_draft *draft, struct report *report)
+begin_encrypting(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
     struct bytes header = { NULL, 0, 0 };
     char *path = metafile_path(self, "");
 
-    draft->sealing = sealing_new(self->home->sealed.keys, path, SEAL_WHOLE, &header);
+    draft->encryptor = encryptor_new(self->home->encrypted.keys, path, LAYOUT_WHOLE, &header);
     free(path);
     return write_bytes(draft, &header, report);
 }
@@ -186,7 +186,7 @@ metafile_begin(const struct metafile *self, struct metafile_draft *draft, struct
 
     name_draft(self, name);
     draft->size_bytes = draft->used = 0;
-    draft->sealing = NULL;
+    draft->encryptor = NULL;
     draft->stored = NULL;
     draft->fd = draft->directory = -1;
     if (self->home->root < 0)
@@ -197,20 +197,20 @@ metafile_begin(const struct metafile *self, struct metafile_draft *draft, struct
             O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, METAFILE_MODE);
     if (draft->fd < 0)
         return failed(self, "write", report);
-    return is_sealing(&self->home->sealed) ? begin_sealing(self, draft, report) : DONE;
+    return is_encrypting(&self->home->encrypted) ? begin_encrypting(self, draft, report) : DONE;
 }
 
 static enum outcome
 write_out(struct metafile_draft *draft, struct view bytes, struct report *report)
 {
-    struct bytes sealed = { NULL, 0, 0 };
+    struct bytes encrypted = { NULL, 0, 0 };
 
     if (draft->stored)
         return stored_write(draft->stored, bytes, report);
-    if (!draft->sealing)
+    if (!draft->encryptor)
         return write_stored(draft, bytes, report);
-    sealing_add(draft->sealing, bytes, &sealed);
-    return write_bytes(draft, &sealed, report);
+    encryptor_add(draft->encryptor, bytes, &encrypted);
+    return write_bytes(draft, &encrypted, report);
 }
 
 /* Writes the rest of the buffer, and the authentication tag. */
@@ -221,9 +221,9 @@ complete(struct metafile_draft *draft, struct report *report)
     struct bytes tag = { NULL, 0, 0 };
 
     draft->used = 0;
-    if (!draft->sealing)
+    if (!draft->encryptor)
         return outcome;
-    sealing_end(&draft->sealing, &tag);
+    encryptor_end(&draft->encryptor, &tag);
     return outcome == DONE ? write_bytes(draft, &tag, report) : outcome;
 }
 
@@ -250,8 +250,8 @@ metafile_drop(struct metafile_draft *draft)
 {
     struct bytes tag = { NULL, 0, 0 };
 
-    if (draft->sealing)
-        sealing_end(&draft->sealing, &tag);
+    if (draft->encryptor)
+        encryptor_end(&draft->encryptor, &tag);
     bytes_free(&tag);
     if (draft->fd >= 0)
         disk->close(draft->fd);

@@ -29,8 +29,8 @@
 struct metafile_home {
     const struct backend_kind *kind;
     struct backend *backend;
-    int root;                  /* descriptor of the primary's directory; -1: a bucket */
-    struct sealed_args sealed; /* metadata files are encrypted like other files */
+    int root;                        /* descriptor of the primary's directory; -1: a bucket */
+    struct encrypted_args encrypted; /* metadata files are encrypted like other files */
 };
 
 enum outcome metafile_open(struct metafile_home *, const struct backend_kind *,
@@ -54,7 +54,7 @@ void metafile_give_up(const struct metafile *, enum cause, const char *why);
 
 struct metafile_draft {
     int directory, fd;
-    struct sealing *sealing; /* or NULL */
+    struct encryptor *encryptor; /* or NULL */
     uint64_t size_bytes;
     struct stored_draft *stored; /* in a bucket; else NULL */
     size_t used;

@@ -16,7 +16,7 @@ metafile_open(struct metafile_home *home, const struct backend_kind *kind,
     /* In a directory, metafile.c writes without the backend. */
     own.is_reader = (args->wraps ? args->wraps : kind)->directory != NULL;
     home->kind = kind;
-    home->sealed = args->sealed;
+    home->encrypted = args->encrypted;
     home->root = -1;
     outcome = kind->open(&home->backend, &own, report);
     if (outcome == DONE)

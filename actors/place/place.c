@@ -1,6 +1,6 @@
 #include "actors/place/place.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/disk.h"
 
 #include <errno.h>
@@ -53,23 +53,23 @@ kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id)
 static enum shape
 shape_wanted(const struct backend_args *args)
 {
-    return is_sealing(&args->sealed) ? SHAPE_SEALED : SHAPE_PLAIN;
+    return is_encrypting(&args->encrypted) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
 }
 
 /* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
 static void
 read_guard(struct place *place, const struct backend_args *args, struct view guard)
 {
-    struct seal_key key = { .root = 0 };
+    struct file_key key = { .root = 0 };
     struct report report;
 
-    place->shape = seal_is(guard) ? SHAPE_SEALED : SHAPE_PLAIN;
-    if (place->shape != SHAPE_SEALED || !args->sealed.keys)
+    place->shape = cipher_is_encrypted(guard) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+    if (place->shape != SHAPE_ENCRYPTED || !args->encrypted.keys)
         return;
-    place->has_other_key = guard.length < SEAL_HEADER ||
-        seal_open_key(args->sealed.keys, GUARD, guard.at, &key, &report) != DONE;
+    place->has_other_key = guard.length < CIPHER_HEADER ||
+        file_key_unwrap(args->encrypted.keys, GUARD, guard.at, &key, &report) != DONE;
     place->has_old_guard = !place->has_other_key && key.root > 0;
-    seal_forget(&key);
+    file_key_erase(&key);
 }
 
 static bool
@@ -118,7 +118,7 @@ static enum outcome
 look(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     struct place *place, struct report *report)
 {
-    char guard[SEAL_OVERHEAD];
+    char guard[CIPHER_OVERHEAD];
     size_t got;
     enum outcome outcome;
 
@@ -135,7 +135,7 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
         read_guard(place, args, (struct view){ guard, got });
     outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
     /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
-    if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_SEALED)
+    if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_ENCRYPTED)
         place->shape = SHAPE_UNKNOWN;
     return outcome;
 }
@@ -278,9 +278,9 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     if (outcome != DONE || place->has_other_key)
         return outcome;
     if (place->shape != SHAPE_UNKNOWN && place->shape != wanted)
-        return args->sealed.allows_other ? remove_guard(kind, backend, report) : DONE;
-    if (wanted == SHAPE_SEALED)
-        seal_whole(args->sealed.keys, GUARD, view_of(""), &guard);
+        return args->encrypted.allows_other ? remove_guard(kind, backend, report) : DONE;
+    if (wanted == SHAPE_ENCRYPTED)
+        cipher_encrypt(args->encrypted.keys, GUARD, view_of(""), &guard);
     place->shape = wanted;
     outcome = put(kind, backend, GUARD, (struct view){ guard.at, guard.length }, report);
     bytes_free(&guard);
@@ -368,13 +368,13 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
 {
     const enum shape wanted = shape_wanted(args);
 
-    if (place->shape == SHAPE_SEALED && wanted == SHAPE_SEALED && place->has_other_key)
+    if (place->shape == SHAPE_ENCRYPTED && wanted == SHAPE_ENCRYPTED && place->has_other_key)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: what is stored at %.200s is encrypted with another root key than the one that "
             "the configuration names: bring that one back",
             args->name, args->place);
     if (place->shape == SHAPE_UNKNOWN || place->shape == wanted ||
-        (args->sealed.keys && args->sealed.allows_other))
+        (args->encrypted.keys && args->encrypted.allows_other))
         return DONE;
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,

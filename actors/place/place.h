@@ -27,7 +27,7 @@ enum { KEPT_PATH_BYTES = 40 };
 void kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id);
 
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
-enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_SEALED, SHAPE_MIXED };
+enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_ENCRYPTED, SHAPE_MIXED };
 
 struct place {
     struct marker marker;

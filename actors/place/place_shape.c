@@ -6,7 +6,7 @@
 #include "actors/place/place.h"
 
 #include "actors/place/walk.h"
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/memory.h"
 
 /* A file that has the magic bytes by chance has no valid header. */
@@ -14,25 +14,25 @@ static enum outcome
 look_at(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     const char *path, struct place *place, struct report *report)
 {
-    char header[SEAL_HEADER];
+    char header[CIPHER_HEADER];
     struct reading beginning = { .path = path,
         .into = header,
         .length = sizeof header,
         .shows_damage = true };
     enum outcome outcome = backend_read(kind, backend, &beginning, report);
     enum shape found = SHAPE_PLAIN;
-    struct seal_key key;
+    struct file_key key;
     struct report untold;
     uint64_t size;
 
     if (outcome != DONE)
         return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
-    if (seal_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
+    if (cipher_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
             &untold) == DONE) {
-        const bool is_ours = args->sealed.keys &&
-            seal_open_key(args->sealed.keys, path, header, &key, &untold) == DONE;
+        const bool is_ours = args->encrypted.keys &&
+            file_key_unwrap(args->encrypted.keys, path, header, &key, &untold) == DONE;
 
-        found = SHAPE_SEALED;
+        found = SHAPE_ENCRYPTED;
         place->has_other_key = (place->shape == SHAPE_UNKNOWN || place->has_other_key) && !is_ours;
     }
     place->shape = place->shape == SHAPE_UNKNOWN || place->shape == found ? found : SHAPE_MIXED;

@@ -266,7 +266,7 @@ fallback_answered(struct fallbacks *self, const struct message_kept_response *m,
         !has_other_hash(task, m, bytes)) {
         memcpy(reading->into, bytes.at, bytes.length);
         reading->got = bytes.length;
-        reading->sealed_size = 0;
+        reading->encrypted_size = 0;
         reading->entry.size = m->size; /* a damaged file may show a wrong size */
         reading->served_by = 1 + (unsigned) m->backup;
         end(self, task, DONE);

@@ -89,7 +89,7 @@ tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
         chunk->version = reading->entry.version;
         chunk->mtime_ns = reading->entry.mtime_ns;
         chunk->content_id = reading->entry.content_id;
-        chunk->sealed_size = reading->sealed_size;
+        chunk->encrypted_size = reading->encrypted_size;
         if (reading->attributes)
             chunk->attributes = attributes_view(reading->attributes);
     } else {
@@ -213,7 +213,7 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
         .length = fetch->length,
         .if_version = fetch->version,
         .shows_damage = fetch->shows_damage,
-        .takes_sealed = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
+        .takes_encrypted = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
     if (fetch->offset == 0 && fetch->length > 0)
         transfer->reading.attributes = memory_new(sizeof(struct attributes));
     ask(self, transfer, fetch->path);

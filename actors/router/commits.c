@@ -6,7 +6,7 @@
 
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
-#include "backends/sealed/sealed.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
@@ -109,9 +109,9 @@ change_plan(struct request *r, struct message_commit *m)
 static struct keys *
 keys_of(const struct request *r)
 {
-    const struct sealed_args *sealed = &r->router->args->primary.sealed;
+    const struct encrypted_args *encrypted = &r->router->args->primary.encrypted;
 
-    return is_sealing(sealed) ? sealed->keys : NULL;
+    return is_encrypting(encrypted) ? encrypted->keys : NULL;
 }
 
 static void
@@ -121,7 +121,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
         .tag = COMMIT,
         .commit = {
             .request = r->number,
-            .kind = kind | (r->is_sealed ? BODY_IS_SEALED : 0) | (r->is_tail ? IS_TAIL : 0),
+            .kind = kind | (r->is_encrypted ? BODY_IS_ENCRYPTED : 0) | (r->is_tail ? IS_TAIL : 0),
             .path = view_of(r->path),
             .to = view_of(r->to ? r->to : ""),
             .stage = view_of(r->is_staged ? r->stage : ""),
@@ -137,7 +137,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
     struct body body;
 
     if (r->attributes && keys_of(r))
-        attributes_seal(keys_of(r), r->path, r->attributes);
+        attributes_encrypt(keys_of(r), r->path, r->attributes);
     if (r->attributes)
         message.commit.attributes = attributes_view(r->attributes);
     r->is_committed = true;
@@ -161,30 +161,30 @@ change_commit(struct request *r, enum change_kind kind, uint64_t inode)
 
 /* Encrypt once, for the journal and all places. */
 static void
-ask_to_seal(struct request *r, enum change_kind kind)
+ask_to_encrypt(struct request *r, enum change_kind kind)
 {
     struct body body;
 
-    r->sealed_for = kind;
+    r->encrypted_for = kind;
     body_move(&body, &r->body);
     host_post(r->router->host, "encryption",
         &(struct message){
-            .tag = SEAL,
-            .seal = { .request = r->number, .path = view_of(kind == RENAME ? r->to : r->path) },
+            .tag = ENCRYPT,
+            .encrypt = { .request = r->number, .path = view_of(kind == RENAME ? r->to : r->path) },
         },
         &body);
 }
 
 void
-on_sealed(void *arg, struct envelope *envelope)
+on_encrypted(void *arg, struct envelope *envelope)
 {
-    struct request *r = request_find(arg, envelope_message(envelope)->sealed.request);
+    struct request *r = request_find(arg, envelope_message(envelope)->encrypted.request);
 
     if (!r)
         return; /* the client is gone */
     body_move(&r->body, envelope_body(envelope));
-    r->is_sealed = true;
-    change_commit(r, r->sealed_for, 0);
+    r->is_encrypted = true;
+    change_commit(r, r->encrypted_for, 0);
 }
 
 void
@@ -196,7 +196,7 @@ change_commit_small(struct request *r, enum change_kind kind)
     r->has_hash = true;
     r->result_size = bytes.length;
     if (keys_of(r))
-        ask_to_seal(r, kind);
+        ask_to_encrypt(r, kind);
     else
         change_commit(r, kind, 0);
 }

@@ -334,7 +334,7 @@ static const struct handler handlers[] = {
     { RELOAD, on_reload },
     { ACCEPT, on_accept },
     { CANCEL, on_cancel },
-    { SEALED, on_sealed },
+    { ENCRYPTED, on_encrypted },
     { COMMITTED, on_committed },
     { SURVEYED, on_surveyed },
     { STAGED, on_staged },

@@ -126,8 +126,8 @@ struct request {
     bool is_damaged;     /* as in OFFLOAD */
     bool shows_damage;   /* as in READ_REQUEST */
     uint64_t seq;        /* the primary's seq of the path, or 0 */
-    bool is_sealed;      /* the body is encrypted, for the journal */
-    enum change_kind sealed_for;
+    bool is_encrypted;   /* the body is encrypted, for the journal */
+    enum change_kind encrypted_for;
     uint64_t refused;                 /* backups that may not answer, by index */
     size_t turn;                      /* index in router.copies of the next backup to ask */
     struct copy *asked;               /* the backup that is being asked, or NULL */
@@ -256,7 +256,7 @@ void request_free(struct request *);
 void change_commit(struct request *, enum change_kind, uint64_t inode);
 /* The request's body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
-void on_sealed(void *, struct envelope *);
+void on_encrypted(void *, struct envelope *);
 void on_committed(void *, struct envelope *);
 
 /* locked.c */

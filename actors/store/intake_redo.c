@@ -67,7 +67,7 @@ is_change(const struct message *message)
     const uint64_t kind = message->apply.kind;
 
     return message->tag == APPLY && message->apply.path.length <= PATH_BYTES_MAX &&
-        ((kind & ~BODY_IS_SEALED) == PUT || kind == MKDIR || kind == REMOVE);
+        ((kind & ~BODY_IS_ENCRYPTED) == PUT || kind == MKDIR || kind == REMOVE);
 }
 
 static enum outcome
@@ -135,8 +135,8 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
 {
     const struct message_apply *m = &record->apply;
     const struct change change = {
-        .kind = (enum change_kind)(m->kind & ~BODY_IS_SEALED),
-        .is_sealed = m->kind & BODY_IS_SEALED,
+        .kind = (enum change_kind)(m->kind & ~BODY_IS_ENCRYPTED),
+        .is_encrypted = m->kind & BODY_IS_ENCRYPTED,
         .path = self->path,
         .seq = 1,
         .size = m->size,

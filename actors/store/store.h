@@ -60,12 +60,14 @@ void store_args_set_flush(struct store_args *);
 /* Further values of APPLY.kind: see actors/store/prune.h and actors/journal/redirect/offload.c. */
 enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE };
 
-/* A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/crypto/seal.h). */
-#define BODY_IS_SEALED (UINT64_C(1) << 8)
+/*
+ * A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/crypto/cipher.h).
+ */
+#define BODY_IS_ENCRYPTED (UINT64_C(1) << 8)
 /* Further flags, for appends: see transport/messages.def. */
 #define IS_TAIL (UINT64_C(1) << 9)
 #define IS_GROWING (UINT64_C(1) << 10)
-#define KIND_FLAGS (BODY_IS_SEALED | IS_TAIL | IS_GROWING)
+#define KIND_FLAGS (BODY_IS_ENCRYPTED | IS_TAIL | IS_GROWING)
 
 /* The mailbox of a store: "store/0" is the primary's. */
 enum { STORE_NAME_BYTES = 32 };

@@ -116,7 +116,7 @@ static const uint8_t *
 hash_of(const struct apply *apply)
 {
     const struct view hash = body_view(&apply->body);
-    const bool is_of_bytes = !apply->is_inlined && !is_sealing(&apply->store->opened.sealed);
+    const bool is_of_bytes = !apply->is_inlined && !is_encrypting(&apply->store->opened.encrypted);
 
     return is_of_bytes && hash.length == CONTENT_HASH_BYTES ? (const uint8_t *) hash.at : NULL;
 }
@@ -133,7 +133,7 @@ struct apply *
 apply_new(struct store *self, const struct message_apply *m, struct body *take)
 {
     struct apply *apply = memory_new(sizeof *apply);
-    const bool is_sealed = m->kind & BODY_IS_SEALED;
+    const bool is_encrypted = m->kind & BODY_IS_ENCRYPTED;
 
     apply->store = self;
     apply->path = view_dup(m->path);
@@ -155,8 +155,8 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
         .path = apply->path,
         .to = apply->to,
         .seq = m->attempt,
-        .size = is_sealed ? body_view(&apply->body).length : m->size,
-        .is_sealed = is_sealed,
+        .size = is_encrypted ? body_view(&apply->body).length : m->size,
+        .is_encrypted = is_encrypted,
         .mode = (uint32_t) m->mode,
         .mtime_ns = m->mtime_ns,
         .content_id = m->content_id,

@@ -73,7 +73,7 @@ static enum outcome
 compare_job(struct apply *apply, struct report *report)
 {
     struct lookup here = { .path = apply->path,
-        .wants_odd = apply->store->opened.sealed.keys != NULL };
+        .wants_odd = apply->store->opened.encrypted.keys != NULL };
     enum outcome outcome = blocking_lookup(apply_place(apply), &here, report);
     const char *differs = outcome == DONE ? difference(apply, &here.entry) : NULL;
 

@@ -287,7 +287,7 @@ fetch_failed(struct apply *apply, const struct message_chunk *m, const struct re
 static uint64_t
 size_of(const struct message_chunk *m)
 {
-    return m->sealed_size ? m->sealed_size : m->size;
+    return m->encrypted_size ? m->encrypted_size : m->size;
 }
 
 /* false: the change has ended, by a refusal, or as an empty file of a kind that ends at once. */
@@ -298,7 +298,7 @@ fetch_begins(struct apply *apply, const struct message_chunk *m)
     if (apply->change.size != m->size)
         apply->change.hash = NULL; /* the file has changed */
     apply->change.size = size_of(m);
-    apply->change.is_sealed = m->sealed_size > 0;
+    apply->change.is_encrypted = m->encrypted_size > 0;
     apply->change.mode = (uint32_t) m->mode;
     apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
     apply_set_attributes(apply, m->attributes);

@@ -6,8 +6,8 @@
  *     empty       log, then begin     begin; later changes are flushed, not logged
  *     not empty   log, then begin     flush everything, then begin
  *
- * actors/store/intake.h has the rules. A change waits for the log until the mailbox is empty, so one sync
- * serves many changes.
+ * actors/store/intake.h has the rules. A change waits for the log until the mailbox is empty, so
+ * one sync serves many changes.
  */
 
 #include "actors/store/store_internal.h"
@@ -51,7 +51,8 @@ add(struct store *self, struct apply *apply, struct report *report)
     const struct change *change = &apply->change;
 
     return intake_add(self->intake,
-        &(struct message_apply){ .kind = change->kind | (change->is_sealed ? BODY_IS_SEALED : 0),
+        &(struct message_apply){ .kind =
+                                     change->kind | (change->is_encrypted ? BODY_IS_ENCRYPTED : 0),
             .path = view_of(apply->path),
             .size = change->kind == PUT ? change->size : 0,
             .mode = change->mode,

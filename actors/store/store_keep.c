@@ -39,7 +39,7 @@ renew(const struct apply *apply, const char *path)
  * separate file if the path got a different mode.
  */
 static bool
-is_well_sealed(const struct apply *apply, const struct entry *entry)
+is_well_encrypted(const struct apply *apply, const struct entry *entry)
 {
     char stored[KEPT_PATH_BYTES];
 
@@ -66,7 +66,7 @@ keep_job(struct apply *apply, struct report *report)
     outcome = blocking_lookup(apply_place(apply), &here, report);
     if (outcome != DONE)
         return outcome;
-    if ((!apply->to && !is_well_sealed(apply, &here.entry)) ||
+    if ((!apply->to && !is_well_encrypted(apply, &here.entry)) ||
         entry_difference(&here.entry, &expected))
         return report_set(report, REFUSED,
             here.entry.is_directory && !apply->to ? CAUSE_IS_A_DIRECTORY : CAUSE_CONFLICT,

@@ -24,7 +24,7 @@ enum {
 static const struct backend_kind *
 stored_kind(const struct store *self)
 {
-    return self->opened.sealed.kind ? self->opened.sealed.kind : self->kind;
+    return self->opened.encrypted.kind ? self->opened.encrypted.kind : self->kind;
 }
 
 /* ---- files without a marker --------------------------------------------------------------- */

@@ -143,7 +143,7 @@ remote_read(struct backend *self, struct reading *reading)
     struct report report;
 
     reading->got = 0;
-    reading->sealed_size = 0;
+    reading->encrypted_size = 0;
     if (path_check(self->name, reading->path, &report) != DONE)
         reading->ended(reading, REFUSED, &report);
     else

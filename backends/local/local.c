@@ -151,8 +151,8 @@ backend_new(const struct backend_args *args)
     self->is_careless = args->is_careless;
     self->is_primary = args->is_primary;
     self->keeps_flushed = args->keeps_flushed && !args->is_careless;
-    self->makes_sums = !is_sealing(&args->sealed);
-    self->checks_sums = self->makes_sums || args->sealed.allows_other;
+    self->makes_sums = !is_encrypting(&args->encrypted);
+    self->checks_sums = self->makes_sums || args->encrypted.allows_other;
     self->keep_days = args->keep_days;
     self->keeps_versions = args->keep_days > 0 && !args->is_reader && !args->is_trial;
     self->top = memory_new(sizeof *self->top + 1);

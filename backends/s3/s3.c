@@ -46,7 +46,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
                                                             : FIRST_WINDOW;
     self->random = clock_ns() | 1;
     self->opened_ns = clock_wall_ns();
-    self->is_sealed = is_sealing(&args->sealed);
+    self->is_encrypted = is_encrypting(&args->encrypted);
     self->is_primary = args->is_primary;
     self->locks = path_locks_new();
     self->keep_days = args->keep_days;
@@ -186,7 +186,7 @@ tell(struct query *query)
     } else if (query->reading) {
         query->reading->got = query->copy.got;
         query->reading->entry = query->copy.entry;
-        query->reading->sealed_size = 0;
+        query->reading->encrypted_size = 0;
         query->reading->ended(query->reading, job->outcome, &job->report);
     } else {
         query->listing->ended(query->listing, job->outcome, &job->report);

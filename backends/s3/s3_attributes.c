@@ -13,7 +13,7 @@
  */
 #include "backends/s3/s3_internal.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/log.h"
 
 #include <openssl/evp.h>
@@ -126,7 +126,7 @@ add_all(const struct backend *self, struct ask *ask, struct view attributes, boo
             bytes_add(&private, (struct view){ value.at - 2, value.length + 3 });
     }
     add_private(ask,
-        seal_is(attributes) ? attributes : (struct view){ private.at, private.length });
+        cipher_is_encrypted(attributes) ? attributes : (struct view){ private.at, private.length });
     bytes_free(&private);
     free(text);
 }
@@ -219,7 +219,7 @@ object_attributes(const struct ask *response, struct attributes *into)
         return;
     read_private(response, &private);
     found = (struct view){ private.at, private.length };
-    if (!seal_is(found)) {
+    if (!cipher_is_encrypted(found)) {
         expand(response, found, &text);
         found = (struct view){ text.at, text.length };
     }

@@ -172,7 +172,7 @@ record(const struct copying *self)
 
     upload_tag(&self->job->ask, tag);
     recent_note(place, copy->to, tag, copy->size);
-    if (copy->tag && *tag && !place->is_sealed &&
+    if (copy->tag && *tag && !place->is_encrypted &&
         copy->size > (part_bytes < S3_LABEL_MAX ? part_bytes : S3_LABEL_MAX))
         beside_copy(self->job, copy, tag);
 }

@@ -55,14 +55,14 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
     if (part_bytes == 0) {
         sigv4_hash(ask->body, ask->hash);
         ask_header(ask, METADATA "sha256", "%s", ask->hash);
-        if (!task->job.place->is_sealed)
+        if (!task->job.place->is_encrypted)
             blocks_describe(ask);
     } else { /* the ETag is computed from the ETags of the parts */
         ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
         object_hash(change, hash);
         if (*hash)
             ask_header(ask, METADATA "knarr-xxh3", "%s", hash);
-        if (!task->job.place->is_sealed)
+        if (!task->job.place->is_encrypted)
             ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
     }
     ask_header_own(task->job.place, ask);
@@ -176,9 +176,9 @@ object_entry(const struct ask *ask, struct entry *entry)
 bool
 object_is_encrypted(const struct ask *ask)
 {
-    const char *sealing = http_header(&ask->http, "x-amz-server-side-encryption");
+    const char *encryption = http_header(&ask->http, "x-amz-server-side-encryption");
 
-    return (sealing && strcmp(sealing, "AES256") != 0) ||
+    return (encryption && strcmp(encryption, "AES256") != 0) ||
         http_header(&ask->http, "x-amz-server-side-encryption-customer-algorithm");
 }
 

@@ -66,7 +66,7 @@ struct backend {
     char *host;         /* for the Host header */
     uint64_t opened_ns; /* since the epoch */
     bool is_primary;
-    bool is_sealed; /* all files are encrypted, by a higher layer */
+    bool is_encrypted; /* all files are encrypted, by a higher layer */
     uint64_t keep_days;
     struct pool pool;
 

@@ -8,7 +8,7 @@
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
 #include "base/content_hash.h"
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 
 #include <utlist.h>
 
@@ -121,7 +121,7 @@ send_part(struct task *task)
 
     if (!task->upload) {
         task->upload = &put->upload;
-        put->upload.is_sealed = seal_is(bytes);
+        put->upload.is_encrypted = cipher_is_encrypted(bytes);
         job_start(task->job.place, &task->job, begin_upload, on_upload_begun);
     }
     if (task->job.state != JOB_IDLE || put->sending == PARTS_SENT)

@@ -12,7 +12,7 @@
 #include "backends/request.h"
 #include "backends/s3/directory/s3_listed.h"
 #include "backends/s3/directory/s3_past.h"
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/names/past.h"
 
 #include <inttypes.h>
@@ -152,7 +152,7 @@ object_lookup(struct job *job, struct reading *reading)
 static bool
 is_for_blocks(const struct backend *self, const struct reading *reading)
 {
-    return !self->is_sealed && (reading->offset > 0 || reading->length > SEAL_HEADER);
+    return !self->is_encrypted && (reading->offset > 0 || reading->length > CIPHER_HEADER);
 }
 
 static void
@@ -325,7 +325,7 @@ object_read(struct job *job, struct reading *reading)
     enum outcome outcome;
 
     reading->got = 0;
-    reading->sealed_size = 0;
+    reading->encrypted_size = 0;
     outcome = object_lookup(job, reading);
     if (outcome != DONE)
         reading->got = 0;

@@ -273,7 +273,7 @@ look_for_earlier(struct job *job, struct multipart *upload, bool has_note)
 {
     const enum outcome outcome = look(job, upload);
 
-    upload->is_there = outcome == DONE && *upload->tag && !upload->is_sealed &&
+    upload->is_there = outcome == DONE && *upload->tag && !upload->is_encrypted &&
         (has_note || object_is_of_last_life(&job->ask)) &&
         object_in_parts_is_made(upload->task, &job->ask, false);
     return outcome;
@@ -315,7 +315,7 @@ unsigned
 multipart_add(struct multipart *upload, struct view bytes)
 {
     upload->size += bytes.length;
-    if (!upload->task->job.place->is_sealed)
+    if (!upload->task->job.place->is_encrypted)
         blocks_add(&upload->blocks, bytes);
     return ++upload->part_count;
 }

@@ -46,7 +46,9 @@ enum outcome note_write(struct job *, const char *note, const char *version, con
 /* Parse a note: returns the upload id and the object's key, or NULL if invalid. Free both. */
 char *note_read(struct view note, char **key);
 
-/* s3_tidy.c: call `found` for each note, or for each unfinished upload. `found` may send requests. */
+/*
+ * s3_tidy.c: call `found` for each note, or for each unfinished upload. `found` may send requests.
+ */
 struct listed;
 struct unfinished {
     char key[KEY_MAX + 1], id[UPLOAD_ID_BYTES];
@@ -61,7 +63,7 @@ struct multipart {
     /* From the caller. */
     const struct task *task;
     uint64_t part_bytes;
-    bool is_sealed; /* the content is encrypted, even if the place has no keys */
+    bool is_encrypted; /* the content is encrypted, even if the place has no keys */
 
     char id[UPLOAD_ID_BYTES]; /* "": none */
     char *note_key;

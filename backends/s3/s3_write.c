@@ -56,7 +56,7 @@ write_beside(const struct task *task, const char *tag)
 {
     struct blocks *blocks = NULL;
 
-    if (task->body.length <= S3_LABEL_MAX || task->job.place->is_sealed)
+    if (task->body.length <= S3_LABEL_MAX || task->job.place->is_encrypted)
         return;
     blocks_add(&blocks, task->body);
     beside_write(task->job.place, task->key, tag, &blocks);

@@ -69,7 +69,7 @@ read_stub(struct backend *self, struct reading *reading)
     enum outcome outcome = DONE;
 
     reading->got = 0;
-    reading->sealed_size = 0;
+    reading->encrypted_size = 0;
     if (reading->if_version && reading->if_version != reading->entry.version)
         outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
             "%s: %s was replaced while it was read", self->name, path_excerpt(reading->path).text);

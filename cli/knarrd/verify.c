@@ -80,8 +80,8 @@ backup_of(const struct comparison *self)
 /*
  * The progress line of `verify`, for one backup at a time.
  *
- * A child compares, and has no terminal (places/child.h).  So the child counts in shared memory, and
- * the parent draws the line at each beat.  Without a terminal, these functions do nothing.
+ * A child compares, and has no terminal (places/child.h).  So the child counts in shared memory,
+ * and the parent draws the line at each beat.  Without a terminal, these functions do nothing.
  */
 
 struct counts {
@@ -236,8 +236,8 @@ read_piece(const struct place_side *side, const char *path, uint64_t offset, cha
 }
 
 /*
- * By its hash, an object of a store need not be read: what is sealed has the same bytes there as on the
- * primary.  False: nobody knows.
+ * By its hash, an object of a store need not be read: what is encrypted has the same bytes there as
+ * on the primary.  False: nobody knows.
  */
 static bool
 has_same_hash(struct comparison *self, const char *path, uint64_t version)
@@ -254,12 +254,12 @@ has_same_hash(struct comparison *self, const char *path, uint64_t version)
             .into = self->pieces[0],
             .length = PIECE_BYTES,
             .shows_damage = true,
-            .takes_sealed = backup->is_sealed };
+            .takes_encrypted = backup->is_encrypted };
 
         is_read =
             backend_read(self->primary.kind, self->primary.walked, &reading, &untold) == DONE &&
             reading.got > 0;
-        size = reading.sealed_size ? reading.sealed_size : reading.entry.size;
+        size = reading.encrypted_size ? reading.encrypted_size : reading.entry.size;
         etag = etag ? etag : s3_etag_new(backup->bucket, size);
         s3_etag_add(etag, self->pieces[0], reading.got);
         at += reading.got;
@@ -277,7 +277,7 @@ difference_in_content(struct comparison *self, const char *path, const struct en
 
     if (has_same_hash(self, path, entry->version))
         return NULL;
-    do { /* an empty file, too: it may be sealed, and damaged */
+    do { /* an empty file, too: it may be encrypted, and damaged */
         if (!read_piece(&self->primary, path, at, self->pieces[0], &here, report) ||
             !read_piece(&self->copy, path, at, self->pieces[1], &there, report))
             return report->text;

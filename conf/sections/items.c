@@ -100,18 +100,18 @@ check_name(struct reader *self, const struct spot *item_spot, const char *name)
 
 /* ---- encryption ----------------------------------------------------------------- */
 
-static const struct key sealing_keys[] = {
-    { ROW_FLAG("enabled", conf_backend, is_sealed, true) },
+static const struct key place_encryption_keys[] = {
+    { ROW_FLAG("enabled", conf_backend, is_encrypted, true) },
 };
-static const struct object sealing = OBJECT("a backup's encryption", sealing_keys);
+static const struct object encryption = OBJECT("a backup's encryption", place_encryption_keys);
 
 static void
-read_sealing(struct reader *self, json_t *json, const struct spot *spot, void *target)
+read_place_encryption(struct reader *self, json_t *json, const struct spot *spot, void *target)
 {
     struct conf_backend *backup = ((struct item *) target)->backup;
 
-    read_object(self, json, spot, &sealing, backup);
-    if (backup->is_sealed && !self->conf->encrypts)
+    read_object(self, json, spot, &encryption, backup);
+    if (backup->is_encrypted && !self->conf->encrypts)
         complain(self, &(struct spot){ spot, "enabled", 0 },
             "a backup cannot be encrypted alone: set encryption.enabled to true at the top, or "
             "this to "
@@ -141,7 +141,7 @@ static const struct key item_keys[] = {
     { ROW_SEEN("backend_params", KEY_OBJECT), .may_be_null = true },
     { ROW_UNUSED("params", "parameters go under the backend's name, or backend_params") },
     { ROW_UNUSED("timeout", "it had none in OpenViking either"), .may_be_null = true },
-    { ROW_READ("encryption", read_sealing), .may_be_null = true },
+    { ROW_READ("encryption", read_place_encryption), .may_be_null = true },
     { ROW_READ("operations", read_operations), .may_be_null = true },
     { ROW_SEEN("excludes", KEY_LIST), .may_be_null = true },
 };
@@ -154,7 +154,7 @@ add_backup(struct conf *conf)
 
     conf->backups = memory_resize(conf->backups, (conf->backup_count + 1) * sizeof *conf->backups);
     backup = &conf->backups[conf->backup_count];
-    *backup = (struct conf_backend){ .receives = true, .is_sealed = conf->encrypts };
+    *backup = (struct conf_backend){ .receives = true, .is_encrypted = conf->encrypts };
     backup->serial = conf->backup_count++;
     return backup;
 }

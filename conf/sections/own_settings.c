@@ -62,7 +62,7 @@ static const struct key own_keys[] = {
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },
     { ROW_WORD("legacy_plaintext", conf, allows_plain, plaintext_words), .needs_restart = true },
-    { ROW_WORD("envelope", conf, seals_whole, envelope_words), .needs_restart = true },
+    { ROW_WORD("envelope", conf, encrypts_whole, envelope_words), .needs_restart = true },
     { ROW_NUMBER("envelope_segments_from_bytes", conf, segments_from, 8 << 20, 1 << 20, 64 << 20,
           "bytes"),
         .needs_restart = true },

@@ -111,7 +111,7 @@ read_agfs(struct reader *self, json_t *json, const struct spot *spot)
     primary->kind = memory_print("local");
     primary->receives = true;
     primary->serves_reads = true;
-    primary->is_sealed = self->conf->encrypts;
+    primary->is_encrypted = self->conf->encrypts;
     if (json)
         read_object(self, json, spot, &agfs, NULL);
     if (strcmp(primary->kind, "s3") == 0)

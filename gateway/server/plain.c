@@ -16,7 +16,7 @@
 int
 plain_root(const struct conf *conf)
 {
-    if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_sealed || conf->redirects)
+    if (strcmp(conf->primary.kind, "local") != 0 || conf->primary.is_encrypted || conf->redirects)
         return -1;
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }

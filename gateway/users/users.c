@@ -1,6 +1,6 @@
 #include "gateway/users/users.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -41,8 +41,8 @@ read_users(const struct conf *conf, const char *account)
     struct report report;
     json_t *users;
 
-    if (text.length > 0 && seal_is(json) && conf->keys) {
-        if (seal_open(conf->keys, path, json, &plain, &report) != DONE)
+    if (text.length > 0 && cipher_is_encrypted(json) && conf->keys) {
+        if (cipher_decrypt(conf->keys, path, json, &plain, &report) != DONE)
             LOG(WARN, "users_unread", "reason=%s", log_quote(report.text));
         json = (struct view){ plain.at, plain.length };
     }

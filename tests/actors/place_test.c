@@ -71,7 +71,7 @@ openvikings_guard_is_kept_and_put_back(void)
     check(mark(&place) == DONE && access(guard, F_OK) == 0);
     file = fopen(guard, "w");
     check(file && fputs("OVE1", file) >= 0 && fclose(file) == 0);
-    check(mark(&place) == DONE && place.shape == SHAPE_SEALED);
+    check(mark(&place) == DONE && place.shape == SHAPE_ENCRYPTED);
     file = fopen(guard, "r");
     check(file && fgets(text, sizeof text, file) && strcmp(text, "OVE1") == 0);
     fclose(file);

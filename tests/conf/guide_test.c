@@ -120,9 +120,9 @@ each_backup_is_encrypted_or_not(void)
     struct parsed parsed = parse_example("", "guide-encryption.json", "");
 
     expect_problems(&parsed, (const char *const[]){ NULL });
-    check(parsed.conf->encrypts && parsed.conf->primary.is_sealed);
+    check(parsed.conf->encrypts && parsed.conf->primary.is_encrypted);
     check(strstr(parsed.conf->key_file, "/.openviking/master.key"));
-    check(!parsed.conf->backups[0].is_sealed && parsed.conf->backups[1].is_sealed);
+    check(!parsed.conf->backups[0].is_encrypted && parsed.conf->backups[1].is_encrypted);
     parsed_free(&parsed);
 }
 

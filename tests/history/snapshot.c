@@ -1,6 +1,6 @@
 #include "tests/history/snapshot.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "tests/history/history.h"
 
 #include <dirent.h>
@@ -84,16 +84,16 @@ complain(const char *path)
 
 /* Decrypt encrypted content with the key in $KNARR_SNAPSHOT_KEY. */
 static void
-unseal(struct view *bytes, struct bytes *plain, const char *path)
+decrypt(struct view *bytes, struct bytes *plain, const char *path)
 {
     const char *file = getenv("KNARR_SNAPSHOT_KEY");
     static struct keys *keys;
     struct report report;
 
-    if (!file || !seal_is(*bytes))
+    if (!file || !cipher_is_encrypted(*bytes))
         return;
     if ((!keys && keys_read(file, &keys, &report) != DONE) ||
-        seal_open(keys, path, *bytes, plain, &report) != DONE) {
+        cipher_decrypt(keys, path, *bytes, plain, &report) != DONE) {
         fprintf(stderr, "%s: %s\n", path, report.text);
         return;
     }
@@ -116,7 +116,7 @@ hash_file(int fd, const char *path, struct found *found)
         return complain(path);
     }
     seen = (struct view){ bytes, got };
-    unseal(&seen, &plain, path);
+    decrypt(&seen, &plain, path);
     found->size = seen.length;
     hash_print(seen.at, seen.length, found->hash);
     bytes_free(&plain);

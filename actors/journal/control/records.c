@@ -70,7 +70,8 @@ record_of(struct journal *self, const char *path, uint64_t size, struct catalog_
     record.seq = version->seq;
     record.size = version->size;
     record.hash = version_hash(version);
-    record.authentic = is_sealing(&self->primary.sealed) && !self->primary.sealed.allows_other;
+    record.authentic =
+        is_encrypting(&self->primary.encrypted) && !self->primary.encrypted.allows_other;
     record.changing = journal_is_changing(self, path);
     add_backups(self, version, &record);
     return record;

@@ -20,7 +20,7 @@
 
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
-#include "backends/sealed/sealed.h"
+#include "backends/encrypted/encrypted.h"
 #include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -72,8 +72,8 @@ redirected_open_attributes(const struct journal *self, const char *path, struct 
     struct attributes *plain)
 {
     attributes_fill(plain, text);
-    if (self->primary.sealed.keys)
-        attributes_open(self->primary.sealed.keys, path, plain);
+    if (self->primary.encrypted.keys)
+        attributes_decrypt(self->primary.encrypted.keys, path, plain);
 }
 
 void
@@ -83,8 +83,8 @@ redirected_note_attributes(struct journal *self, const char *path, uint64_t cont
     struct attributes attributes;
 
     redirected_open_attributes(self, path, text, &attributes);
-    if (is_sealing(&self->primary.sealed))
-        attributes_seal(self->primary.sealed.keys, path, &attributes);
+    if (is_encrypting(&self->primary.encrypted))
+        attributes_encrypt(self->primary.encrypted.keys, path, &attributes);
     catalog_attributes_put(self->catalog, content_id, attributes_view(&attributes));
 }
 
@@ -337,14 +337,14 @@ static void
 load_attributes(struct journal *self, const struct catalog_redirected *redirected,
     struct attributes *plain)
 {
-    const struct sealed_args *sealed = &self->primary.sealed;
+    const struct encrypted_args *encrypted = &self->primary.encrypted;
     struct attributes stored;
 
     catalog_attributes_get(self->catalog, redirected->content_id, &stored);
     redirected_open_attributes(self, redirected->path, attributes_view(&stored), plain);
-    if (plain->length > 0 && sealed->keys &&
-        (keys_count(sealed->keys) > 1 ||
-            attributes_are_sealed(attributes_view(&stored)) != is_sealing(sealed)))
+    if (plain->length > 0 && encrypted->keys &&
+        (keys_count(encrypted->keys) > 1 ||
+            attributes_are_encrypted(attributes_view(&stored)) != is_encrypting(encrypted)))
         redirected_note_attributes(self, redirected->path, redirected->content_id,
             attributes_view(plain));
 }

@@ -84,7 +84,7 @@ grow_heard(struct apply *apply, const struct message_chunk *m, struct body *take
     const struct proof *growth = apply->growth;
     const bool was_hashing = is_hashing(apply);
 
-    if (m->outcome != DONE || m->content_id || m->sealed_size ||
+    if (m->outcome != DONE || m->content_id || m->encrypted_size ||
         !bytes_fit(apply, body_view(take))) {
         give_up(apply);
         return;

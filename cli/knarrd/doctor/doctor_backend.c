@@ -308,7 +308,7 @@ look_at_shape(struct tested *self)
             "%s", report.text);
     else
         check_pass(self->patient->checks, label, "%s, as configured",
-            self->conf->is_sealed ? "encrypted" : "plain");
+            self->conf->is_encrypted ? "encrypted" : "plain");
 }
 
 static bool

@@ -10,7 +10,7 @@
 #include "actors/place/walk.h"
 #include "actors/store/store.h"
 #include "actors/worker/remote.h"
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
@@ -42,18 +42,18 @@ struct audit {
 
 /* `owners` as in struct audit: whose it may be. */
 static unsigned
-need_of(const struct audit *self, struct view owners, const char header[SEAL_HEADER])
+need_of(const struct audit *self, struct view owners, const char header[CIPHER_HEADER])
 {
     unsigned need = UNKNOWN;
     struct report untold;
-    struct seal_key key;
+    struct file_key key;
 
-    if (!seal_is((struct view){ header, SEAL_HEADER }))
+    if (!cipher_is_encrypted((struct view){ header, CIPHER_HEADER }))
         return NOTHING;
     for (size_t at = 0; at < owners.length && need == UNKNOWN; at += strlen(owners.at + at) + 1) {
-        if (seal_open_key(self->conf->keys, owners.at + at, header, &key, &untold) == DONE)
+        if (file_key_unwrap(self->conf->keys, owners.at + at, header, &key, &untold) == DONE)
             need = key.root;
-        seal_forget(&key);
+        file_key_erase(&key);
     }
     return need;
 }
@@ -70,7 +70,7 @@ count_unread(struct audit *self, const struct report *report)
 static void
 count(struct audit *self, const char *path, struct view owners)
 {
-    char header[SEAL_HEADER];
+    char header[CIPHER_HEADER];
     struct reading beginning = { .path = path,
         .into = header,
         .length = sizeof header,

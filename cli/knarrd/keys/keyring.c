@@ -65,7 +65,8 @@ find_shape(const struct backend_kind *kind, const struct backend_args *args, str
 
 /* Encrypted files need the key that encrypted them.  A new key would only hide the loss. */
 static enum outcome
-check_unsealed(const struct conf *conf, const struct conf_backend *backend, struct report *report)
+check_unencrypted(const struct conf *conf, const struct conf_backend *backend,
+    struct report *report)
 {
     const struct backend_kind *kind = place_kind(backend->kind);
     struct backend_args args;
@@ -76,7 +77,7 @@ check_unsealed(const struct conf *conf, const struct conf_backend *backend, stru
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
     outcome = patient_look(kind, &args, NULL, PRIMARY_PATIENCE_MS, &place, report);
-    if (outcome == DONE && place.shape != SHAPE_SEALED && !place.is_empty)
+    if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty)
         outcome = find_shape(kind, &args, &place, report);
     if (outcome != DONE || place.shape == SHAPE_UNKNOWN || place.shape == SHAPE_PLAIN)
         return outcome;
@@ -149,7 +150,7 @@ keyring_open(struct conf *conf, struct report *report)
 
     if (!conf->encrypts || conf->keys)
         return DONE;
-    outcome = check_unsealed(conf, &conf->primary, report);
+    outcome = check_unencrypted(conf, &conf->primary, report);
     if (outcome == DONE)
         outcome = keeper_of(conf)->make(conf, report);
     if (outcome == DONE)

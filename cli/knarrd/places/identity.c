@@ -2,7 +2,7 @@
 
 #include "actors/openviking/redirectmap.h"
 #include "actors/worker/remote.h"
-#include "backends/sealed/sealed.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/patience.h"
@@ -17,7 +17,7 @@ backend_kind_of(const struct conf *conf, const struct conf_backend *backend)
 {
     const struct backend_kind *kind = place_kind(backend->kind);
 
-    return conf->keys ? sealed_kind(kind) : kind;
+    return conf->keys ? encrypted_kind(kind) : kind;
 }
 
 bool
@@ -53,15 +53,15 @@ place_look_at(const struct conf *conf, const struct conf_backend *backend,
     return patient_look(place_kind(backend->kind), &args, wanted, patience_ms, place, report);
 }
 
-static struct sealed_args
-sealed_args_of(const struct conf *conf, const struct conf_backend *backend)
+static struct encrypted_args
+encrypted_args_of(const struct conf *conf, const struct conf_backend *backend)
 {
-    return (struct sealed_args){
+    return (struct encrypted_args){
         .kind = place_kind(backend->kind),
         .keys = conf->keys,
-        .is_plain = !backend->is_sealed,
+        .is_plain = !backend->is_encrypted,
         .allows_other = conf->allows_plain,
-        .segments_from = conf->seals_whole ? UINT64_MAX : conf->segments_from,
+        .segments_from = conf->encrypts_whole ? UINT64_MAX : conf->segments_from,
     };
 }
 
@@ -77,7 +77,7 @@ backend_args_of(const struct conf *conf, const struct conf_backend *backend,
         .is_careless = conf->durability == DURABILITY_PROCESS,
         .is_primary = backend == &conf->primary,
         .keeps_flushed = backend != &conf->primary, /* the journal has the primary's new data */
-        .sealed = sealed_args_of(conf, backend),
+        .encrypted = encrypted_args_of(conf, backend),
     };
 }
 

@@ -48,7 +48,7 @@ restore_open_source(const struct conf *conf, const struct conf_backend *backup,
     const struct backend_kind *kind = backend_kind_of(conf, backup);
     enum outcome outcome = restore_settle(conf, backup, report);
 
-    copier->is_encrypted = backup->is_sealed;
+    copier->is_encrypted = backup->is_encrypted;
     if (outcome == DONE)
         outcome = restore_open(conf, backup, kind, &copier->source, report);
     return outcome == DONE ? restore_open(conf, backup, kind, &copier->listed, report) : outcome;

@@ -107,12 +107,12 @@ check_primary(const struct restore *self, struct report *report)
 static enum outcome
 check_shape(const struct restore *self, struct report *report)
 {
-    if (self->backup->is_sealed == self->conf->primary.is_sealed)
+    if (self->backup->is_encrypted == self->conf->primary.is_encrypted)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "'%s' is %sencrypted, and the primary is%s to be: copy the files there without --in-place",
-        self->backup->name, self->backup->is_sealed ? "" : "not ",
-        self->backup->is_sealed ? " not" : "");
+        self->backup->name, self->backup->is_encrypted ? "" : "not ",
+        self->backup->is_encrypted ? " not" : "");
 }
 
 enum outcome

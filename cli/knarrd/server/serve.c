@@ -107,7 +107,7 @@ server_connections_max(const struct conf *conf)
 static enum outcome
 start_encryption(struct server *s, struct report *report)
 {
-    if (!s->conf->primary.is_sealed)
+    if (!s->conf->primary.is_encrypted)
         return DONE;
     s->encryption = actor_start_in(s->team, &encryption_actor, "encryption",
         &(struct encryption_args){ .keys = s->conf->keys }, report);
@@ -342,7 +342,7 @@ server_new(struct conf *conf, const char *named)
     s->named = named;
     backend_args_of(conf, &conf->primary, &s->primary);
     s->primary.wraps = backend_kind_of(conf, &conf->primary);
-    keys_hold(s->primary.sealed.keys);
+    keys_hold(s->primary.encrypted.keys);
     s->primary.name = memory_copy(s->primary.name, strlen(s->primary.name));
     s->primary.place = memory_copy(s->primary.place, strlen(s->primary.place));
     http_init(s->http);
@@ -357,7 +357,7 @@ server_free(struct server *s)
     close(s->signals);
     free((char *) (uintptr_t) s->primary.name);
     free((char *) (uintptr_t) s->primary.place);
-    keys_free(&s->primary.sealed.keys);
+    keys_free(&s->primary.encrypted.keys);
     reload_fini(s);
     free(s->late);
     free(s);

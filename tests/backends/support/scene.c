@@ -32,8 +32,8 @@ scene_open(struct scene *scene, bool is_reader)
 
     if (scene->subject && scene->subject->wrapper)
         args.wraps = backend_kind_find(scene->subject->kind);
-    if (scene->subject && scene->subject->sealed)
-        args.sealed = *scene->subject->sealed;
+    if (scene->subject && scene->subject->encrypted)
+        args.encrypted = *scene->subject->encrypted;
     if (scene->subject && scene->subject->complete)
         scene->subject->complete(&args);
     check(scene->kind->open(&backend, &args, &report) == DONE);

@@ -20,7 +20,7 @@ struct subject {
     void (*place_remove)(const char *place);
     const struct backend_kind *wrapper;      /* NULL, or the wrapper around the kind */
     void (*begun)(struct scene *);           /* NULL, or creates the initial state */
-    const struct sealed_args *sealed;        /* of the wrapper, or NULL */
+    const struct encrypted_args *encrypted;  /* of the wrapper, or NULL */
     void (*complete)(struct backend_args *); /* NULL, or adds further arguments for open */
     int steps;         /* of the random sequence; 0: a default that is quick without a network */
     size_t path_bytes; /* the longest supported path; 0: PATH_BYTES_MAX */

@@ -44,7 +44,7 @@ learn_marks(void)
 void
 leak_check(unsigned place, const char *path, struct view bytes)
 {
-    if (!settings_seals(&world->settings, place))
+    if (!settings_encrypts(&world->settings, place))
         return;
     for (size_t i = 0; i + MARK_BYTES <= bytes.length; i++) {
         uint64_t mark;
@@ -89,7 +89,7 @@ leak_disk(void)
 {
     static struct disk checked;
 
-    if (!world->settings.seals)
+    if (!world->settings.encrypts)
         return &sim_disk;
     learn_marks();
     checked = sim_disk;

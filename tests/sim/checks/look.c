@@ -1,7 +1,7 @@
 #include "tests/sim/checks/look.h"
 
-#include "backends/sealed/sealed.h"
-#include "base/crypto/seal.h"
+#include "backends/encrypted/encrypted.h"
+#include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/bucket/objects.h"
@@ -69,7 +69,7 @@ read_file(struct keys *keys, unsigned place, const char *path, struct bytes *con
     bool is_there = read_stored(place, path, keys ? &stored : content);
 
     if (is_there && keys)
-        is_there = seal_open(keys, path, (struct view){ stored.at, stored.length }, content,
+        is_there = cipher_decrypt(keys, path, (struct view){ stored.at, stored.length }, content,
                        &report) == DONE;
     bytes_free(&stored);
     return is_there;
@@ -110,17 +110,17 @@ look_at(unsigned place, struct snapshot *snapshot)
     } else {
         sim_disk_snapshot(snapshot, root);
     }
-    if (settings_seals(&world->settings, place))
+    if (settings_encrypts(&world->settings, place))
         open_all(snapshot, place);
 }
 
 bool
 look_has(unsigned place, const char *path, const void *bytes, size_t length)
 {
-    const bool is_sealed = settings_seals(&world->settings, place);
-    struct keys *keys = is_sealed ? read_keys() : NULL;
+    const bool is_encrypted = settings_encrypts(&world->settings, place);
+    struct keys *keys = is_encrypted ? read_keys() : NULL;
     struct bytes content = { 0 };
-    const bool has = (keys || !is_sealed) && read_file(keys, place, path, &content) &&
+    const bool has = (keys || !is_encrypted) && read_file(keys, place, path, &content) &&
         content.length == length && (length == 0 || memcmp(content.at, bytes, length) == 0);
 
     bytes_free(&content);
@@ -152,7 +152,7 @@ read_labels(unsigned place, const char *path, struct attributes *found)
 void
 look_attributes(unsigned place, const char *path, struct attributes *found)
 {
-    struct keys *keys = settings_seals(&world->settings, place) ? read_keys() : NULL;
+    struct keys *keys = settings_encrypts(&world->settings, place) ? read_keys() : NULL;
     char root[ROOT_BYTES], *whole;
 
     print_root(place, root);
@@ -161,10 +161,10 @@ look_attributes(unsigned place, const char *path, struct attributes *found)
         read_labels(place, path, found);
     else
         attributes_fill(found, sim_disk_xattr(whole));
-    if (keys && found->length > 0 && !attributes_are_sealed(attributes_view(found)))
+    if (keys && found->length > 0 && !attributes_are_encrypted(attributes_view(found)))
         world_complain("I8 plain", "place %u has plain attributes for %s", place, path);
     if (keys)
-        attributes_open(keys, path, found);
+        attributes_decrypt(keys, path, found);
     keys_free(&keys);
     free(whole);
 }

@@ -158,7 +158,7 @@ add_operations(struct script *self, uint64_t seed, const struct scenario *scenar
         if (!(scenario->faults & BIT(kind)) ||
             !random_chance(&random, worlds_per_mille(scenario, kind)))
             continue;
-        if (kind == DEED_KEY ? !self->settings.seals : kind >= DEED_WIRE && !self->settings.far)
+        if (kind == DEED_KEY ? !self->settings.encrypts : kind >= DEED_WIRE && !self->settings.far)
             continue;
         for (uint64_t left = random_between(&random, 1, 4); left > 0; left--) {
             struct deed *deed = &self->deeds[random_below(&random, self->count)];
@@ -211,7 +211,7 @@ add_appends(struct script *self, uint64_t seed)
 
     random_seed(&random, seed, 'a');
     self->settings.body_bytes = PICK(&random, 0, 0, 1000);
-    self->settings.seals = self->settings.has_redirected = false;
+    self->settings.encrypts = self->settings.has_redirected = false;
     self->settings.redirects = self->settings.plain = 0;
     for (struct deed *deed = self->deeds; deed < self->deeds + self->count; deed++)
         if (deed->kind == DEED_ASK && deed->step.kind == OP_PUT && !deed->step.is_chmod &&
@@ -253,7 +253,7 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
         self->settings.in_buckets = 0;
     settings_choose_primary(&self->settings, seed, scenario->buckets_per_mille,
         scenario->slips_per_mille);
-    self->settings.seals |= scenario->replaces_keys;
+    self->settings.encrypts |= scenario->replaces_keys;
     settings_choose_sizes(&self->settings, seed, scenario->large_per_mille);
     settings_choose_guests(&self->settings, seed, scenario->guests_per_mille);
     self->count = random_between(&random, DEEDS_LEAST, DEEDS_MOST);

@@ -113,9 +113,9 @@ settings_want(const struct settings *s, unsigned place, const char *path)
 }
 
 bool
-settings_seals(const struct settings *s, unsigned place)
+settings_encrypts(const struct settings *s, unsigned place)
 {
-    return s->seals && !(s->plain >> place & 1);
+    return s->encrypts && !(s->plain >> place & 1);
 }
 
 bool
@@ -178,7 +178,7 @@ choose_encryption(struct settings *s, uint64_t seed)
     struct random random;
 
     random_seed(&random, seed, 'e');
-    s->seals = random_chance(&random, 250);
+    s->encrypts = random_chance(&random, 250);
     if (random_chance(&random, 500))
         s->plain = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1;
 }
@@ -325,7 +325,7 @@ settings_print(const struct settings *s, FILE *out)
         s->has_ordered_disks ? "ordered" : "loose", s->excludes ? ", some files excluded" : "",
         s->redirects ? ", some files redirected" : "", s->body_bytes, s->checkpoint_ms,
         s->drift_ppm ? "; the clock drifts" : "", s->has_guests ? "; OpenViking runs at times" : "",
-        !s->seals      ? ""
+        !s->encrypts   ? ""
             : s->plain ? "; encrypted, but for some backups"
                        : "; encrypted",
         s->large_per_mille ? "; files above 1 MiB" : "",

@@ -38,7 +38,7 @@ struct settings {
     unsigned excludes;   /* a bit for each backup that gets no files ending in SCRIPT_EXCLUDED */
     unsigned redirects;  /* likewise: keeps these files instead of the primary; 0: no backup */
     bool has_redirected; /* at any time: removing a backup would then lose its files */
-    bool seals;          /* encrypt stored files, except on backups with a bit in `plain` */
+    bool encrypts;       /* encrypt stored files, except on backups with a bit in `plain` */
     unsigned plain;
     unsigned in_memory;  /* a bit for each backup in memory: empty after a start, then refilled */
     unsigned far;        /* likewise: on a worker */
@@ -90,7 +90,7 @@ bool settings_has(const struct settings *, unsigned backup);
 /* Do the policies want the path at this place? Place 0 is the primary. */
 bool settings_want(const struct settings *, unsigned place, const char *path);
 /* The place must encrypt every stored file. */
-bool settings_seals(const struct settings *, unsigned place);
+bool settings_encrypts(const struct settings *, unsigned place);
 /* The place is in the server's memory. With settings_may_lack, any file may be missing. */
 bool settings_forget(const struct settings *, unsigned place);
 bool settings_is_far(const struct settings *, unsigned place);    /* on a worker */

@@ -59,7 +59,8 @@ backup_conf(const struct settings *s, unsigned backup)
 {
     char *place = place_conf(s, backup);
     char *text = memory_print("{\"name\": \"b%u\", %s%s%s%s}", backup, place,
-        s->seals && !settings_seals(s, backup) ? ", \"encryption\": {\"enabled\": false}" : "",
+        s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
+                                                     : "",
         s->excludes >> backup & 1 ? ", \"excludes\": [{\"type\": \"FileExtensionPolicy\", "
                                     "\"extensions\": [\"(x)\"]}]"
                                   : "",
@@ -123,7 +124,7 @@ settings_conf(const struct settings *s)
                         ", \"backup_window_items\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
                         ", \"backup_flush_delay_ms\": %" PRIu64 ", \"backup_flush_items\": %" PRIu64
                         ", \"breaker_max_ms\": %" PRIu64 ", \"quarantine_ms\": %" PRIu64 "}}}}\n",
-        s->seals
+        s->encrypts
             ? "\"encryption\": {\"enabled\": true, \"local\": {\"key_file\": \"" SETTINGS_KEY_FILE
               "\"}}, "
             : "",

@@ -1,6 +1,6 @@
-#include "backends/sealed/sealed_internal.h"
+#include "backends/encrypted/encrypted_internal.h"
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -10,14 +10,14 @@
 #include <stdio.h>
 
 bool
-sealed_is_mark(const char *path)
+encrypted_is_mark(const char *path)
 {
     return strncmp(path, "/" INTERNAL_PREFIX "-place", sizeof INTERNAL_PREFIX + 6) == 0 ||
         strcmp(path, "/backend_meta.json") == 0;
 }
 
 const char *
-sealed_owner(const struct backend *self, const char *path, const char *owner)
+encrypted_owner(const struct backend *self, const char *path, const char *owner)
 {
     if (self->how.owner)
         return self->how.owner;
@@ -26,12 +26,12 @@ sealed_owner(const struct backend *self, const char *path, const char *owner)
 
 /* Without `allows_other`, plain attributes in an encrypted place may be forged. */
 void
-sealed_present(const struct backend *self, const char *owner, struct attributes *attributes)
+encrypted_present(const struct backend *self, const char *owner, struct attributes *attributes)
 {
     if (!attributes)
         return;
-    if (attributes_are_sealed(attributes_view(attributes)))
-        attributes_open(self->how.keys, owner, attributes);
+    if (attributes_are_encrypted(attributes_view(attributes)))
+        attributes_decrypt(self->how.keys, owner, attributes);
     else if (!self->how.is_plain && !self->how.allows_other)
         attributes->length = 0;
 }
@@ -41,13 +41,13 @@ sealed_present(const struct backend *self, const char *owner, struct attributes 
 static bool
 has_old_key(struct backend *self, const char *path, const char *header)
 {
-    struct seal_key key;
+    struct file_key key;
     struct report report;
-    const char *owner = sealed_owner(self, path, NULL);
+    const char *owner = encrypted_owner(self, path, NULL);
     const bool is_old =
-        seal_open_key(self->how.keys, owner, header, &key, &report) == DONE && key.root > 0;
+        file_key_unwrap(self->how.keys, owner, header, &key, &report) == DONE && key.root > 0;
 
-    seal_forget(&key);
+    file_key_erase(&key);
     return is_old;
 }
 
@@ -61,35 +61,35 @@ look_inside(struct backend *self, struct fiber *fiber, const char *path, struct 
         .shows_damage = true };
     struct report untold;
     struct entry read;
-    char header[SEAL_HEADER];
+    char header[CIPHER_HEADER];
     size_t got;
-    bool is_sealed;
+    bool is_encrypted;
     enum outcome outcome =
-        sealed_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &read, report);
+        encrypted_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &read, report);
 
     if (outcome != DONE)
         return outcome;
-    is_sealed =
-        seal_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
-    entry->is_odd = is_sealed == self->how.is_plain ||
-        (is_sealed && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
+    is_encrypted =
+        cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
+    entry->is_odd = is_encrypted == self->how.is_plain ||
+        (is_encrypted && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
     return DONE;
 }
 
 enum outcome
-sealed_resize(struct backend *self, struct fiber *fiber, const char *path, bool wants_odd,
+encrypted_resize(struct backend *self, struct fiber *fiber, const char *path, bool wants_odd,
     struct entry *entry, struct report *report)
 {
-    const bool is_sealing_here = !self->how.is_plain;
+    const bool is_encrypting_here = !self->how.is_plain;
     const bool may_be_old = wants_odd && keys_count(self->how.keys) > 1;
 
-    if (entry->is_directory || sealed_is_mark(path))
+    if (entry->is_directory || encrypted_is_mark(path))
         return DONE;
-    if (self->how.allows_other || (is_sealing_here && may_be_old) ||
-        (is_sealing_here && entry->size > SEGMENTS_MIN + SEAL_OVERHEAD))
+    if (self->how.allows_other || (is_encrypting_here && may_be_old) ||
+        (is_encrypting_here && entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD))
         return look_inside(self, fiber, path, entry, report);
-    if (is_sealing_here && entry->size >= SEAL_OVERHEAD)
-        entry->size -= SEAL_OVERHEAD;
+    if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
+        entry->size -= CIPHER_OVERHEAD;
     return DONE;
 }
 
@@ -103,18 +103,18 @@ look(struct fiber *fiber, void *owner, void *arg, struct report *report)
     int tries = 0;
 
     do {
-        outcome = blocking_lookup(sealed_inner(self, fiber), lookup, report);
+        outcome = blocking_lookup(encrypted_inner(self, fiber), lookup, report);
         if (outcome == DONE)
-            outcome =
-                sealed_resize(self, fiber, lookup->path, lookup->wants_odd, &lookup->entry, report);
-    } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < SEALED_TRIES);
+            outcome = encrypted_resize(self, fiber, lookup->path, lookup->wants_odd, &lookup->entry,
+                report);
+    } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < ENCRYPTED_TRIES);
     if (outcome == DONE)
-        sealed_present(self, sealed_owner(self, lookup->path, NULL), lookup->attributes);
+        encrypted_present(self, encrypted_owner(self, lookup->path, NULL), lookup->attributes);
     return outcome;
 }
 
 static void
-sealed_lookup(struct backend *self, struct lookup *lookup)
+encrypted_lookup(struct backend *self, struct lookup *lookup)
 {
     fiber_start(&self->fibers, look, blocking_lookup_ended, lookup);
 }
@@ -128,7 +128,7 @@ tell_name(struct backend *self, struct fiber *fiber, struct listing *listing,
     struct lookup told = { .path = path, .wants_odd = listing->wants_odd, .entry = name->entry };
 
     snprintf(path, sizeof path, "%s/%s", listing->path[1] ? listing->path : "", name->name);
-    if (sealed_resize(self, fiber, path, told.wants_odd, &told.entry, report) != DONE &&
+    if (encrypted_resize(self, fiber, path, told.wants_odd, &told.entry, report) != DONE &&
         look(fiber, self, &told, report) != DONE)
         return report->cause == CAUSE_NOT_FOUND ? DONE : RETRY;
     listing->found(listing, name->name, &told.entry);
@@ -140,7 +140,7 @@ list(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct listing *listing = arg;
     struct names names = { 0 };
-    enum outcome outcome = blocking_list(sealed_inner(owner, fiber), listing, &names, report);
+    enum outcome outcome = blocking_list(encrypted_inner(owner, fiber), listing, &names, report);
 
     for (size_t i = 0; i < names.count && outcome == DONE; i++)
         outcome = tell_name(owner, fiber, listing, &names.at[i], report);
@@ -150,7 +150,7 @@ list(struct fiber *fiber, void *owner, void *arg, struct report *report)
 }
 
 static void
-sealed_list(struct backend *self, struct listing *listing)
+encrypted_list(struct backend *self, struct listing *listing)
 {
     fiber_start(&self->fibers, list, blocking_list_ended, listing);
 }
@@ -158,7 +158,7 @@ sealed_list(struct backend *self, struct listing *listing)
 /* ---- calls that go to the wrapped kind --------------------------------------------------- */
 
 static void
-sealed_close(struct backend **backend)
+encrypted_close(struct backend **backend)
 {
     struct backend *self = *backend;
 
@@ -167,7 +167,7 @@ sealed_close(struct backend **backend)
     self->how.kind->close(&self->inner);
     fibers_cancel(&self->fibers);
     fibers_cancel(&self->wholes);
-    sealed_forget(self);
+    encrypted_forget(self);
     keys_free(&self->how.keys);
     free(self->name);
     free(self);
@@ -175,14 +175,14 @@ sealed_close(struct backend **backend)
 }
 
 static enum outcome
-sealed_open(struct backend **backend, const struct backend_args *args, struct report *report)
+encrypted_open(struct backend **backend, const struct backend_args *args, struct report *report)
 {
     struct backend *self = memory_new(sizeof *self);
     enum outcome outcome;
 
-    assert(args->sealed.keys);
+    assert(args->encrypted.keys);
     self->name = memory_copy(args->name, strlen(args->name));
-    self->how = args->sealed;
+    self->how = args->encrypted;
     self->fibers = blocking_fibers(self, self->how.kind);
     self->wholes = (struct fibers){ .owner = self, .limit = 1 };
     keys_hold(self->how.keys);
@@ -190,42 +190,42 @@ sealed_open(struct backend **backend, const struct backend_args *args, struct re
     if (outcome == DONE)
         *backend = self;
     else
-        sealed_close(&self);
+        encrypted_close(&self);
     return outcome;
 }
 
 static bool
-sealed_is_sound(struct backend *self, struct report *report)
+encrypted_is_sound(struct backend *self, struct report *report)
 {
     return self->how.kind->is_sound(self->inner, report);
 }
 
 static void
-sealed_flush(struct backend *self, struct flush *flush)
+encrypted_flush(struct backend *self, struct flush *flush)
 {
     self->how.kind->flush(self->inner, flush);
 }
 
 static enum outcome
-sealed_space(struct backend *self, struct space *space, struct report *report)
+encrypted_space(struct backend *self, struct space *space, struct report *report)
 {
     return self->how.kind->space(self->inner, space, report);
 }
 
 static int
-sealed_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
+encrypted_watch(struct backend *self, struct pollfd *fds, int limit, int *timeout_ms)
 {
     return self->how.kind->watch(self->inner, fds, limit, timeout_ms);
 }
 
 static void
-sealed_turn(struct backend *self)
+encrypted_turn(struct backend *self)
 {
     self->how.kind->turn(self->inner);
 }
 
 static int
-sealed_directory(struct backend *self)
+encrypted_directory(struct backend *self)
 {
     return self->how.kind->directory(self->inner);
 }
@@ -236,50 +236,50 @@ rewrap(struct backend *self, const char *path, const char *owner, const char *he
     uint64_t version, bool has_attributes, struct report *report)
 {
     struct bytes renewed = { NULL, 0, 0 };
-    struct seal_key key;
-    enum outcome outcome = seal_open_key(self->how.keys, owner, header, &key, report);
+    struct file_key key;
+    enum outcome outcome = file_key_unwrap(self->how.keys, owner, header, &key, report);
 
     if (outcome == DONE && key.root > 0 && (!self->how.kind->patch || has_attributes)) {
         outcome = report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     } else if (outcome == DONE && key.root > 0) {
-        seal_rewrap(self->how.keys, owner, &key, &renewed);
+        file_key_rewrap(self->how.keys, owner, &key, &renewed);
         outcome =
             self->how.kind->patch(self->inner, path, version, renewed.at, renewed.length, report);
     }
     bytes_free(&renewed);
-    seal_forget(&key);
+    file_key_erase(&key);
     return outcome;
 }
 
 static enum outcome
-sealed_renew(struct backend *self, struct fiber *fiber, const char *path, const char *owner,
+encrypted_renew(struct backend *self, struct fiber *fiber, const char *path, const char *owner,
     struct report *report)
 {
     struct attributes attributes = { .length = 0 };
     const struct reading reading = { .path = path, .attributes = &attributes };
-    char header[SEAL_HEADER];
+    char header[CIPHER_HEADER];
     struct entry entry;
     size_t got;
-    bool is_sealed;
+    bool is_encrypted;
     enum outcome outcome =
-        sealed_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &entry, report);
+        encrypted_read_raw(self, fiber, &reading, 0, header, sizeof header, &got, &entry, report);
 
     if (outcome != DONE)
         return outcome;
-    is_sealed = got == sizeof header && seal_is((struct view){ header, got });
-    if (is_sealed == self->how.is_plain)
+    is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
+    if (is_encrypted == self->how.is_plain)
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
-    return is_sealed ? rewrap(self, path, sealed_owner(self, path, owner), header, entry.version,
-                           attributes.length > 0, report)
-                     : DONE;
+    return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, owner), header,
+                              entry.version, attributes.length > 0, report)
+                        : DONE;
 }
 
 enum { KINDS_MAX = 8 };
 
 const struct backend_kind *
-sealed_kind(const struct backend_kind *inner)
+encrypted_kind(const struct backend_kind *inner)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     static struct backend_kind wrappers[KINDS_MAX];
@@ -294,22 +294,22 @@ sealed_kind(const struct backend_kind *inner)
         wrappers[i] = (struct backend_kind){
             .name = inner->name,
             .traits = inner->traits & ~(unsigned) EXTENDS,
-            .open = sealed_open,
-            .close = sealed_close,
-            .begin = sealed_begin,
-            .write = sealed_write,
-            .finish = sealed_finish,
-            .cancel = sealed_cancel,
-            .flush = sealed_flush,
-            .is_sound = inner->is_sound ? sealed_is_sound : NULL,
-            .lookup = sealed_lookup,
-            .read = sealed_read,
-            .list = sealed_list,
-            .space = sealed_space,
-            .directory = inner->directory ? sealed_directory : NULL,
-            .renew = sealed_renew,
-            .watch = inner->watch ? sealed_watch : NULL,
-            .turn = inner->turn ? sealed_turn : NULL,
+            .open = encrypted_open,
+            .close = encrypted_close,
+            .begin = encrypted_begin,
+            .write = encrypted_write,
+            .finish = encrypted_finish,
+            .cancel = encrypted_cancel,
+            .flush = encrypted_flush,
+            .is_sound = inner->is_sound ? encrypted_is_sound : NULL,
+            .lookup = encrypted_lookup,
+            .read = encrypted_read,
+            .list = encrypted_list,
+            .space = encrypted_space,
+            .directory = inner->directory ? encrypted_directory : NULL,
+            .renew = encrypted_renew,
+            .watch = inner->watch ? encrypted_watch : NULL,
+            .turn = inner->turn ? encrypted_turn : NULL,
         };
         wrapped[i] = inner;
     }
@@ -324,35 +324,35 @@ sealed_kind(const struct backend_kind *inner)
  * bytes: plain attributes never begin with a capital letter.
  */
 
-static_assert(ATTRIBUTES_STORED_BYTES == ATTRIBUTES_BYTES + SEAL_OVERHEAD, "room for encryption");
+static_assert(ATTRIBUTES_STORED_BYTES == ATTRIBUTES_BYTES + CIPHER_OVERHEAD, "room for encryption");
 
 bool
-attributes_are_sealed(struct view text)
+attributes_are_encrypted(struct view text)
 {
-    return text.length > 0 && seal_is(text);
+    return text.length > 0 && cipher_is_encrypted(text);
 }
 
 void
-attributes_seal(struct keys *keys, const char *owner, struct attributes *attributes)
+attributes_encrypt(struct keys *keys, const char *owner, struct attributes *attributes)
 {
-    struct bytes sealed = { NULL, 0, 0 };
+    struct bytes encrypted = { NULL, 0, 0 };
 
-    if (attributes->length == 0 || attributes_are_sealed(attributes_view(attributes)))
+    if (attributes->length == 0 || attributes_are_encrypted(attributes_view(attributes)))
         return;
-    seal_whole(keys, owner, attributes_view(attributes), &sealed);
-    attributes_fill(attributes, (struct view){ sealed.at, sealed.length });
-    bytes_free(&sealed);
+    cipher_encrypt(keys, owner, attributes_view(attributes), &encrypted);
+    attributes_fill(attributes, (struct view){ encrypted.at, encrypted.length });
+    bytes_free(&encrypted);
 }
 
 void
-attributes_open(struct keys *keys, const char *owner, struct attributes *attributes)
+attributes_decrypt(struct keys *keys, const char *owner, struct attributes *attributes)
 {
     struct bytes plain = { NULL, 0, 0 };
     struct report report;
 
-    if (!attributes_are_sealed(attributes_view(attributes)))
+    if (!attributes_are_encrypted(attributes_view(attributes)))
         return;
-    if (seal_open(keys, owner, attributes_view(attributes), &plain, &report) != DONE)
+    if (cipher_decrypt(keys, owner, attributes_view(attributes), &plain, &report) != DONE)
         LOG(WARN, "attributes_unreadable", "path=%s reason=%s", log_quote(owner),
             log_quote(report.text));
     attributes_fill(attributes, (struct view){ plain.at, plain.length });

@@ -7,7 +7,7 @@
  *                                    read; above WHOLE_MAX, authenticate the file in one pass,
  *                                    then read parts as long as the file stays the same
  */
-#include "backends/sealed/sealed_internal.h"
+#include "backends/encrypted/encrypted_internal.h"
 
 #include "backends/request.h"
 #include "base/memory.h"
@@ -18,7 +18,7 @@
 enum { FIRST_MAX = 64 << 10, WHOLE_MAX = 16 << 20, STEP_BYTES = 1 << 20 };
 
 enum outcome
-sealed_read_raw(struct backend *self, struct fiber *fiber, const struct reading *reading,
+encrypted_read_raw(struct backend *self, struct fiber *fiber, const struct reading *reading,
     uint64_t offset, void *into, size_t length, size_t *got, struct entry *entry,
     struct report *report)
 {
@@ -32,7 +32,7 @@ sealed_read_raw(struct backend *self, struct fiber *fiber, const struct reading 
         .shows_damage = reading->shows_damage,
         .is_hasty = reading->is_hasty,
     };
-    enum outcome outcome = blocking_read(sealed_inner(self, fiber), &raw, report);
+    enum outcome outcome = blocking_read(encrypted_inner(self, fiber), &raw, report);
 
     *got = raw.got;
     *entry = raw.entry;
@@ -42,7 +42,7 @@ sealed_read_raw(struct backend *self, struct fiber *fiber, const struct reading 
 /* ---- stored bytes ------------------------------------------------------------------------ */
 
 static enum outcome
-not_sealed(const struct backend *self, const struct reading *reading, struct report *report)
+not_encrypted(const struct backend *self, const struct reading *reading, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "%s: %s is not sealed, and all that is stored there should be", self->name,
@@ -53,16 +53,16 @@ static enum outcome
 read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
     struct report *report)
 {
-    const enum outcome outcome = sealed_read_raw(self, fiber, reading, reading->offset,
+    const enum outcome outcome = encrypted_read_raw(self, fiber, reading, reading->offset,
         reading->into, reading->length, &reading->got, &reading->entry, report);
     struct view begin = { reading->into, reading->got };
 
     if (outcome != DONE)
         return outcome;
-    if (reading->offset == 0 && reading->length >= SEAL_OVERHEAD && !seal_is(begin))
-        return self->how.allows_other ? DONE : not_sealed(self, reading, report);
-    reading->sealed_size = reading->entry.size;
-    return sealed_resize(self, fiber, reading->path, false, &reading->entry, report);
+    if (reading->offset == 0 && reading->length >= CIPHER_OVERHEAD && !cipher_is_encrypted(begin))
+        return self->how.allows_other ? DONE : not_encrypted(self, reading, report);
+    reading->encrypted_size = reading->entry.size;
+    return encrypted_resize(self, fiber, reading->path, false, &reading->entry, report);
 }
 
 /* ---- plain content ------------------------------------------------------------------------ */
@@ -74,7 +74,7 @@ struct content {
     struct reading *reading;
     bool may_open_whole; /* the read may take a large file as a whole */
     struct bytes scratch;
-    struct seal_key key;
+    struct file_key key;
     uint64_t stored;  /* total stored size */
     uint64_t version; /* every read must see this version */
 };
@@ -99,7 +99,7 @@ fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report
     enum outcome outcome;
 
     scratch->length = 0;
-    outcome = sealed_read_raw(c->place, c->fiber, &same, offset, bytes_more(scratch, length),
+    outcome = encrypted_read_raw(c->place, c->fiber, &same, offset, bytes_more(scratch, length),
         length, &got, &entry, report);
     if (outcome == DONE && got < length)
         return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s became another while it was read",
@@ -125,23 +125,23 @@ hand_over(struct content *c, const char *plain, uint64_t from, uint64_t length)
 static enum outcome
 open_whole(struct content *c, struct report *report)
 {
-    char *behind = c->scratch.at + SEAL_HEADER;
-    const size_t length = (size_t) c->stored - SEAL_HEADER;
+    char *behind = c->scratch.at + CIPHER_HEADER;
+    const size_t length = (size_t) c->stored - CIPHER_HEADER;
 
-    if (seal_open_part(&c->key, 0, true, behind, length, report) != DONE)
+    if (cipher_decrypt_part(&c->key, 0, true, behind, length, report) != DONE)
         return damaged(c, report);
-    hand_over(c, behind, 0, length - SEAL_TAG);
+    hand_over(c, behind, 0, length - CIPHER_TAG);
     return DONE;
 }
 
 static enum outcome
 open_segments(struct content *c, struct report *report)
 {
-    const uint64_t plain = c->key.segment, stored = plain + SEAL_TAG;
+    const uint64_t plain = c->key.segment, stored = plain + CIPHER_TAG;
     const uint64_t size = c->reading->entry.size, end = c->reading->offset + c->reading->length;
     const uint64_t first = c->reading->offset / plain;
     const uint64_t behind = ((end < size ? end : size) + plain - 1) / plain;
-    const uint64_t begin = SEAL_HEADER + first * stored;
+    const uint64_t begin = CIPHER_HEADER + first * stored;
     uint64_t length = (behind - first) * stored, opened = 0;
     enum outcome outcome;
     char *at;
@@ -155,12 +155,12 @@ open_segments(struct content *c, struct report *report)
             length - (i - first) * stored < stored ? length - (i - first) * stored : stored;
         char *segment = at + (i - first) * stored;
 
-        outcome = seal_open_part(&c->key, i, begin + (i - first) * stored + part == c->stored,
+        outcome = cipher_decrypt_part(&c->key, i, begin + (i - first) * stored + part == c->stored,
             segment, (size_t) part, report);
         if (outcome != DONE)
             return damaged(c, report);
-        memmove(at + opened, segment, (size_t) part - SEAL_TAG);
-        opened += part - SEAL_TAG;
+        memmove(at + opened, segment, (size_t) part - CIPHER_TAG);
+        opened += part - CIPHER_TAG;
     }
     if (outcome == DONE)
         hand_over(c, at, first * plain, opened);
@@ -185,7 +185,7 @@ forget_opened(struct backend *self)
 }
 
 void
-sealed_forget(struct backend *self)
+encrypted_forget(struct backend *self)
 {
     forget_opened(self);
     wipe(&self->scratch);
@@ -226,7 +226,7 @@ open_for_pieces(struct content *c, struct report *report)
         return outcome;
     forget_opened(c->place);
     bytes_add(&c->place->opened,
-        (struct view){ scratch->at + SEAL_HEADER, (size_t) c->stored - SEAL_OVERHEAD });
+        (struct view){ scratch->at + CIPHER_HEADER, (size_t) c->stored - CIPHER_OVERHEAD });
     c->place->opened_name = name_of(c);
     return DONE;
 }
@@ -247,8 +247,8 @@ is_verified(const struct content *c)
 static enum outcome
 verify(struct content *c, struct report *report)
 {
-    const char *owner = sealed_owner(c->place, c->reading->path, c->reading->owner);
-    struct opening *opening = opening_new(c->place->how.keys, owner);
+    const char *owner = encrypted_owner(c->place, c->reading->path, c->reading->owner);
+    struct decryptor *decryptor = decryptor_new(c->place->how.keys, owner);
     struct bytes plain = { 0 };
     enum outcome outcome = DONE;
 
@@ -256,14 +256,14 @@ verify(struct content *c, struct report *report)
         outcome = fetch(c, at, c->stored - at < STEP_BYTES ? c->stored - at : STEP_BYTES, report);
         plain.length = 0;
         if (outcome == DONE &&
-            opening_add(opening, (struct view){ c->scratch.at, c->scratch.length }, &plain,
+            decryptor_add(decryptor, (struct view){ c->scratch.at, c->scratch.length }, &plain,
                 report) != DONE)
             outcome = damaged(c, report);
     }
-    if (outcome == DONE && opening_end(opening, &plain, report) != DONE)
+    if (outcome == DONE && decryptor_end(decryptor, &plain, report) != DONE)
         outcome = damaged(c, report);
     wipe(&plain);
-    opening_free(&opening);
+    decryptor_free(&decryptor);
     if (outcome == DONE)
         c->place->verified[c->place->verified_next++ % VERIFIED_MAX] = name_of(c);
     return outcome;
@@ -278,10 +278,10 @@ open_verified(struct content *c, struct report *report)
     enum outcome outcome = is_verified(c) ? DONE : verify(c, report);
 
     if (outcome == DONE)
-        outcome = fetch(c, SEAL_HEADER + reading->offset, length, report);
+        outcome = fetch(c, CIPHER_HEADER + reading->offset, length, report);
     if (outcome != DONE)
         return outcome;
-    seal_open_some(&c->key, reading->offset, c->scratch.at, length);
+    cipher_decrypt_some(&c->key, reading->offset, c->scratch.at, length);
     hand_over(c, c->scratch.at, reading->offset, length);
     return DONE;
 }
@@ -302,17 +302,17 @@ static enum outcome
 open_content(struct content *c, struct report *report)
 {
     const struct reading *reading = c->reading;
-    const char *owner = sealed_owner(c->place, reading->path, reading->owner);
+    const char *owner = encrypted_owner(c->place, reading->path, reading->owner);
     const uint64_t got = c->scratch.length;
 
-    if (seal_plain_size((struct view){ c->scratch.at, got }, c->stored, &c->reading->entry.size,
+    if (cipher_plain_size((struct view){ c->scratch.at, got }, c->stored, &c->reading->entry.size,
             report) != DONE ||
-        seal_open_key(c->place->how.keys, owner, c->scratch.at, &c->key, report) != DONE)
+        file_key_unwrap(c->place->how.keys, owner, c->scratch.at, &c->key, report) != DONE)
         return damaged(c, report);
-    if (c->key.segment == 0 && reading->entry.size > SEAL_WHOLE_MAX)
+    if (c->key.segment == 0 && reading->entry.size > LAYOUT_WHOLE_MAX)
         return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: %s is larger than one seal can be",
             c->place->name, path_excerpt(reading->path).text);
-    if (c->stored == SEAL_OVERHEAD && got == c->stored && reading->offset == 0)
+    if (c->stored == CIPHER_OVERHEAD && got == c->stored && reading->offset == 0)
         return open_whole(c, report); /* even an empty file may be damaged */
     if (reading->offset >= reading->entry.size || reading->length == 0)
         return DONE;
@@ -335,25 +335,25 @@ read_content(struct content *c, struct report *report)
     struct backend *self = c->place;
     struct reading *reading = c->reading;
     const uint64_t end = reading->offset + reading->length;
-    const size_t wanted = end <= FIRST_MAX ? (size_t) end + SEAL_OVERHEAD : SEAL_HEADER;
+    const size_t wanted = end <= FIRST_MAX ? (size_t) end + CIPHER_OVERHEAD : CIPHER_HEADER;
     enum outcome outcome;
     size_t got;
 
     c->scratch.length = 0;
-    outcome = sealed_read_raw(self, c->fiber, reading, 0, bytes_more(&c->scratch, wanted), wanted,
-        &got, &reading->entry, report);
+    outcome = encrypted_read_raw(self, c->fiber, reading, 0, bytes_more(&c->scratch, wanted),
+        wanted, &got, &reading->entry, report);
     if (outcome != DONE)
         return outcome;
     c->scratch.length = got;
-    if (!seal_is((struct view){ c->scratch.at, got }))
+    if (!cipher_is_encrypted((struct view){ c->scratch.at, got }))
         return self->how.allows_other
-            ? sealed_read_raw(self, c->fiber, reading, reading->offset, reading->into,
+            ? encrypted_read_raw(self, c->fiber, reading, reading->offset, reading->into,
                   reading->length, &reading->got, &reading->entry, report)
-            : not_sealed(self, reading, report);
+            : not_encrypted(self, reading, report);
     c->stored = reading->entry.size;
     c->version = reading->entry.version;
     outcome = open_content(c, report);
-    seal_forget(&c->key);
+    file_key_erase(&c->key);
     return outcome;
 }
 
@@ -373,15 +373,15 @@ read_current(struct content *c, struct report *report)
     struct reading *reading = c->reading;
     enum outcome outcome = RETRY;
 
-    for (int tries = 0; tries < SEALED_TRIES; tries++) {
-        outcome = reading->takes_sealed ? read_stored(c->place, c->fiber, reading, report)
-                                        : read_content(c, report);
+    for (int tries = 0; tries < ENCRYPTED_TRIES; tries++) {
+        outcome = reading->takes_encrypted ? read_stored(c->place, c->fiber, reading, report)
+                                           : read_content(c, report);
         if (outcome == DONE ||
             (!is_being_renewed(c->place, report, tries) &&
                 (reading->if_version || report->cause != CAUSE_CONFLICT)))
             break;
         reading->got = 0;
-        reading->sealed_size = 0;
+        reading->encrypted_size = 0;
     }
     return outcome;
 }
@@ -401,7 +401,8 @@ read_plain(struct content c, struct report *report)
     self->scratch = c.scratch;
     if (outcome != DONE) /* the stored size may be a part of the damage */
         reading->entry.size = 0;
-    sealed_present(self, sealed_owner(self, reading->path, reading->owner), reading->attributes);
+    encrypted_present(self, encrypted_owner(self, reading->path, reading->owner),
+        reading->attributes);
     return outcome;
 }
 
@@ -440,11 +441,11 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
 }
 
 void
-sealed_read(struct backend *self, struct reading *reading)
+encrypted_read(struct backend *self, struct reading *reading)
 {
     reading->got = 0;
-    reading->sealed_size = 0;
-    if ((self->how.is_plain && !self->how.allows_other) || sealed_is_mark(reading->path))
+    reading->encrypted_size = 0;
+    if ((self->how.is_plain && !self->how.allows_other) || encrypted_is_mark(reading->path))
         self->how.kind->read(self->inner, reading);
     else
         fiber_start(&self->fibers, read_beside_others, on_read, reading);

@@ -1,9 +1,9 @@
-#ifndef BACKENDS_SEALED_SEALED_H
-#define BACKENDS_SEALED_SEALED_H
+#ifndef BACKENDS_ENCRYPTED_ENCRYPTED_H
+#define BACKENDS_ENCRYPTED_ENCRYPTED_H
 
 /*
- * sealed - wraps a place that stores encrypted ("sealed") files (base/crypto/seal.h), and presents the
- * files as plain. To "open" a file means to decrypt the file.
+ * encrypted - wraps a place that stores encrypted ("encrypted") files (base/crypto/cipher.h), and
+ * presents the files as plain. To "open" a file means to decrypt the file.
  *
  *     lookup, list    the size is the size of the plain content
  *     read            plain bytes, or the stored bytes if the caller accepts them
@@ -30,14 +30,14 @@
 enum { SEGMENTS_MIN = 1 << 20 };
 
 /* The wrapper for a kind, with the same name and traits. */
-const struct backend_kind *sealed_kind(const struct backend_kind *);
+const struct backend_kind *encrypted_kind(const struct backend_kind *);
 
 /*
  * Encrypt or decrypt attributes in place, unless they already have that form. `owner` is the path
  * of the file. Attributes that cannot be decrypted become empty, with a warning in the log.
  */
-void attributes_seal(struct keys *, const char *owner, struct attributes *);
-void attributes_open(struct keys *, const char *owner, struct attributes *);
-bool attributes_are_sealed(struct view);
+void attributes_encrypt(struct keys *, const char *owner, struct attributes *);
+void attributes_decrypt(struct keys *, const char *owner, struct attributes *);
+bool attributes_are_encrypted(struct view);
 
 #endif

@@ -1,4 +1,4 @@
-#include "base/crypto/seal_internal.h"
+#include "base/crypto/cipher_internal.h"
 
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
@@ -12,13 +12,13 @@ enum {
     VERSION = 4,  /* the number of the layout */
     PROVIDER = 5, /* the keeper of the root key, for information */
 
-    /* SEAL_WHOLE */
+    /* LAYOUT_WHOLE */
     WHOLE_LENGTHS = 6, /* lengths of the next three fields */
     WHOLE_WRAPPED = 12,
     WHOLE_WRAP_NONCE = 60,
     WHOLE_NONCE = 72,
 
-    /* SEAL_SEGMENTS */
+    /* LAYOUT_SEGMENTS */
     SEGMENT_LOG2 = 6, /* log2 of the plain bytes in a segment */
     KEY_ID = 8,
     PREFIX = 16,      /* the first bytes of each nonce */
@@ -43,14 +43,14 @@ fetch_gcm(void)
 }
 
 static EVP_CIPHER_CTX *
-cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool seals)
+cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool encrypts)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
     int length;
 
     pthread_once(&once, fetch_gcm);
-    if (!cipher || !gcm || EVP_CipherInit_ex2(cipher, gcm, key, nonce, seals, NULL) != 1 ||
+    if (!cipher || !gcm || EVP_CipherInit_ex2(cipher, gcm, key, nonce, encrypts, NULL) != 1 ||
         (bound.length > 0 &&
             EVP_CipherUpdate(cipher, NULL, &length, (const uint8_t *) bound.at,
                 (int) bound.length) != 1))
@@ -59,19 +59,19 @@ cipher_new(const uint8_t *key, const uint8_t *nonce, struct view bound, bool sea
 }
 
 EVP_CIPHER_CTX *
-seal_cipher(const struct seal_key *key, uint64_t number, bool is_last, bool seals)
+cipher_algorithm(const struct file_key *key, uint64_t number, bool is_last, bool encrypts)
 {
     struct view bound = { NULL, 0 };
     uint8_t nonce[NONCE_BYTES];
 
     memcpy(nonce, key->nonce, sizeof nonce);
-    if (key->layout == SEAL_SEGMENTS) {
+    if (key->layout == LAYOUT_SEGMENTS) {
         for (unsigned i = 0; i < 4; i++)
             nonce[PREFIX_BYTES + i] = (uint8_t) (number >> (24 - 8 * i));
         nonce[NONCE_BYTES - 1] = is_last;
         bound = (struct view){ (const char *) key->bound, sizeof key->bound };
     }
-    return cipher_new(key->key, nonce, bound, seals);
+    return cipher_new(key->key, nonce, bound, encrypts);
 }
 
 static void
@@ -83,7 +83,7 @@ wrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, const 
 
     if (EVP_CipherUpdate(cipher, wrapped, &length, key, KEY_BYTES) != 1 ||
         EVP_CipherFinal_ex(cipher, wrapped + KEY_BYTES, &length) != 1 ||
-        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, SEAL_TAG, wrapped + KEY_BYTES) != 1)
+        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, CIPHER_TAG, wrapped + KEY_BYTES) != 1)
         memory_exhausted();
     EVP_CIPHER_CTX_free(cipher);
 }
@@ -93,7 +93,7 @@ unwrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, cons
     uint8_t *key)
 {
     EVP_CIPHER_CTX *cipher = cipher_new(account_key, nonce, bound, false);
-    uint8_t tag[SEAL_TAG], none[SEAL_TAG];
+    uint8_t tag[CIPHER_TAG], none[CIPHER_TAG];
     int length;
     bool is_right;
 
@@ -110,30 +110,30 @@ unwrap(const uint8_t *account_key, const uint8_t *nonce, struct view bound, cons
 /* ---- sizes ------------------------------------------------------------------------------ */
 
 bool
-seal_is(struct view bytes)
+cipher_is_encrypted(struct view bytes)
 {
     return bytes.length >= sizeof magic && memcmp(bytes.at, magic, sizeof magic) == 0;
 }
 
 uint64_t
-seal_size(enum seal_layout layout, uint64_t plain)
+cipher_encrypted_size(enum cipher_layout layout, uint64_t plain)
 {
     const uint64_t tags =
-        layout == SEAL_WHOLE || plain == 0 ? 1 : (plain + SEGMENT_BYTES - 1) / SEGMENT_BYTES;
+        layout == LAYOUT_WHOLE || plain == 0 ? 1 : (plain + SEGMENT_BYTES - 1) / SEGMENT_BYTES;
 
-    return SEAL_HEADER + plain + tags * SEAL_TAG;
+    return CIPHER_HEADER + plain + tags * CIPHER_TAG;
 }
 
 /* False if no number of segments has exactly this size. */
 static bool
-size_in_segments(uint64_t segment, uint64_t sealed, uint64_t *plain)
+size_in_segments(uint64_t segment, uint64_t encrypted, uint64_t *plain)
 {
-    const uint64_t sealed_segment = segment + SEAL_TAG;
-    const uint64_t tags = (sealed + sealed_segment - 1) / sealed_segment;
-    const uint64_t last = sealed - (tags - 1) * sealed_segment;
+    const uint64_t encrypted_segment = segment + CIPHER_TAG;
+    const uint64_t tags = (encrypted + encrypted_segment - 1) / encrypted_segment;
+    const uint64_t last = encrypted - (tags - 1) * encrypted_segment;
 
-    *plain = sealed - tags * SEAL_TAG;
-    return last > SEAL_TAG || (tags == 1 && last == SEAL_TAG);
+    *plain = encrypted - tags * CIPHER_TAG;
+    return last > CIPHER_TAG || (tags == 1 && last == CIPHER_TAG);
 }
 
 static enum outcome
@@ -152,21 +152,22 @@ has_our_lengths(struct view header)
                there < sizeof whole_lengths ? there : sizeof whole_lengths) == 0;
 }
 
-/* Read the fields before the keys. `segment` is 0 for SEAL_WHOLE. */
+/* Read the fields before the keys. `segment` is 0 for LAYOUT_WHOLE. */
 static enum outcome
-read_layout(struct view header, enum seal_layout *layout, uint64_t *segment, struct report *report)
+read_layout(struct view header, enum cipher_layout *layout, uint64_t *segment,
+    struct report *report)
 {
     const uint8_t *at = (const uint8_t *) header.at;
 
     *segment = 0;
-    if (!seal_is(header))
+    if (!cipher_is_encrypted(header))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not sealed");
     if (header.length < KEY_ID)
         return is_damaged(report, "it ends in its header");
-    *layout = (enum seal_layout) at[VERSION];
-    if (*layout == SEAL_SEGMENTS && at[SEGMENT_LOG2] >= LOG2_MIN && at[SEGMENT_LOG2] <= LOG2_MAX)
+    *layout = (enum cipher_layout) at[VERSION];
+    if (*layout == LAYOUT_SEGMENTS && at[SEGMENT_LOG2] >= LOG2_MIN && at[SEGMENT_LOG2] <= LOG2_MAX)
         *segment = UINT64_C(1) << at[SEGMENT_LOG2];
-    else if (*layout != SEAL_WHOLE || !has_our_lengths(header))
+    else if (*layout != LAYOUT_WHOLE || !has_our_lengths(header))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
             "the file is sealed in a way that this program does not know (version %u)",
             at[VERSION]);
@@ -174,18 +175,18 @@ read_layout(struct view header, enum seal_layout *layout, uint64_t *segment, str
 }
 
 enum outcome
-seal_plain_size(struct view header, uint64_t bytes, uint64_t *plain, struct report *report)
+cipher_plain_size(struct view header, uint64_t bytes, uint64_t *plain, struct report *report)
 {
-    enum seal_layout layout;
+    enum cipher_layout layout;
     uint64_t segment;
     enum outcome outcome = read_layout(header, &layout, &segment, report);
 
     if (outcome != DONE)
         return outcome;
-    if (bytes < SEAL_OVERHEAD)
+    if (bytes < CIPHER_OVERHEAD)
         return is_damaged(report, "it is too short");
-    *plain = bytes - SEAL_OVERHEAD;
-    if (segment > 0 && !size_in_segments(segment, bytes - SEAL_HEADER, plain))
+    *plain = bytes - CIPHER_OVERHEAD;
+    if (segment > 0 && !size_in_segments(segment, bytes - CIPHER_HEADER, plain))
         return is_damaged(report, "it was cut");
     return DONE;
 }
@@ -193,10 +194,10 @@ seal_plain_size(struct view header, uint64_t bytes, uint64_t *plain, struct repo
 /* ---- keys --------------------------------------------------------------------------------- */
 
 static void
-bind(struct seal_key *key, unsigned log2)
+bind(struct file_key *key, unsigned log2)
 {
-    const uint8_t bound[sizeof key->bound] = { 'O', 'V', 'E', '1', SEAL_SEGMENTS, 0, (uint8_t) log2,
-        0 };
+    const uint8_t bound[sizeof key->bound] = { 'O', 'V', 'E', '1', LAYOUT_SEGMENTS, 0,
+        (uint8_t) log2, 0 };
 
     key->segment = UINT64_C(1) << log2;
     memcpy(key->bound, bound, sizeof bound);
@@ -210,17 +211,17 @@ write_id(uint8_t *at, uint64_t id)
 }
 
 void
-seal_header(struct keys *keys, const char *path, const struct seal_key *key,
+cipher_header(struct keys *keys, const char *path, const struct file_key *key,
     const uint8_t random[NONCE_BYTES], struct bytes *out)
 {
-    uint8_t *at = (uint8_t *) bytes_more(out, SEAL_HEADER), account[KEY_BYTES];
+    uint8_t *at = (uint8_t *) bytes_more(out, CIPHER_HEADER), account[KEY_BYTES];
 
-    memset(at, 0, SEAL_HEADER);
+    memset(at, 0, CIPHER_HEADER);
     memcpy(at + MAGIC, magic, sizeof magic);
     at[VERSION] = (uint8_t) key->layout;
     at[PROVIDER] = (uint8_t) (1 + keys_provider(keys));
     keys_derive(keys, 0, keys_account(path), account);
-    if (key->layout == SEAL_WHOLE) {
+    if (key->layout == LAYOUT_WHOLE) {
         memcpy(at + WHOLE_LENGTHS, whole_lengths, sizeof whole_lengths);
         memcpy(at + WHOLE_WRAP_NONCE, random, NONCE_BYTES);
         memcpy(at + WHOLE_NONCE, key->nonce, NONCE_BYTES);
@@ -233,32 +234,33 @@ seal_header(struct keys *keys, const char *path, const struct seal_key *key,
         wrap(account, random, (struct view){ (char *) at, BOUND_BYTES }, key->key, at + WRAPPED);
     }
     OPENSSL_cleanse(account, sizeof account);
-    out->length += SEAL_HEADER;
+    out->length += CIPHER_HEADER;
 }
 
 void
-seal_begin(struct keys *keys, const char *path, enum seal_layout layout, struct seal_key *key,
+cipher_begin(struct keys *keys, const char *path, enum cipher_layout layout, struct file_key *key,
     struct bytes *out)
 {
     uint8_t random[NONCE_BYTES];
 
-    *key = (struct seal_key){ .layout = layout };
-    if (layout == SEAL_SEGMENTS)
+    *key = (struct file_key){ .layout = layout };
+    if (layout == LAYOUT_SEGMENTS)
         bind(key, LOG2_OURS);
     if (RAND_priv_bytes(key->key, KEY_BYTES) != 1 || RAND_bytes(key->nonce, NONCE_BYTES) != 1 ||
         RAND_bytes(random, sizeof random) != 1)
         memory_exhausted();
-    seal_header(keys, path, key, random, out);
+    cipher_header(keys, path, key, random, out);
 }
 
 void
-seal_rewrap(struct keys *keys, const char *path, const struct seal_key *key, struct bytes *header)
+file_key_rewrap(struct keys *keys, const char *path, const struct file_key *key,
+    struct bytes *header)
 {
     uint8_t random[NONCE_BYTES];
 
     if (RAND_bytes(random, sizeof random) != 1)
         memory_exhausted();
-    seal_header(keys, path, key, random, header);
+    cipher_header(keys, path, key, random, header);
 }
 
 /* Find the root key by the id in the header. */
@@ -279,7 +281,7 @@ find_root(struct keys *keys, const uint8_t *at, unsigned *root, struct report *r
 }
 
 static bool
-open_segments_key(struct keys *keys, struct view account, const uint8_t *at, struct seal_key *key)
+open_segments_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
 {
     uint8_t account_key[KEY_BYTES];
     bool is_right;
@@ -295,7 +297,7 @@ open_segments_key(struct keys *keys, struct view account, const uint8_t *at, str
 
 /* The header has no key id, so try all root keys. */
 static bool
-open_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct seal_key *key)
+open_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct file_key *key)
 {
     uint8_t account_key[KEY_BYTES];
     bool is_right = false;
@@ -311,16 +313,16 @@ open_whole_key(struct keys *keys, struct view account, const uint8_t *at, struct
 }
 
 enum outcome
-seal_open_key(struct keys *keys, const char *path, const void *header, struct seal_key *key,
+file_key_unwrap(struct keys *keys, const char *path, const void *header, struct file_key *key,
     struct report *report)
 {
     const struct view account = keys_account(path);
     const uint8_t *at = header;
     enum outcome outcome;
 
-    *key = (struct seal_key){ .layout = SEAL_WHOLE };
+    *key = (struct file_key){ .layout = LAYOUT_WHOLE };
     outcome =
-        read_layout((struct view){ header, SEAL_HEADER }, &key->layout, &key->segment, report);
+        read_layout((struct view){ header, CIPHER_HEADER }, &key->layout, &key->segment, report);
     if (outcome == DONE && key->segment > 0)
         outcome = find_root(keys, at + KEY_ID, &key->root, report);
     if (outcome != DONE)
@@ -335,25 +337,25 @@ seal_open_key(struct keys *keys, const char *path, const void *header, struct se
 }
 
 void
-seal_forget(struct seal_key *key)
+file_key_erase(struct file_key *key)
 {
     OPENSSL_cleanse(key, sizeof *key);
 }
 
 enum outcome
-seal_open_part(const struct seal_key *key, uint64_t number, bool is_last, void *bytes,
+cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, void *bytes,
     size_t length, struct report *report)
 {
-    const size_t plain = length - SEAL_TAG;
-    uint8_t *at = bytes, none[SEAL_TAG];
+    const size_t plain = length - CIPHER_TAG;
+    uint8_t *at = bytes, none[CIPHER_TAG];
     EVP_CIPHER_CTX *cipher;
     int done = 0;
     bool is_right;
 
-    if (length < SEAL_TAG)
+    if (length < CIPHER_TAG)
         return is_damaged(report, "it was cut");
-    cipher = seal_cipher(key, number, is_last, false);
-    is_right = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, SEAL_TAG, at + plain) == 1 &&
+    cipher = cipher_algorithm(key, number, is_last, false);
+    is_right = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, CIPHER_TAG, at + plain) == 1 &&
         (plain == 0 || EVP_CipherUpdate(cipher, at, &done, at, (int) plain) == 1) &&
         EVP_CipherFinal_ex(cipher, none, &done) == 1;
     EVP_CIPHER_CTX_free(cipher);

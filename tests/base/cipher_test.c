@@ -1,7 +1,7 @@
 /* Encrypted files: OpenViking's test vectors in both directions, and damage on disk. */
 
-#include "base/crypto/seal.h"
-#include "base/crypto/seal_internal.h"
+#include "base/crypto/cipher.h"
+#include "base/crypto/cipher_internal.h"
 #include "tests/check.h"
 
 #include <stdio.h>
@@ -78,7 +78,7 @@ a_path_belongs_to_an_account(void)
 struct vector {
     const char *path, *plain;
     uint8_t key, nonce, random;
-    const char *sealed;
+    const char *encrypted;
 };
 
 static const struct vector vectors[] = {
@@ -102,34 +102,34 @@ openviking_opens_what_we_seal_and_we_what_it_did(void)
     begin();
     for (size_t i = 0; i < sizeof vectors / sizeof *vectors; i++) {
         const struct vector *v = &vectors[i];
-        struct bytes sealed = unhex(v->sealed), out = { 0 }, ours = { 0 };
-        struct seal_key key = { .layout = SEAL_WHOLE };
+        struct bytes encrypted = unhex(v->encrypted), out = { 0 }, ours = { 0 };
+        struct file_key key = { .layout = LAYOUT_WHOLE };
         uint8_t random[NONCE_BYTES];
         EVP_CIPHER_CTX *cipher;
         struct report report;
         int length;
 
-        check(seal_open(keys, v->path, (struct view){ sealed.at, sealed.length }, &out, &report) ==
-            DONE);
+        check(cipher_decrypt(keys, v->path, (struct view){ encrypted.at, encrypted.length }, &out,
+                  &report) == DONE);
         check(view_equal((struct view){ out.at, out.length }, view_of(v->plain)));
 
         memset(key.key, v->key, sizeof key.key);
         memset(key.nonce, v->nonce, sizeof key.nonce);
         memset(random, v->random, sizeof random);
-        seal_header(keys, v->path, &key, random, &ours);
-        cipher = seal_cipher(&key, 0, true, true);
-        bytes_more(&ours, strlen(v->plain) + SEAL_TAG);
+        cipher_header(keys, v->path, &key, random, &ours);
+        cipher = cipher_algorithm(&key, 0, true, true);
+        bytes_more(&ours, strlen(v->plain) + CIPHER_TAG);
         check(EVP_CipherUpdate(cipher, (uint8_t *) ours.at + ours.length, &length,
                   (const uint8_t *) v->plain, (int) strlen(v->plain)) == 1);
         ours.length += strlen(v->plain);
         check(EVP_CipherFinal_ex(cipher, (uint8_t *) ours.at + ours.length, &length) == 1);
-        check(EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, SEAL_TAG, ours.at + ours.length) ==
-            1);
-        ours.length += SEAL_TAG;
+        check(EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, CIPHER_TAG,
+                  ours.at + ours.length) == 1);
+        ours.length += CIPHER_TAG;
         EVP_CIPHER_CTX_free(cipher);
         check(view_equal((struct view){ ours.at, ours.length },
-            (struct view){ sealed.at, sealed.length }));
-        bytes_free(&sealed);
+            (struct view){ encrypted.at, encrypted.length }));
+        bytes_free(&encrypted);
         bytes_free(&out);
         bytes_free(&ours);
     }
@@ -140,7 +140,7 @@ openviking_opens_what_we_seal_and_we_what_it_did(void)
 static void
 segments_are_as_specified(void)
 {
-    struct bytes sealed = unhex(
+    struct bytes encrypted = unhex(
         "4f56453102011000cf056a01b3a905f20303030303030300020202020202020202020202ab81031ef2d65f4ba8"
         "71f7c09482904941702398c6b8fa90a1d15739d8f99fd6c55641fc43a776a8c0234cbb170af499be8a453a1b02"
         "7d1a55c359846ef150c8770b18461f1a");
@@ -149,10 +149,10 @@ segments_are_as_specified(void)
 
     begin();
     check(keys_id(keys, 0) == UINT64_C(0xcf056a01b3a905f2));
-    check(seal_open(keys, "/default/resources/a", (struct view){ sealed.at, sealed.length }, &out,
-              &report) == DONE);
+    check(cipher_decrypt(keys, "/default/resources/a",
+              (struct view){ encrypted.at, encrypted.length }, &out, &report) == DONE);
     check(view_equal((struct view){ out.at, out.length }, view_of("hello\n")));
-    bytes_free(&sealed);
+    bytes_free(&encrypted);
     bytes_free(&out);
     keys_free(&keys);
 }
@@ -183,57 +183,61 @@ seen(const struct bytes *bytes)
 
 /* In pieces of `step` bytes. */
 static struct bytes
-seal(enum seal_layout layout, struct view plain, size_t step)
+encrypt_it(enum cipher_layout layout, struct view plain, size_t step)
 {
     struct bytes out = { 0 };
-    struct sealing *sealing = sealing_new(keys, "/default/a", layout, &out);
+    struct encryptor *encryptor = encryptor_new(keys, "/default/a", layout, &out);
 
     for (size_t at = 0; at < plain.length; at += step)
-        sealing_add(sealing,
+        encryptor_add(encryptor,
             (struct view){ plain.at + at, plain.length - at < step ? plain.length - at : step },
             &out);
-    sealing_end(&sealing, &out);
+    encryptor_end(&encryptor, &out);
     return out;
 }
 
 static enum outcome
-open_in_steps(const char *path, struct view sealed, size_t step, struct bytes *out,
+open_in_steps(const char *path, struct view encrypted, size_t step, struct bytes *out,
     struct report *report)
 {
-    struct opening *opening = opening_new(keys, path);
+    struct decryptor *decryptor = decryptor_new(keys, path);
     enum outcome outcome = DONE;
 
-    for (size_t at = 0; at < sealed.length && outcome == DONE; at += step)
-        outcome = opening_add(opening,
-            (struct view){ sealed.at + at, sealed.length - at < step ? sealed.length - at : step },
+    for (size_t at = 0; at < encrypted.length && outcome == DONE; at += step)
+        outcome = decryptor_add(decryptor,
+            (struct view){ encrypted.at + at,
+                encrypted.length - at < step ? encrypted.length - at : step },
             out, report);
     if (outcome == DONE)
-        outcome = opening_end(opening, out, report);
-    opening_free(&opening);
+        outcome = decryptor_end(decryptor, out, report);
+    decryptor_free(&decryptor);
     return outcome;
 }
 
 static void
-what_was_sealed_comes_out_whatever_its_size_and_its_pieces(void)
+what_was_encrypted_comes_out_whatever_its_size_and_its_pieces(void)
 {
     static const size_t steps[] = { 7, 83, 4096, SEGMENT_BYTES, SEGMENT_BYTES + 16, 1 << 20 };
 
     begin();
-    for (int layout = SEAL_WHOLE; layout <= SEAL_SEGMENTS; layout++)
+    for (int layout = LAYOUT_WHOLE; layout <= LAYOUT_SEGMENTS; layout++)
         for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
             for (size_t k = 0; k < sizeof steps / sizeof *steps; k++) {
-                struct bytes plain = plain_of(sizes[i]), out = { 0 }, sealed;
+                struct bytes plain = plain_of(sizes[i]), out = { 0 }, encrypted;
                 struct report report;
                 uint64_t size;
 
-                sealed = seal((enum seal_layout) layout, seen(&plain), steps[k] + 1);
-                check(sealed.length == seal_size((enum seal_layout) layout, sizes[i]));
-                check(seal_plain_size(seen(&sealed), sealed.length, &size, &report) == DONE);
+                encrypted = encrypt_it((enum cipher_layout) layout, seen(&plain), steps[k] + 1);
+                check(encrypted.length ==
+                    cipher_encrypted_size((enum cipher_layout) layout, sizes[i]));
+                check(
+                    cipher_plain_size(seen(&encrypted), encrypted.length, &size, &report) == DONE);
                 check(size == sizes[i]);
-                check(open_in_steps("/default/b", seen(&sealed), steps[k], &out, &report) == DONE);
+                check(
+                    open_in_steps("/default/b", seen(&encrypted), steps[k], &out, &report) == DONE);
                 check(view_equal(seen(&out), seen(&plain)));
                 bytes_free(&plain);
-                bytes_free(&sealed);
+                bytes_free(&encrypted);
                 bytes_free(&out);
             }
     keys_free(&keys);
@@ -242,12 +246,12 @@ what_was_sealed_comes_out_whatever_its_size_and_its_pieces(void)
 /* ---- damage by a disk or an attacker --------------------------------------------------------- */
 
 static void
-refuses(const char *path, struct view sealed, const char *why)
+refuses(const char *path, struct view encrypted, const char *why)
 {
     struct bytes out = { 0 };
     struct report report = { CAUSE_NONE, "" };
 
-    check(seal_open(keys, path, sealed, &out, &report) == REFUSED);
+    check(cipher_decrypt(keys, path, encrypted, &out, &report) == REFUSED);
     check(out.length == 0);
     if (!strstr(report.text, why))
         fprintf(stderr, "%s\n", report.text);
@@ -259,21 +263,21 @@ static void
 every_flipped_bit_is_noticed(void)
 {
     begin();
-    for (int layout = SEAL_WHOLE; layout <= SEAL_SEGMENTS; layout++) {
+    for (int layout = LAYOUT_WHOLE; layout <= LAYOUT_SEGMENTS; layout++) {
         struct bytes plain = plain_of(40);
-        struct bytes sealed = seal((enum seal_layout) layout, seen(&plain), 40);
+        struct bytes encrypted = encrypt_it((enum cipher_layout) layout, seen(&plain), 40);
 
-        for (size_t i = 0; i < sealed.length; i++) {
-            if (i == 5 && layout == SEAL_WHOLE)
+        for (size_t i = 0; i < encrypted.length; i++) {
+            if (i == 5 && layout == LAYOUT_WHOLE)
                 continue; /* the provider of the root key: only informative */
             for (int bit = 0; bit < 8; bit++) {
-                sealed.at[i] ^= (char) (1 << bit);
-                refuses("/default/a", seen(&sealed), "");
-                sealed.at[i] ^= (char) (1 << bit);
+                encrypted.at[i] ^= (char) (1 << bit);
+                refuses("/default/a", seen(&encrypted), "");
+                encrypted.at[i] ^= (char) (1 << bit);
             }
         }
         bytes_free(&plain);
-        bytes_free(&sealed);
+        bytes_free(&encrypted);
     }
     keys_free(&keys);
 }
@@ -286,17 +290,17 @@ what_is_wrong_is_said(void)
     struct keys *ours;
 
     begin();
-    whole = seal(SEAL_WHOLE, seen(&plain), 1 << 20);
-    segments = seal(SEAL_SEGMENTS, seen(&plain), 1 << 20);
+    whole = encrypt_it(LAYOUT_WHOLE, seen(&plain), 1 << 20);
+    segments = encrypt_it(LAYOUT_SEGMENTS, seen(&plain), 1 << 20);
     refuses("/other/a", seen(&whole), "the key of account 'other' does not open");
     refuses("/other/a", seen(&segments), "the key of account 'other' does not open");
     refuses("/default/a", seen(&plain), "not sealed");
     refuses("/default/a", view_of(""), "not sealed");
     refuses("/default/a", (struct view){ whole.at, 50 }, "it was cut");
     refuses("/default/a", (struct view){ whole.at, whole.length - 1 }, "not what was written");
-    segments.at[SEAL_HEADER + SEALED_SEGMENT] ^= 1;
+    segments.at[CIPHER_HEADER + ENCRYPTED_SEGMENT] ^= 1;
     refuses("/default/a", seen(&segments), "its bytes from 65536 on");
-    segments.at[SEAL_HEADER + SEALED_SEGMENT] ^= 1;
+    segments.at[CIPHER_HEADER + ENCRYPTED_SEGMENT] ^= 1;
     segments.at[4] = 3;
     refuses("/default/a", seen(&segments), "version 3");
     segments.at[4] = 2;
@@ -320,24 +324,24 @@ segments_are_not_to_be_moved(void)
     char *first, *second;
 
     begin();
-    a = seal(SEAL_SEGMENTS, seen(&plain), 1 << 20);
-    b = seal(SEAL_SEGMENTS, seen(&plain), 1 << 20);
-    first = a.at + SEAL_HEADER;
-    second = first + SEALED_SEGMENT;
+    a = encrypt_it(LAYOUT_SEGMENTS, seen(&plain), 1 << 20);
+    b = encrypt_it(LAYOUT_SEGMENTS, seen(&plain), 1 << 20);
+    first = a.at + CIPHER_HEADER;
+    second = first + ENCRYPTED_SEGMENT;
 
-    bytes_add(&c, (struct view){ a.at, SEAL_HEADER + 2 * SEALED_SEGMENT });
+    bytes_add(&c, (struct view){ a.at, CIPHER_HEADER + 2 * ENCRYPTED_SEGMENT });
     /* Not the last segment originally. */
     refuses("/default/a", seen(&c), "its bytes from 65536 on");
-    c.length = SEAL_HEADER;
-    bytes_add(&c, (struct view){ second, a.length - SEAL_HEADER - SEALED_SEGMENT });
+    c.length = CIPHER_HEADER;
+    bytes_add(&c, (struct view){ second, a.length - CIPHER_HEADER - ENCRYPTED_SEGMENT });
     refuses("/default/a", seen(&c), "its bytes from 0 on");
-    c.length = SEAL_HEADER;
-    bytes_add(&c, (struct view){ first, SEALED_SEGMENT });
-    bytes_add(&c, (struct view){ first, SEALED_SEGMENT });
-    bytes_add(&c, (struct view){ second, a.length - SEAL_HEADER - SEALED_SEGMENT });
+    c.length = CIPHER_HEADER;
+    bytes_add(&c, (struct view){ first, ENCRYPTED_SEGMENT });
+    bytes_add(&c, (struct view){ first, ENCRYPTED_SEGMENT });
+    bytes_add(&c, (struct view){ second, a.length - CIPHER_HEADER - ENCRYPTED_SEGMENT });
     refuses("/default/a", seen(&c), "its bytes from 65536 on");
     c.length = 0;
-    bytes_add(&c, (struct view){ a.at, SEAL_HEADER + SEALED_SEGMENT });
+    bytes_add(&c, (struct view){ a.at, CIPHER_HEADER + ENCRYPTED_SEGMENT });
     bytes_add(&c, (struct view){ b.at + c.length, b.length - c.length });
     refuses("/default/a", seen(&c), "its bytes from 65536 on");
     c.length = 0;
@@ -358,28 +362,29 @@ a_file_of_an_old_key_is_opened_and_gets_the_new_one(void)
     const uint8_t new_root[KEY_BYTES] = { 9 }, old_root[KEY_BYTES] = { 7 };
     struct bytes plain = plain_of(SEGMENT_BYTES + 9);
 
-    for (int layout = SEAL_WHOLE; layout <= SEAL_SEGMENTS; layout++) {
-        struct bytes sealed, out = { 0 }, header = { 0 };
-        struct seal_key key;
+    for (int layout = LAYOUT_WHOLE; layout <= LAYOUT_SEGMENTS; layout++) {
+        struct bytes encrypted, out = { 0 }, header = { 0 };
+        struct file_key key;
         struct report report;
 
         keys = keys_new(old_root, KEY_LOCAL);
-        sealed = seal((enum seal_layout) layout, seen(&plain), 1 << 20);
+        encrypted = encrypt_it((enum cipher_layout) layout, seen(&plain), 1 << 20);
         keys_free(&keys);
         keys = keys_new(new_root, KEY_LOCAL);
-        refuses("/default/a", seen(&sealed), "another root key");
+        refuses("/default/a", seen(&encrypted), "another root key");
         keys_add_old(keys, new_root);
         keys_add_old(keys, old_root);
         check(keys_count(keys) == 2);
-        check(seal_open_key(keys, "/default/a", sealed.at, &key, &report) == DONE && key.root == 1);
-        seal_rewrap(keys, "/default/a", &key, &header);
-        memcpy(sealed.at, header.at, SEAL_HEADER);
+        check(file_key_unwrap(keys, "/default/a", encrypted.at, &key, &report) == DONE &&
+            key.root == 1);
+        file_key_rewrap(keys, "/default/a", &key, &header);
+        memcpy(encrypted.at, header.at, CIPHER_HEADER);
         keys_free(&keys);
         keys = keys_new(new_root, KEY_LOCAL);
-        check(seal_open(keys, "/default/a", seen(&sealed), &out, &report) == DONE);
+        check(cipher_decrypt(keys, "/default/a", seen(&encrypted), &out, &report) == DONE);
         check(view_equal(seen(&out), seen(&plain)));
         keys_free(&keys);
-        bytes_free(&sealed);
+        bytes_free(&encrypted);
         bytes_free(&out);
         bytes_free(&header);
     }
@@ -390,21 +395,21 @@ static void
 no_two_files_have_a_key_or_a_nonce_in_common(void)
 {
     enum { FILES = 2000 };
-    struct bytes sealed = { 0 };
+    struct bytes encrypted = { 0 };
 
     begin();
     for (unsigned i = 0; i < FILES; i++)
-        seal_whole(keys, "/default/a", view_of("x"), &sealed);
+        cipher_encrypt(keys, "/default/a", view_of("x"), &encrypted);
     for (unsigned i = 0; i < FILES; i++)
         for (unsigned k = 0; k < i; k++) {
-            const char *a = sealed.at + (size_t) i * (SEAL_OVERHEAD + 1);
-            const char *b = sealed.at + (size_t) k * (SEAL_OVERHEAD + 1);
+            const char *a = encrypted.at + (size_t) i * (CIPHER_OVERHEAD + 1);
+            const char *b = encrypted.at + (size_t) k * (CIPHER_OVERHEAD + 1);
 
             check(memcmp(a + 12, b + 12, KEY_BYTES) != 0);
             check(memcmp(a + 60, b + 60, NONCE_BYTES) != 0);
             check(memcmp(a + 72, b + 72, NONCE_BYTES) != 0);
         }
-    bytes_free(&sealed);
+    bytes_free(&encrypted);
     keys_free(&keys);
 }
 
@@ -415,8 +420,8 @@ static const struct test tests[] = {
     { "OpenViking opens what we seal, and we what it did",
         openviking_opens_what_we_seal_and_we_what_it_did },
     { "segments are as specified", segments_are_as_specified },
-    { "what was sealed comes out, whatever its size and its pieces",
-        what_was_sealed_comes_out_whatever_its_size_and_its_pieces },
+    { "what was encrypted comes out, whatever its size and its pieces",
+        what_was_encrypted_comes_out_whatever_its_size_and_its_pieces },
     { "every flipped bit is noticed", every_flipped_bit_is_noticed },
     { "what is wrong is said", what_is_wrong_is_said },
     { "segments are not to be moved", segments_are_not_to_be_moved },

@@ -3,7 +3,7 @@
  * succeeds, the file's stated size must be correct.
  */
 
-#include "base/crypto/seal.h"
+#include "base/crypto/cipher.h"
 
 #include <stdint.h>
 
@@ -19,20 +19,20 @@ must(bool so)
 }
 
 static enum outcome
-open_in_pieces(struct keys *keys, struct view sealed, struct bytes *out)
+open_in_pieces(struct keys *keys, struct view encrypted, struct bytes *out)
 {
-    struct opening *opening = opening_new(keys, "/default/a");
+    struct decryptor *decryptor = decryptor_new(keys, "/default/a");
     enum outcome outcome = DONE;
     struct report report;
 
-    for (size_t at = 0; at < sealed.length && outcome == DONE; at += PIECE)
-        outcome = opening_add(opening,
-            (struct view){ sealed.at + at,
-                sealed.length - at < PIECE ? sealed.length - at : PIECE },
+    for (size_t at = 0; at < encrypted.length && outcome == DONE; at += PIECE)
+        outcome = decryptor_add(decryptor,
+            (struct view){ encrypted.at + at,
+                encrypted.length - at < PIECE ? encrypted.length - at : PIECE },
             out, &report);
     if (outcome == DONE)
-        outcome = opening_end(opening, out, &report);
-    opening_free(&opening);
+        outcome = decryptor_end(decryptor, out, &report);
+    decryptor_free(&decryptor);
     return outcome;
 }
 
@@ -41,7 +41,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint8_t root[KEY_BYTES] = { 0 };
     static struct keys *keys;
-    const struct view sealed = { (const char *) data, size };
+    const struct view encrypted = { (const char *) data, size };
     struct bytes whole = { 0 }, pieces = { 0 };
     struct report report;
     uint64_t told = 0;
@@ -49,14 +49,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (!keys)
         keys = keys_new(root, KEY_LOCAL);
-    is_told = seal_plain_size(sealed, size, &told, &report) == DONE;
-    if (seal_open(keys, "/default/a", sealed, &whole, &report) == DONE) {
+    is_told = cipher_plain_size(encrypted, size, &told, &report) == DONE;
+    if (cipher_decrypt(keys, "/default/a", encrypted, &whole, &report) == DONE) {
         must(is_told && told == whole.length);
-        must(open_in_pieces(keys, sealed, &pieces) == DONE);
+        must(open_in_pieces(keys, encrypted, &pieces) == DONE);
         must(view_equal((struct view){ whole.at, whole.length },
             (struct view){ pieces.at, pieces.length }));
     } else {
-        must(whole.length == 0 && open_in_pieces(keys, sealed, &pieces) != DONE);
+        must(whole.length == 0 && open_in_pieces(keys, encrypted, &pieces) != DONE);
     }
     bytes_free(&whole);
     bytes_free(&pieces);

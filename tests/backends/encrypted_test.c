@@ -3,8 +3,8 @@
 #include "tests/backends/support/contract.h"
 #include "tests/backends/support/folder.h"
 
-#include "backends/sealed/sealed.h"
-#include "base/crypto/seal.h"
+#include "backends/encrypted/encrypted.h"
+#include "base/crypto/cipher.h"
 #include "base/memory.h"
 
 #include <fcntl.h>
@@ -14,13 +14,13 @@
 enum { MIB = 1 << 20, LARGE = 3 * MIB + 12345, HUGE = 17 * MIB + 5 };
 
 static const uint8_t root[KEY_BYTES] = { 1, 2, 3 };
-static struct sealed_args how = { .segments_from = 2 * MIB };
+static struct encrypted_args how = { .segments_from = 2 * MIB };
 static struct subject subject = {
-    .kind = "local", .place_new = folder_new_quick, .place_remove = folder_remove, .sealed = &how
+    .kind = "local", .place_new = folder_new_quick, .place_remove = folder_remove, .encrypted = &how
 };
 
 /* The contract moves files across the whole place, so all files belong to one account. */
-static struct sealed_args shared;
+static struct encrypted_args shared;
 static struct subject one_account;
 
 #define SENTENCE(name, sentence)       \
@@ -34,11 +34,11 @@ static void __attribute__((constructor)) take_keys(void)
 {
     how.keys = keys_new(root, KEY_LOCAL);
     how.kind = backend_kind_find("local");
-    subject.wrapper = sealed_kind(how.kind);
+    subject.wrapper = encrypted_kind(how.kind);
     shared = how;
     shared.owner = "/all/of/it";
     one_account = subject;
-    one_account.sealed = &shared;
+    one_account.encrypted = &shared;
 }
 
 /* ---- on the disk ---------------------------------------------------------------------- */
@@ -101,15 +101,15 @@ is_seen(struct scene *scene, const char *path, const char *bytes, size_t length)
 }
 
 static void
-what_is_stored_is_sealed_and_seen_plain(void)
+what_is_stored_is_encrypted_and_seen_plain(void)
 {
     const struct {
         size_t length;
         bool is_known;
-        enum seal_layout layout;
-    } rows[] = { { 20, true, SEAL_WHOLE }, { MIB, true, SEAL_WHOLE },
-        { LARGE, true, SEAL_SEGMENTS }, { MIB, false, SEAL_WHOLE },
-        { LARGE, false, SEAL_SEGMENTS } };
+        enum cipher_layout layout;
+    } rows[] = { { 20, true, LAYOUT_WHOLE }, { MIB, true, LAYOUT_WHOLE },
+        { LARGE, true, LAYOUT_SEGMENTS }, { MIB, false, LAYOUT_WHOLE },
+        { LARGE, false, LAYOUT_SEGMENTS } };
     char *bytes = content(LARGE);
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -128,7 +128,7 @@ what_is_stored_is_sealed_and_seen_plain(void)
             scene.kind->finish(scene.backend, &act.change);
         check(act_wait(&act) == DONE);
         found = stored(&scene, "/d/f");
-        check(found.length == seal_size(rows[i].layout, rows[i].length));
+        check(found.length == cipher_encrypted_size(rows[i].layout, rows[i].length));
         check(found.at[4] == (char) rows[i].layout);
         is_seen(&scene, "/d/f", bytes, rows[i].length);
         bytes_free(&found);
@@ -142,19 +142,19 @@ static void
 a_large_file_of_openviking_is_read_in_parts(void)
 {
     char *bytes = content(HUGE), flipped;
-    struct bytes sealed = { 0 };
+    struct bytes encrypted = { 0 };
     struct scene scene;
 
     scene_begin(&scene, &subject);
     check(make(&scene, "/d") == DONE);
-    seal_whole(how.keys, "/d/f", (struct view){ bytes, HUGE }, &sealed);
-    store(&scene, "/d/f", sealed.at, sealed.length);
+    cipher_encrypt(how.keys, "/d/f", (struct view){ bytes, HUGE }, &encrypted);
+    store(&scene, "/d/f", encrypted.at, encrypted.length);
     is_seen(&scene, "/d/f", bytes, HUGE);
-    sealed.at[sealed.length - 20] ^= 1;
-    store(&scene, "/d/g", sealed.at, sealed.length);
+    encrypted.at[encrypted.length - 20] ^= 1;
+    store(&scene, "/d/g", encrypted.at, encrypted.length);
     check(read_at(&scene, "/d/g", 5, &flipped, 1, 0) == REFUSED);
     check(scene.report.cause == CAUSE_DAMAGED);
-    bytes_free(&sealed);
+    bytes_free(&encrypted);
     free(bytes);
     scene_end(&scene);
 }
@@ -182,29 +182,29 @@ static void
 versions_are_of_one_path_only(void)
 {
     struct backend_kind liar = *how.kind;
-    struct sealed_args lying = how;
+    struct encrypted_args lying = how;
     struct subject other = subject;
     struct scene scene;
 
     liar.read = read_as_one_version;
     lying.kind = &liar;
-    other.sealed = &lying;
+    other.encrypted = &lying;
     for (size_t kept = 0; kept < 2; kept++) { /* 0: the file is only known to be intact */
         const size_t size = kept ? MIB : HUGE;
 
         scene_begin(&scene, &other);
         check(make(&scene, "/d") == DONE);
         for (int i = 0; i < 2; i++) {
-            struct bytes sealed = { 0 };
+            struct bytes encrypted = { 0 };
             char *path = memory_print("/d/%d", i), *plain = content(size), found;
 
             plain[100000] = (char) ('a' + i);
-            seal_whole(how.keys, path, (struct view){ plain, size }, &sealed);
-            sealed.at[sealed.length - 20] ^= (char) i; /* damage the second file */
-            store(&scene, path, sealed.at, sealed.length);
+            cipher_encrypt(how.keys, path, (struct view){ plain, size }, &encrypted);
+            encrypted.at[encrypted.length - 20] ^= (char) i; /* damage the second file */
+            store(&scene, path, encrypted.at, encrypted.length);
             check(read_at(&scene, path, 100000, &found, 1, 0) == (i ? REFUSED : DONE));
             check(i || found == 'a');
-            bytes_free(&sealed);
+            bytes_free(&encrypted);
             free(path);
             free(plain);
         }
@@ -215,14 +215,14 @@ versions_are_of_one_path_only(void)
 /* ---- from place to place ------------------------------------------------------------------ */
 
 static struct scene
-begin_plain(struct sealed_args *plain, struct subject *other)
+begin_plain(struct encrypted_args *plain, struct subject *other)
 {
     struct scene scene;
 
     *plain = how;
     plain->is_plain = true;
     *other = subject;
-    other->sealed = plain;
+    other->encrypted = plain;
     scene_begin(&scene, other);
     return scene;
 }
@@ -247,12 +247,12 @@ copy(struct scene *from, struct scene *to, const char *path, const char *to_path
     struct copying copying = { .reading = { .path = path,
                                    .into = bytes,
                                    .length = 2 * LARGE,
-                                   .takes_sealed = true,
+                                   .takes_encrypted = true,
                                    .ended = on_read } };
     struct act act;
 
     from->kind->read(from->backend, &copying.reading);
-    check(copying.outcome == DONE && copying.reading.sealed_size == copying.reading.got);
+    check(copying.outcome == DONE && copying.reading.encrypted_size == copying.reading.got);
     if (flip >= 0)
         bytes[flip] ^= 1;
     act_begin(&act, to,
@@ -260,7 +260,7 @@ copy(struct scene *from, struct scene *to, const char *path, const char *to_path
             .path = to_path,
             .size = copying.reading.got,
             .mode = 0600,
-            .is_sealed = true,
+            .is_encrypted = true,
             .owner = path });
     act_write(&act, bytes, copying.reading.got);
     free(bytes);
@@ -268,16 +268,16 @@ copy(struct scene *from, struct scene *to, const char *path, const char *to_path
 }
 
 static void
-a_file_is_sealed_once_for_all_places(void)
+a_file_is_encrypted_once_for_all_places(void)
 {
     char *bytes = content(LARGE);
-    struct sealed_args unsealed;
+    struct encrypted_args unencrypted;
     struct subject other;
     struct scene one, two, plain;
 
     scene_begin(&one, &subject);
     scene_begin(&two, &subject);
-    plain = begin_plain(&unsealed, &other);
+    plain = begin_plain(&unencrypted, &other);
     for (size_t length = 100; length <= LARGE; length += LARGE - 100) {
         struct bytes a, b, c;
 
@@ -341,15 +341,15 @@ a_file_may_be_for_another_path(void)
 }
 
 static void
-what_is_not_sealed_is_not_believed_unless_that_is_wanted(void)
+what_is_not_encrypted_is_not_believed_unless_that_is_wanted(void)
 {
-    struct sealed_args lenient = how;
+    struct encrypted_args lenient = how;
     struct subject other = subject;
     struct scene scene;
     struct bytes mark;
 
     lenient.allows_other = true;
-    other.sealed = &lenient;
+    other.encrypted = &lenient;
     for (int is_wanted = 0; is_wanted < 2; is_wanted++) {
         scene_begin(&scene, is_wanted ? &other : &subject);
         check(make(&scene, "/d") == DONE);
@@ -371,15 +371,15 @@ what_is_not_sealed_is_not_believed_unless_that_is_wanted(void)
 }
 
 static const struct test tests[] = {
-    { "what is stored is sealed, and seen plain", what_is_stored_is_sealed_and_seen_plain },
+    { "what is stored is encrypted, and seen plain", what_is_stored_is_encrypted_and_seen_plain },
     { "a large file of OpenViking is read in parts", a_large_file_of_openviking_is_read_in_parts },
     { "what was opened is good for its own path only", versions_are_of_one_path_only },
-    { "a file is sealed once for all places", a_file_is_sealed_once_for_all_places },
+    { "a file is encrypted once for all places", a_file_is_encrypted_once_for_all_places },
     { "a file moves and is linked within its account",
         a_file_moves_and_is_linked_within_its_account },
     { "a file may be for another path", a_file_may_be_for_another_path },
-    { "what is not sealed is not believed, unless that is wanted",
-        what_is_not_sealed_is_not_believed_unless_that_is_wanted },
+    { "what is not encrypted is not believed, unless that is wanted",
+        what_is_not_encrypted_is_not_believed_unless_that_is_wanted },
 #define SENTENCE(name, sentence) { sentence, name },
 #include "tests/backends/support/contract.def"
 };

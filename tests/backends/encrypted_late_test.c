@@ -1,7 +1,7 @@
 /* An encrypted place that answers reads later, like a bucket. */
 
-#include "backends/sealed/sealed.h"
-#include "base/crypto/seal.h"
+#include "backends/encrypted/encrypted.h"
+#include "base/crypto/cipher.h"
 #include "tests/check.h"
 
 enum { PIECE = 256 << 10, PIECES = 8, SMALL = 100 };
@@ -70,12 +70,12 @@ begin(size_t piece)
     late.read = late_read;
     late.turn = late_turn;
     late.watch = late_watch;
-    kind = sealed_kind(&late);
-    args.sealed = (struct sealed_args){ .kind = &late,
+    kind = encrypted_kind(&late);
+    args.encrypted = (struct encrypted_args){ .kind = &late,
         .keys = keys_new((const uint8_t[KEY_BYTES]){ 1 }, KEY_LOCAL),
         .segments_from = UINT64_MAX };
     check(kind->open(&backend, &args, &report) == DONE);
-    keys_free(&args.sealed.keys);
+    keys_free(&args.encrypted.keys);
     for (size_t i = 0; i < sizeof content; i++)
         content[i] = (char) (i % 251);
     check(backend_do(kind, backend, &put, content, &report) == DONE);

@@ -1,10 +1,10 @@
 /*
- * PUT: encrypts ("seals") or decrypts ("opens") bytes that do not arrive in their stored form.
+ * PUT: encrypts ("encrypts") or decrypts ("opens") bytes that do not arrive in their stored form.
  *
  * The size decides whether a file is encrypted as a whole or in segments. If the size is unknown,
  * the first bytes are buffered until the layout is clear.
  */
-#include "backends/sealed/sealed_internal.h"
+#include "backends/encrypted/encrypted_internal.h"
 
 #include "backends/request.h"
 #include "base/memory.h"
@@ -24,10 +24,10 @@ struct task {
     struct change *outer;
     struct backend *place;
     struct task *prev, *next;
-    uint64_t came;           /* bytes received for the outer change */
-    size_t untold;           /* part of `came` not yet reported as consumed */
-    struct sealing *sealing; /* NULL: decrypting, or the layout is not clear yet */
-    struct opening *opening;
+    uint64_t came;               /* bytes received for the outer change */
+    size_t untold;               /* part of `came` not yet reported as consumed */
+    struct encryptor *encryptor; /* NULL: decrypting, or the layout is not clear yet */
+    struct decryptor *decryptor;
     struct bytes early; /* plain bytes, buffered until the layout is clear */
     struct bytes out;
     struct attributes *attributes; /* in the stored form; or NULL */
@@ -51,7 +51,7 @@ drop_sent(struct task *task)
     struct sent *sent = task->sent;
 
     task->sent = sent->next;
-    if (task->opening)
+    if (task->decryptor)
         OPENSSL_cleanse(sent->bytes.at, sent->bytes.length);
     sent->bytes.length = 0;
     if (!task->out.at)
@@ -71,10 +71,10 @@ forget(struct task *task)
         drop_sent(task);
     if (task->early.at)
         OPENSSL_cleanse(task->early.at, task->early.room);
-    if (task->out.at && task->opening)
+    if (task->out.at && task->decryptor)
         OPENSSL_cleanse(task->out.at, task->out.room);
-    sealing_drop(&task->sealing);
-    opening_free(&task->opening);
+    encryptor_drop(&task->encryptor);
+    decryptor_free(&task->decryptor);
     bytes_free(&task->early);
     bytes_free(&task->out);
     free(task->attributes);
@@ -151,34 +151,34 @@ fail(struct task *task, enum outcome outcome, const struct report *report)
 
 /* ---- encryption ------------------------------------------------------------------------ */
 
-static enum seal_layout
+static enum cipher_layout
 layout_of(const struct backend *self, uint64_t size)
 {
-    return size >= self->how.segments_from ? SEAL_SEGMENTS : SEAL_WHOLE;
+    return size >= self->how.segments_from ? LAYOUT_SEGMENTS : LAYOUT_WHOLE;
 }
 
 static void
-begin_sealing(struct task *task, enum seal_layout layout)
+begin_encrypting(struct task *task, enum cipher_layout layout)
 {
-    const char *owner = sealed_owner(task->place, task->outer->path, task->outer->owner);
+    const char *owner = encrypted_owner(task->place, task->outer->path, task->outer->owner);
 
-    task->sealing = sealing_new(task->place->how.keys, owner, layout, &task->out);
-    sealing_add(task->sealing, (struct view){ task->early.at, task->early.length }, &task->out);
+    task->encryptor = encryptor_new(task->place->how.keys, owner, layout, &task->out);
+    encryptor_add(task->encryptor, (struct view){ task->early.at, task->early.length }, &task->out);
     if (task->early.at)
         OPENSSL_cleanse(task->early.at, task->early.length);
     bytes_free(&task->early);
 }
 
 static void
-seal(struct task *task, struct view plain)
+encrypt_it(struct task *task, struct view plain)
 {
-    if (!task->sealing) {
+    if (!task->encryptor) {
         bytes_add(&task->early, plain);
-        if (layout_of(task->place, task->early.length) == SEAL_SEGMENTS)
-            begin_sealing(task, SEAL_SEGMENTS);
+        if (layout_of(task->place, task->early.length) == LAYOUT_SEGMENTS)
+            begin_encrypting(task, LAYOUT_SEGMENTS);
         return;
     }
-    sealing_add(task->sealing, plain, &task->out);
+    encryptor_add(task->encryptor, plain, &task->out);
 }
 
 /* ---- a PUT ------------------------------------------------------------------------------ */
@@ -187,11 +187,11 @@ seal(struct task *task, struct view plain)
 static enum outcome
 end_bytes(struct task *task, struct report *report)
 {
-    if (task->opening)
-        return opening_end(task->opening, &task->out, report);
-    if (!task->sealing)
-        begin_sealing(task, SEAL_WHOLE);
-    sealing_end(&task->sealing, &task->out);
+    if (task->decryptor)
+        return decryptor_end(task->decryptor, &task->out, report);
+    if (!task->encryptor)
+        begin_encrypting(task, LAYOUT_WHOLE);
+    encryptor_end(&task->encryptor, &task->out);
     return DONE;
 }
 
@@ -214,20 +214,21 @@ inner_size(const struct backend *self, const struct change *change)
 {
     if (self->how.is_plain || change->size == SIZE_UNKNOWN)
         return SIZE_UNKNOWN;
-    return seal_size(layout_of(self, change->size), change->size);
+    return cipher_encrypted_size(layout_of(self, change->size), change->size);
 }
 
 static bool
 converts_attributes(const struct backend *self, const struct change *change)
 {
     return change->attributes.length > 0 &&
-        attributes_are_sealed(change->attributes) == self->how.is_plain;
+        attributes_are_encrypted(change->attributes) == self->how.is_plain;
 }
 
 static struct task *
 task_new(struct backend *self, struct change *change)
 {
-    const char *owner = sealed_owner(self, change->to ? change->to : change->path, change->owner);
+    const char *owner =
+        encrypted_owner(self, change->to ? change->to : change->path, change->owner);
     struct task *task = memory_new(sizeof *task);
 
     task->inner = *change;
@@ -239,7 +240,7 @@ task_new(struct backend *self, struct change *change)
         return task;
     task->attributes = memory_new(sizeof *task->attributes);
     attributes_fill(task->attributes, change->attributes);
-    (self->how.is_plain ? attributes_open : attributes_seal)(self->how.keys, owner,
+    (self->how.is_plain ? attributes_decrypt : attributes_encrypt)(self->how.keys, owner,
         task->attributes);
     task->inner.attributes = attributes_view(task->attributes);
     return task;
@@ -283,19 +284,19 @@ begin_task(struct backend *self, struct change *change)
         return;
     task->has_ended = NULL;
     if (self->how.is_plain)
-        task->opening =
-            opening_new(self->how.keys, sealed_owner(self, change->path, change->owner));
+        task->decryptor =
+            decryptor_new(self->how.keys, encrypted_owner(self, change->path, change->owner));
     else if (is_clear)
-        begin_sealing(task, layout_of(self, expected));
+        begin_encrypting(task, layout_of(self, expected));
     if (change->size == 0)
         complete(task);
 }
 
 void
-sealed_begin(struct backend *self, struct change *change)
+encrypted_begin(struct backend *self, struct change *change)
 {
     const bool is_as_stored =
-        change->is_sealed != self->how.is_plain || sealed_is_mark(change->path);
+        change->is_encrypted != self->how.is_plain || encrypted_is_mark(change->path);
 
     if (change->kind == PUT && !is_as_stored)
         begin_task(self, change);
@@ -306,7 +307,7 @@ sealed_begin(struct backend *self, struct change *change)
 }
 
 void
-sealed_write(struct backend *self, struct change *change, const void *bytes, size_t length)
+encrypted_write(struct backend *self, struct change *change, const void *bytes, size_t length)
 {
     const struct view view = { bytes, length };
     struct task *task = find(self, change);
@@ -326,7 +327,7 @@ sealed_write(struct backend *self, struct change *change, const void *bytes, siz
         return;
     }
     if (!self->how.is_plain && self->how.segments_from == UINT64_MAX &&
-        task->came + length > SEAL_WHOLE_MAX) {
+        task->came + length > LAYOUT_WHOLE_MAX) {
         report_set(&report, REFUSED, CAUSE_TOO_LARGE,
             "%s: %s is larger than what OpenViking can encrypt; see \"envelope\" in ov.conf",
             self->name, path_excerpt(change->path).text);
@@ -335,10 +336,10 @@ sealed_write(struct backend *self, struct change *change, const void *bytes, siz
     }
     task->came += length;
     is_last = task->came == change->size;
-    if (task->opening)
-        outcome = opening_add(task->opening, view, &task->out, &report);
+    if (task->decryptor)
+        outcome = decryptor_add(task->decryptor, view, &task->out, &report);
     else
-        seal(task, view);
+        encrypt_it(task, view);
     if (outcome != DONE) {
         fail(task, outcome, &report);
         return;
@@ -353,7 +354,7 @@ sealed_write(struct backend *self, struct change *change, const void *bytes, siz
 }
 
 void
-sealed_finish(struct backend *self, struct change *change)
+encrypted_finish(struct backend *self, struct change *change)
 {
     struct task *task = find(self, change);
 
@@ -364,7 +365,7 @@ sealed_finish(struct backend *self, struct change *change)
 }
 
 void
-sealed_cancel(struct backend *self, struct change *change)
+encrypted_cancel(struct backend *self, struct change *change)
 {
     struct task *task = find(self, change);
 

@@ -1,0 +1,67 @@
+#ifndef BACKENDS_ENCRYPTED_ENCRYPTED_INTERNAL_H
+#define BACKENDS_ENCRYPTED_ENCRYPTED_INTERNAL_H
+
+/*
+ * encrypted_internal - shared by the files of the encrypted (encrypting) backend.
+ *
+ *     encrypted.c        the table; sizes; attributes
+ *     encrypted_put.c    PUT: encrypts or decrypts the arriving bytes
+ *     encrypted_read.c   read
+ */
+
+#include "backends/blocking.h"
+#include "backends/encrypted/encrypted.h"
+#include "base/crypto/cipher.h"
+
+enum {
+    VERIFIED_MAX = 1024,
+    ENCRYPTED_TRIES = 16, /* the limit if a file is replaced continually */
+};
+
+struct task;
+
+struct backend {
+    char *name;
+    struct encrypted_args how;
+    struct backend *inner;
+    struct fibers fibers; /* for lookups, reads and listings */
+    struct fibers wholes; /* for reads that need a whole large file: only one at a time */
+    struct task *tasks;   /* PUTs that are being encrypted or decrypted */
+    struct bytes scratch; /* a spare buffer for the next read */
+    struct bytes opened;  /* a decrypted file that is read in pieces, or empty */
+    uint64_t opened_name;
+    /* Large files that are encrypted as a whole and were authenticated to the end. */
+    uint64_t verified[VERIFIED_MAX];
+    unsigned verified_next;
+};
+
+static inline struct blocking
+encrypted_inner(const struct backend *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->how.kind, self->inner, fiber };
+}
+
+/* The path that determines a file's account. `owner` comes from the request, or is NULL. */
+const char *encrypted_owner(const struct backend *, const char *path, const char *owner);
+
+/* Turn stored attributes into plain attributes. They may be NULL. */
+void encrypted_present(const struct backend *, const char *owner, struct attributes *);
+/* Is the path a marker? No place encrypts markers. */
+bool encrypted_is_mark(const char *path);
+
+/* Change the stored size in the entry to the plain size. CONFLICT: the file was replaced. */
+enum outcome encrypted_resize(struct backend *, struct fiber *, const char *path, bool wants_odd,
+    struct entry *, struct report *);
+
+/* Read at most `length` stored bytes, without decryption. */
+enum outcome encrypted_read_raw(struct backend *, struct fiber *, const struct reading *,
+    uint64_t offset, void *into, size_t length, size_t *got, struct entry *, struct report *);
+
+void encrypted_begin(struct backend *, struct change *);
+void encrypted_write(struct backend *, struct change *, const void *bytes, size_t length);
+void encrypted_finish(struct backend *, struct change *);
+void encrypted_cancel(struct backend *, struct change *);
+void encrypted_read(struct backend *, struct reading *);
+void encrypted_forget(struct backend *); /* drop all decrypted bytes */
+
+#endif
