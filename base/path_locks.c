@@ -131,7 +131,7 @@ advance(struct path_locks *locks, struct node *node)
  * loop, so a thousand locks that end together do not need a thousand nested calls.
  */
 static void
-tell_granted(struct path_locks *locks)
+run_granted(struct path_locks *locks)
 {
     if (locks->is_telling)
         return;
@@ -232,7 +232,7 @@ path_lock_request(struct path_locks *locks, struct path_lock *lock, const char *
             node->waiting = &lock->places[i];
         advance(locks, node);
     }
-    tell_granted(locks);
+    run_granted(locks);
 }
 
 static void
@@ -265,5 +265,5 @@ path_lock_release(struct path_locks *locks, struct path_lock *lock)
     lock->places = NULL;
     lock->place_count = lock->waiting = 0;
     free(places);
-    tell_granted(locks);
+    run_granted(locks);
 }

@@ -107,12 +107,12 @@ await_peer(struct knarr *self, struct report *report)
     uint64_t began_ms = clock_ms(), patience_ms = session_sooner(CONNECT_MS, self->timeout_ms);
     enum outcome outcome = DONE;
 
-    while (outcome == DONE && !session_can_say(self) && clock_ms() < began_ms + patience_ms) {
+    while (outcome == DONE && !session_can_send(self) && clock_ms() < began_ms + patience_ms) {
         outcome = session_sleep(self, ZMQ_POLLOUT, began_ms + patience_ms, report);
         if (self->is_connected)
             patience_ms = self->timeout_ms;
     }
-    if (outcome == DONE && !session_can_say(self))
+    if (outcome == DONE && !session_can_send(self))
         return session_lost(self, "does not answer", report);
     return outcome;
 }
@@ -152,11 +152,11 @@ greet(struct knarr *self, struct report *report)
         },
     };
     struct envelope *envelope = NULL;
-    enum outcome outcome = session_say(self, &message, NULL, report);
+    enum outcome outcome = session_send(self, &message, NULL, report);
 
     /* WELCOME has no number. The answer to a refused greeting has number 0. */
     if (outcome == DONE)
-        outcome = session_hear(self, (struct span){ 0, 1 }, &envelope, report);
+        outcome = session_receive(self, (struct span){ 0, 1 }, &envelope, report);
     if (outcome == DONE)
         outcome = on_welcome(self, envelope_message(envelope), report);
     envelope_close(&envelope);

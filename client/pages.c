@@ -77,9 +77,9 @@ next_page(struct pages *pages, struct ending *ending, bool *is_over)
     if (outcome != DONE)
         return outcome;
     *id = session_id(session);
-    outcome = session_say(session, &pages->request, NULL, &ending->report);
+    outcome = session_send(session, &pages->request, NULL, &ending->report);
     if (outcome == DONE)
-        outcome = session_hear(session, (struct span){ *id, *id }, &envelope, &ending->report);
+        outcome = session_receive(session, (struct span){ *id, *id }, &envelope, &ending->report);
     if (outcome != DONE)
         return outcome;
     *is_over = true;

@@ -143,7 +143,7 @@ send_chunk(struct put *self)
     self->has_begun = true;
     self->sent += length;
     self->credit -= length;
-    return session_say(self->session, &message, &chunk, report);
+    return session_send(self->session, &message, &chunk, report);
 }
 
 static enum outcome
@@ -185,7 +185,7 @@ listen(struct put *self)
     struct envelope *envelope = NULL;
     bool may_send = !self->is_complete && self->credit > 0;
     enum outcome outcome = may_send ? session_peek(self->session, span, &envelope, report)
-                                    : session_hear(self->session, span, &envelope, report);
+                                    : session_receive(self->session, span, &envelope, report);
 
     return outcome == DONE && envelope ? on_message(self, &envelope) : outcome;
 }
@@ -198,7 +198,7 @@ cancel(struct put *self)
     struct report nobody_asks;
 
     if (self->session->socket && self->has_begun)
-        session_say(self->session, &message, NULL, &nobody_asks);
+        session_send(self->session, &message, NULL, &nobody_asks);
 }
 
 static enum outcome
@@ -328,7 +328,7 @@ put_end(struct put **put, struct knarr_result *result)
 
     result_init(result);
     self->ending.result = result;
-    outcome = session_hear_after(self->session, (struct span){ self->id, self->id }, self->got,
+    outcome = session_receive_after(self->session, (struct span){ self->id, self->id }, self->got,
         &self->received, &self->ending.report);
     if (outcome == DONE)
         outcome = on_message(self, &self->received);

@@ -86,7 +86,7 @@ ready_for(struct knarr *self)
 }
 
 bool
-session_can_say(struct knarr *self)
+session_can_send(struct knarr *self)
 {
     return ready_for(self) & ZMQ_POLLOUT;
 }
@@ -137,7 +137,7 @@ ping(struct knarr *self, struct silence *silence)
     };
 
     silence->pinged_ms = clock_ms();
-    if (session_can_say(self) && message_send(self->socket, view_of(""), &message, NULL))
+    if (session_can_send(self) && message_send(self->socket, view_of(""), &message, NULL))
         self->last_ping++;
 }
 
@@ -231,7 +231,7 @@ hand_over(struct knarr *self, const struct message *message, const struct body *
 
 /* Send a request to the next server, with the same number. */
 static enum outcome
-say_anew(struct knarr *self, const struct message *message, const struct body *body,
+send_again(struct knarr *self, const struct message *message, const struct body *body,
     struct report *report)
 {
     const uint64_t last_id = self->last_id;
@@ -242,14 +242,14 @@ say_anew(struct knarr *self, const struct message *message, const struct body *b
 }
 
 enum outcome
-session_say(struct knarr *self, const struct message *message, struct body *take_body,
+session_send(struct knarr *self, const struct message *message, struct body *take_body,
     struct report *report)
 {
     const bool is_alone = is_request(message) && self->under_way == 0;
     enum outcome outcome = hand_over(self, message, take_body, report);
 
     if (outcome == RETRY && is_alone && self->is_left)
-        outcome = say_anew(self, message, take_body, report);
+        outcome = send_again(self, message, take_body, report);
     if (take_body)
         body_clear(take_body);
     return outcome;
@@ -302,7 +302,7 @@ session_look_for_leave(struct knarr *self)
  * the lost connection.
  */
 static enum outcome
-ask_anew(struct knarr *self, struct span span, uint64_t heard, const char *how,
+ask_again(struct knarr *self, struct span span, uint64_t heard, const char *how,
     struct report *report)
 {
     const struct message message = self->said;
@@ -316,7 +316,7 @@ ask_anew(struct knarr *self, struct span span, uint64_t heard, const char *how,
     body_share(&body, &self->said_body);
     session_close(self);
     self->is_left = true;
-    outcome = say_anew(self, &message, &body, report);
+    outcome = send_again(self, &message, &body, report);
     body_clear(&body);
     return outcome;
 }
@@ -355,7 +355,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
     enum outcome outcome = DONE;
 
     if (is_in(span, id) && is_forgotten(message)) {
-        outcome = ask_anew(self, span, 0, "has given our place to others", report);
+        outcome = ask_again(self, span, 0, "has given our place to others", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
         envelope_close(envelope);
         return outcome;
@@ -366,7 +366,7 @@ sort(struct knarr *self, struct span span, struct silence *silence, struct envel
         return DONE;
     if (message->tag == LEAVING) {
         self->is_left = true;
-        outcome = ask_anew(self, span, message->leaving.heard, "was stopped", report);
+        outcome = ask_again(self, span, message->leaving.heard, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }
     if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {
@@ -398,14 +398,15 @@ session_peek(struct knarr *self, struct span span, struct envelope **envelope,
 }
 
 enum outcome
-session_hear(struct knarr *self, struct span span, struct envelope **envelope,
+session_receive(struct knarr *self, struct span span, struct envelope **envelope,
     struct report *report)
 {
-    return session_hear_after(self, span, message_await(self->socket, envelope), envelope, report);
+    return session_receive_after(self, span, message_await(self->socket, envelope), envelope,
+        report);
 }
 
 enum outcome
-session_hear_after(struct knarr *self, struct span span, int got, struct envelope **envelope,
+session_receive_after(struct knarr *self, struct span span, int got, struct envelope **envelope,
     struct report *report)
 {
     struct silence silence = { .since_ms = clock_ms() };

@@ -15,7 +15,7 @@ uint64_t session_sooner(uint64_t a_ms, uint64_t b_ms);
 void session_look(struct knarr *);
 
 /* True if a peer is connected and the queue has room. */
-bool session_can_say(struct knarr *);
+bool session_can_send(struct knarr *);
 
 /* After a lost connection: look for a LEAVING among the last messages. */
 void session_look_for_leave(struct knarr *);

@@ -1,6 +1,6 @@
 /*
- * Questions about the server. The state of the backups comes first: sources of reads, a LAG for each
- * backup, then the state of each path.
+ * Questions about the server. The state of the backups comes first: sources of reads, a LAG for
+ * each backup, then the state of each path.
  */
 
 #include "client/pages.h"
@@ -13,7 +13,7 @@ struct observer {
 };
 
 static bool
-tell_tally(const struct observer *observer, const struct message_tally *m)
+deliver_tally(const struct observer *observer, const struct message_tally *m)
 {
     const struct knarr_tally tally = {
         .cache = m->cache,
@@ -27,7 +27,7 @@ tell_tally(const struct observer *observer, const struct message_tally *m)
 }
 
 static bool
-tell_lag(const struct observer *observer, const struct message_lag *m, struct texts *texts)
+deliver_lag(const struct observer *observer, const struct message_lag *m, struct texts *texts)
 {
     struct knarr_lag lag = {
         .backup = texts_add(texts, m->backup),
@@ -61,7 +61,7 @@ tell_lag(const struct observer *observer, const struct message_lag *m, struct te
 }
 
 static bool
-tell_target(const struct observer *observer, const struct message_target *m, struct texts *texts)
+deliver_target(const struct observer *observer, const struct message_target *m, struct texts *texts)
 {
     struct knarr_target target = {
         .uri = texts_add(texts, m->uri),
@@ -85,11 +85,11 @@ static enum reading
 on_status(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == TALLY)
-        return read_on_if(tell_tally(context, &message->tally));
+        return read_on_if(deliver_tally(context, &message->tally));
     if (message->tag == LAG)
-        return read_on_if(tell_lag(context, &message->lag, texts));
+        return read_on_if(deliver_lag(context, &message->lag, texts));
     if (message->tag == TARGET)
-        return read_on_if(tell_target(context, &message->target, texts));
+        return read_on_if(deliver_target(context, &message->target, texts));
     return READ_GARBLED;
 }
 
@@ -181,7 +181,7 @@ struct explainer {
 };
 
 static bool
-tell_explained(const struct explainer *explainer, const struct message_explained *m,
+deliver_explained(const struct explainer *explainer, const struct message_explained *m,
     struct texts *texts)
 {
     struct knarr_explained explained = {
@@ -200,7 +200,7 @@ tell_explained(const struct explainer *explainer, const struct message_explained
 }
 
 static bool
-tell_fate(const struct explainer *explainer, const struct message_fate *m, struct texts *texts)
+deliver_fate(const struct explainer *explainer, const struct message_fate *m, struct texts *texts)
 {
     struct knarr_fate fate = {
         .backup = texts_add(texts, m->backup),
@@ -215,9 +215,9 @@ static enum reading
 on_explanation(void *context, const struct message *message, struct texts *texts)
 {
     if (message->tag == EXPLAINED)
-        return read_on_if(tell_explained(context, &message->explained, texts));
+        return read_on_if(deliver_explained(context, &message->explained, texts));
     if (message->tag == FATE)
-        return read_on_if(tell_fate(context, &message->fate, texts));
+        return read_on_if(deliver_fate(context, &message->fate, texts));
     return READ_GARBLED;
 }
 

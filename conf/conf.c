@@ -143,7 +143,7 @@ conf_receivers(const struct conf *conf)
 
 /* The message of the JSON library without the quoted input, which may be a secret. */
 static void
-tell_syntax(struct reader *reader, const json_error_t *error)
+report_syntax(struct reader *reader, const json_error_t *error)
 {
     const char *near = strstr(error->text, " near ");
 
@@ -165,7 +165,7 @@ parse_json(struct reader *reader)
             locate_duplicates(reader);
     }
     if (!json)
-        tell_syntax(reader, &error);
+        report_syntax(reader, &error);
     return json;
 }
 

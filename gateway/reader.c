@@ -25,7 +25,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 }
 
 static ssize_t
-tell_changed(struct reader *self)
+report_changed(struct reader *self)
 {
     self->result.outcome = KNARR_RETRY;
     snprintf(self->result.cause, sizeof self->result.cause, "%s", cause_name(CAUSE_CONFLICT));
@@ -56,7 +56,7 @@ reader_more(void *reader, void *into, size_t room)
     self->offset += part.length;
     self->length -= part.length;
     if ((part.length == 0 && self->length > 0) || (self->size && self->size != part.size))
-        return tell_changed(self);
+        return report_changed(self);
     knarr_result_clear(&self->result);
     return (ssize_t) part.length;
 }

@@ -183,7 +183,7 @@ link_end(struct link *link)
 }
 
 void
-link_send(struct link *link, void *socket, const struct body *peer, uint64_t channel,
+link_send_packed(struct link *link, void *socket, const struct body *peer, uint64_t channel,
     struct view header, struct body *take_body)
 {
     struct waiting *last = memory_new(sizeof *last);
@@ -223,13 +223,13 @@ link_pump(struct link *link, void *socket, const struct body *peer)
 }
 
 void
-link_say(struct link *link, void *socket, const struct body *peer, uint64_t channel,
+link_send(struct link *link, void *socket, const struct body *peer, uint64_t channel,
     const struct message *message, struct body *take_body)
 {
     char header[HEADER_BYTES_MAX];
     const size_t length = message_pack(message, header, sizeof header);
 
-    link_send(link, socket, peer, channel, (struct view){ header, length }, take_body);
+    link_send_packed(link, socket, peer, channel, (struct view){ header, length }, take_body);
 }
 
 bool
@@ -260,7 +260,7 @@ unpack(struct link *link, struct parcel *parcel)
 }
 
 bool
-link_hear(struct link *link, struct parcel *parcel)
+link_receive(struct link *link, struct parcel *parcel)
 {
     if (!parcel->has_header)
         return true;

@@ -62,9 +62,9 @@ void link_begin(struct link *, uint64_t session, bool packs, uint64_t rate);
 void link_end(struct link *);
 
 /* `peer` is the address for a ROUTER, or NULL. */
-void link_send(struct link *, void *socket, const struct body *peer, uint64_t channel,
+void link_send_packed(struct link *, void *socket, const struct body *peer, uint64_t channel,
     struct view header, struct body *take_body);
-void link_say(struct link *, void *socket, const struct body *peer, uint64_t channel,
+void link_send(struct link *, void *socket, const struct body *peer, uint64_t channel,
     const struct message *, struct body *take_body);
 /* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */
 int link_pump(struct link *, void *socket, const struct body *peer);
@@ -74,6 +74,6 @@ bool link_beat(struct link *, void *socket, const struct body *peer);
 void link_hail(void *socket, const struct body *peer, const struct message *);
 
 /* Take a message or a heartbeat. False after a gap or garbled bytes: the session must end. */
-bool link_hear(struct link *, struct parcel *);
+bool link_receive(struct link *, struct parcel *);
 
 #endif

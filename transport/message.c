@@ -118,8 +118,8 @@ has_field(struct walker *w)
 
 static const struct {
     struct view name;
-    const char *speaker;
-    const char *hearer;
+    const char *sender;
+    const char *receiver;
     uint32_t    fields;
 } table[] = {
 #define MESSAGE(TAG, name, from, to, doc) [TAG] = { { #TAG, sizeof #TAG - 1 }, #from, #to, 0
@@ -183,15 +183,15 @@ message_name(enum message_tag tag)
 }
 
 const char *
-message_speaker(enum message_tag tag)
+message_sender(enum message_tag tag)
 {
-    return tag < MESSAGE_TAGS ? table[tag].speaker : "?";
+    return tag < MESSAGE_TAGS ? table[tag].sender : "?";
 }
 
 const char *
-message_hearer(enum message_tag tag)
+message_receiver(enum message_tag tag)
 {
-    return tag < MESSAGE_TAGS ? table[tag].hearer : "?";
+    return tag < MESSAGE_TAGS ? table[tag].receiver : "?";
 }
 
 struct room {

@@ -59,8 +59,8 @@ struct message {
 extern const char not_greeted[];
 
 const char *message_name(enum message_tag);
-const char *message_speaker(enum message_tag); /* the sender: "CLIENT" */
-const char *message_hearer(enum message_tag);  /* the kind of the receiving actor: "ROUTER" */
+const char *message_sender(enum message_tag);   /* the sender: "CLIENT" */
+const char *message_receiver(enum message_tag); /* the kind of the receiving actor: "ROUTER" */
 
 /* Write a message to `into`. Returns the length, or 0 if the message is too long. */
 size_t message_pack(const struct message *, void *into, size_t room);

@@ -84,7 +84,7 @@ op_of(const struct message_commit *m, struct body *take_body)
 }
 
 static void
-tell_committed(struct journal *self, uint64_t request, const struct message_committed *m,
+send_committed(struct journal *self, uint64_t request, const struct message_committed *m,
     struct body *take_body)
 {
     struct message message = { .tag = COMMITTED, .committed = *m };
@@ -94,10 +94,10 @@ tell_committed(struct journal *self, uint64_t request, const struct message_comm
 }
 
 void
-tell_refused(struct journal *self, const struct op *op, enum outcome outcome,
+send_refused(struct journal *self, const struct op *op, enum outcome outcome,
     const struct report *report)
 {
-    tell_committed(self, op->request,
+    send_committed(self, op->request,
         &(struct message_committed){ .outcome = outcome,
             .cause = report->cause,
             .reason = view_of(report->text),
@@ -231,7 +231,7 @@ log_change(struct journal *self, struct op *op)
 
     op->seq = self->next_seq++;
     if (append_promise(self, op, &report) != DONE) {
-        tell_refused(self, op, REFUSED, &report);
+        send_refused(self, op, REFUSED, &report);
         op_free(&op);
         return;
     }
@@ -319,7 +319,7 @@ on_commit(void *arg, struct envelope *envelope)
         admit(self, op);
         return;
     }
-    tell_refused(self, op, outcome, &report);
+    send_refused(self, op, outcome, &report);
     op_free(&op);
 }
 
@@ -348,7 +348,7 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
     if (m->outcome == DONE) {
         log_change(self, op);
     } else {
-        tell_refused(self, op, RETRY, &report);
+        send_refused(self, op, RETRY, &report);
         op_free(&op);
     }
     DL_FOREACH_SAFE(waiting, op, next)
@@ -456,7 +456,7 @@ primary_done(struct journal *self, struct op *op)
         wait->pending = op->targets;
         pack_copies(self, wait, &copies);
     }
-    tell_committed(self, op->request,
+    send_committed(self, op->request,
         &(struct message_committed){ .outcome = DONE,
             .seq = op->seq,
             .is_final = wait->required == 0,
@@ -488,7 +488,7 @@ primary_refused(struct journal *self, struct op *op, const struct message_applie
     snprintf(op->report.text, sizeof op->report.text, "%.*s", VIEW(m->reason));
     if (op->is_tail && m->cause == CAUSE_DAMAGED) { /* half done: the next start completes it */
         journal_break(self, &op->report);
-        tell_refused(self, op, RETRY, &op->report);
+        send_refused(self, op, RETRY, &op->report);
         op_free(&op);
         return;
     }

@@ -134,7 +134,7 @@ add_held(void *context, const struct catalog_held *held)
 /* ---- files that a removal must keep ---------------------------------------------------- */
 
 bool
-extras_tell(struct journal *self, unsigned backup, const char *path, struct body *body)
+extras_pack(struct journal *self, unsigned backup, const char *path, struct body *body)
 {
     struct telling telling = { .at = NULL };
     const size_t count = catalog_held_below(self->catalog, self->ids[backup], path, "", TOLD_MAX,

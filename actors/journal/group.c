@@ -92,7 +92,7 @@ refuse_group(struct journal *self, const struct report *report)
     {
         DL_DELETE(self->group, op);
         HASH_DEL(self->ops, op);
-        tell_refused(self, op, RETRY, report);
+        send_refused(self, op, RETRY, report);
         op_free(&op);
     }
 }
@@ -116,7 +116,7 @@ group_failed(struct journal *self, const struct report *report)
     DL_FOREACH_SAFE(self->aborted, op, next)
     {
         DL_DELETE(self->aborted, op);
-        tell_refused(self, op, RETRY, report);
+        send_refused(self, op, RETRY, report);
         op_free(&op);
     }
 }
@@ -155,7 +155,7 @@ group_commit(struct journal *self)
     DL_FOREACH_SAFE(self->aborted, op, next)
     {
         DL_DELETE(self->aborted, op);
-        tell_refused(self, op, op->outcome, &op->report);
+        send_refused(self, op, op->outcome, &op->report);
         op_free(&op);
     }
     DL_FOREACH_SAFE(self->group, op, next)

@@ -231,7 +231,7 @@ on_flushed(void *arg, struct envelope *envelope)
 /* ---- sending to backups ---------------------------------------------------------- */
 
 static void
-tell_apply(struct journal *self, unsigned backup, const struct order *order)
+send_apply(struct journal *self, unsigned backup, const struct order *order)
 {
     /* With encryption, every body in memory is encrypted. */
     const uint64_t encrypted =
@@ -266,11 +266,11 @@ tell_apply(struct journal *self, unsigned backup, const struct order *order)
     if (order->body)
         body_share(&body, order->body);
     else if (order->kind == SYNC_PRUNE)
-        message.apply.removes = order->removes && extras_tell(self, backup, order->path, &body);
-    else if (order->grows && version_tell_exact(self, order->path, order->seq, &body))
+        message.apply.removes = order->removes && extras_pack(self, backup, order->path, &body);
+    else if (order->grows && version_pack_exact(self, order->path, order->seq, &body))
         message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
     else if (!message.apply.inlined)
-        version_tell_hash(self, order->path, order->size, &body);
+        version_pack_hash(self, order->path, order->size, &body);
     journal_post(self, backup + 1, &message, &body);
 }
 
@@ -282,7 +282,7 @@ send_to(struct journal *self, unsigned backup)
 
     gate_update(self, backup);
     while (gate_next(self, backup, &order))
-        tell_apply(self, backup, &order);
+        send_apply(self, backup, &order);
     if (queue_walk(self->queues, backup, &path, &after))
         host_post(self->host, "reader",
             &(struct message){
@@ -321,7 +321,7 @@ answer_waits(struct journal *self)
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
         }
-        tell_waited(self, wait, !wait_is_met(wait));
+        send_waited(self, wait, !wait_is_met(wait));
         DL_DELETE(self->waits, wait);
         wait_free(wait);
     }

@@ -65,7 +65,7 @@ struct op {
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash, is_encrypted; /* is_encrypted: the body is encrypted */
     bool is_tail;                /* the stage has only the new bytes of an append */
-    bool is_anew;                /* RECALL: the field `anew` */
+    bool rewrites;               /* RECALL: the field `rewrite` */
     struct body body;            /* of a STUB: the keepers */
     char *attributes;            /* as in COMMIT; or NULL */
     size_t attribute_bytes;
@@ -291,7 +291,7 @@ void op_free(struct op **);
 void op_set_attributes(struct op *, struct view);
 struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
-void tell_refused(struct journal *, const struct op *, enum outcome, const struct report *);
+void send_refused(struct journal *, const struct op *, enum outcome, const struct report *);
 void primary_applied(struct journal *, const struct message_applied *);
 void ask_rename(struct journal *);
 void rename_flushed(struct journal *, const struct message_flushed *);
@@ -317,9 +317,9 @@ struct view version_hash(const struct catalog_version *); /* empty: unknown */
  * Put the file's hash into the body, for a store that fetches the file and passes the hash on. The
  * body stays empty if the file is small or the hash is unknown.
  */
-void version_tell_hash(struct journal *, const char *path, uint64_t size, struct body *);
-/* Like version_tell_hash, for any size. False: `seq` is not the newest change of the path. */
-bool version_tell_exact(struct journal *, const char *path, uint64_t seq, struct body *);
+void version_pack_hash(struct journal *, const char *path, uint64_t size, struct body *);
+/* Like version_pack_hash, for any size. False: `seq` is not the newest change of the path. */
+bool version_pack_exact(struct journal *, const char *path, uint64_t seq, struct body *);
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
@@ -449,7 +449,7 @@ void on_unfound(void *, struct envelope *);
 /* True if a change of the path is in progress, so the final state is unknown. */
 bool journal_is_changing(const struct journal *, const char *path);
 /* Pack the backup's held files below the path, each with a NUL. False: too many files. */
-bool extras_tell(struct journal *, unsigned backup, const char *path, struct body *);
+bool extras_pack(struct journal *, unsigned backup, const char *path, struct body *);
 void extras_survey(struct journal *, const struct message_survey *);
 uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
 
@@ -467,7 +467,7 @@ void on_give_up(void *, struct envelope *);
 void on_retry_paths(void *, struct envelope *);
 void on_returned(void *, struct envelope *);
 void on_reached(void *, struct envelope *);
-void tell_waited(struct journal *, struct wait *, bool is_late);
+void send_waited(struct journal *, struct wait *, bool is_late);
 /* Pack a COPY message for each backup of the wait. */
 void pack_copies(struct journal *, const struct wait *, struct body *);
 

@@ -473,7 +473,7 @@ recovery_begin(struct journal *self, struct report *report)
 }
 
 static void
-tell_serving(struct journal *self)
+send_serving(struct journal *self)
 {
     uint64_t pending = 0;
 
@@ -510,7 +510,7 @@ recovery_applied(struct journal *self, const struct message_applied *m)
 
     if (redo->clearing > 0) {
         if (m->attempt == redo->clearing)
-            tell_serving(self);
+            send_serving(self);
         return;
     }
     redo->left--;

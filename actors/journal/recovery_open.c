@@ -125,12 +125,12 @@ on_placed(void *arg, struct envelope *envelope)
     const char *name = backup < self->backup_count ? self->backups[backup].name : NULL;
     struct catalog_backup row, other;
     struct report report;
-    bool began_anew, was_other;
+    bool began_again, was_other;
 
     if (!name || !catalog_backup_find(self->catalog, name, &row))
         return;
     was_other = had_another_name(self, &row, m->place, &other);
-    began_anew = was_other || (row.place_id[0] && !view_is(m->place, row.place_id));
+    began_again = was_other || (row.place_id[0] && !view_is(m->place, row.place_id));
     snprintf(row.place_id, sizeof row.place_id, "%.*s", VIEW(m->place));
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
@@ -138,7 +138,7 @@ on_placed(void *arg, struct envelope *envelope)
         LOG(ERROR, "place_not_remembered", "backup=%s reason=%s", name, log_quote(report.text));
     if (was_other && other.retired)
         offload_inherit(self, other.id, backup);
-    if (!began_anew || !self->backups[backup].receives)
+    if (!began_again || !self->backups[backup].receives)
         return;
     LOG(INFO, "backup_began_anew", "backup=%s", name);
     journal_enqueue(self, backup, REMOVE_TREE, "/", 0); /* enqueue the primary's whole tree */

@@ -29,7 +29,7 @@
 #include <utlist.h>
 
 static void
-tell_supervisor(struct journal *self, enum outcome outcome, const struct report *report)
+send_supervisor(struct journal *self, enum outcome outcome, const struct report *report)
 {
     host_post(self->host, "supervisor",
         &(struct message){
@@ -48,7 +48,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
     (void) envelope;
     group_commit(self);
     if (wal_resize(self->wal, self->conf->next->settings.journal_segment_bytes, &report) != DONE) {
-        tell_supervisor(self, REFUSED, &report);
+        send_supervisor(self, REFUSED, &report);
         return;
     }
     self->reload.is_asked = true;
@@ -63,7 +63,7 @@ on_reconfigured(void *arg, struct envelope *envelope)
 
     (void) envelope;
     self->reload.is_router_behind = false;
-    tell_supervisor(self, DONE, &(struct report){ CAUSE_NONE, "" });
+    send_supervisor(self, DONE, &(struct report){ CAUSE_NONE, "" });
 }
 
 /* ---- what continues ----------------------------------------------------------------------- */
@@ -267,7 +267,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned stor
 }
 
 static void
-tell_all(struct journal *self, const unsigned stores[])
+send_to_all(struct journal *self, const unsigned stores[])
 {
     const struct message message = { .tag = RECONFIGURE, .reconfigure = { self->conf->read_ns } };
 
@@ -292,9 +292,9 @@ reload_committed(struct journal *self)
     backups = memory_new(sizeof self->backups);
     if (self->reload.describe(self->reload.context, self->catalog, backups, &report) == DONE) {
         change(self, backups, stores);
-        tell_all(self, stores);
+        send_to_all(self, stores);
     } else {
-        tell_supervisor(self, REFUSED, &report);
+        send_supervisor(self, REFUSED, &report);
     }
     free(backups);
 }

@@ -117,7 +117,7 @@ may_serve(struct route *self, unsigned backup)
 }
 
 static void
-tell_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refused)
+send_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refused)
 {
     struct catalog_version version = { .seq = 0 };
     struct body lacks;
@@ -165,7 +165,7 @@ on_route(void *arg, struct envelope *envelope)
         else
             refused |= UINT64_C(1) << b;
     }
-    tell_routed(&route, m->request, copies, refused);
+    send_routed(&route, m->request, copies, refused);
     free(path);
 }
 

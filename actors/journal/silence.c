@@ -34,7 +34,7 @@ ask(struct journal *self, unsigned backup, uint64_t now)
 }
 
 static void
-tell(struct journal *self, unsigned backup, uint64_t silent_ms)
+report_silence(struct journal *self, unsigned backup, uint64_t silent_ms)
 {
     struct report report;
 
@@ -56,7 +56,7 @@ silence_work(struct journal *self)
         if (silence->since_ms == 0 && now >= silence->ask_ms)
             ask(self, b, now);
         if (silence->since_ms > 0 && now >= silence->since_ms + SILENT_MS)
-            tell(self, b, now - silence->since_ms);
+            report_silence(self, b, now - silence->since_ms);
         next = silence->since_ms == 0             ? silence->ask_ms
             : now < silence->since_ms + SILENT_MS ? silence->since_ms + SILENT_MS
                                                   : now + TELL_MS;

@@ -90,7 +90,7 @@ version_note(struct journal *self, const struct op *op)
 }
 
 bool
-version_tell_exact(struct journal *self, const char *path, uint64_t seq, struct body *body)
+version_pack_exact(struct journal *self, const char *path, uint64_t seq, struct body *body)
 {
     struct catalog_version version;
 
@@ -101,7 +101,7 @@ version_tell_exact(struct journal *self, const char *path, uint64_t seq, struct 
 }
 
 void
-version_tell_hash(struct journal *self, const char *path, uint64_t size, struct body *body)
+version_pack_hash(struct journal *self, const char *path, uint64_t size, struct body *body)
 {
     struct catalog_version version;
 

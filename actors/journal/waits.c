@@ -94,7 +94,7 @@ describe(struct journal *self, const struct wait *wait, struct report *report)
 }
 
 void
-tell_waited(struct journal *self, struct wait *wait, bool is_late)
+send_waited(struct journal *self, struct wait *wait, bool is_late)
 {
     struct report report = { CAUSE_NONE, "" };
     struct body body;

@@ -185,13 +185,13 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
 
 enum outcome
 place_identify(const struct backend_kind *kind, const struct backend_args *args, const char *id,
-    bool *began_anew, struct report *report)
+    bool *began_again, struct report *report)
 {
     struct marker found;
     enum outcome outcome = place_read_marker(kind, args, &found, report);
 
-    *began_anew = outcome == DONE && place_began_anew(id, found.id);
-    if (outcome != DONE || strcmp(found.id, id) == 0 || *began_anew)
+    *began_again = outcome == DONE && place_began_again(id, found.id);
+    if (outcome != DONE || strcmp(found.id, id) == 0 || *began_again)
         return outcome;
     return report_set(report, RETRY, CAUSE_CONFIG,
         "%s: what is at %.200s now is not the place that was there", args->name, args->place);
@@ -214,7 +214,7 @@ place_is_fleeting(const char *id)
 }
 
 bool
-place_began_anew(const char *id, const char *found)
+place_began_again(const char *id, const char *found)
 {
     return place_is_fleeting(id) && place_is_fleeting(found) && strcmp(id, found) != 0;
 }

@@ -47,16 +47,16 @@ enum outcome place_read_marker(const struct backend_kind *, const struct backend
     struct marker *, struct report *);
 /*
  * Check that the place has this id, with one request. If not, RETRY: the disk may not be mounted.
- * `began_anew`: the place is the same, but has lost its files.
+ * `began_again`: the place is the same, but has lost its files.
  */
 enum outcome place_identify(const struct backend_kind *, const struct backend_args *,
-    const char *id, bool *began_anew, struct report *);
+    const char *id, bool *began_again, struct report *);
 
 /* Write a new fleeting id, for a kind that loses its files at a restart. */
 enum outcome place_mark_fleeting(const struct backend_kind *, struct backend *, struct report *);
 bool place_is_fleeting(const char *id);
 /* True if a place with the old `id` and the new id `found` has restarted empty. */
-bool place_began_anew(const char *id, const char *found);
+bool place_began_again(const char *id, const char *found);
 
 /*
  * Write the marker with the fields of `wanted`. If `wanted` has no id, the place keeps its id or

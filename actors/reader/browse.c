@@ -94,7 +94,7 @@ pack(const struct browse *self, const struct found *found, char *page, size_t *u
 }
 
 static void
-tell_page(const struct browse *self)
+send_page(const struct browse *self)
 {
     struct message message = { .tag = BROWSED, .browsed = { .request = self->request } };
     struct message_browsed *m = &message.browsed;
@@ -121,7 +121,7 @@ static void
 end(struct browse *self)
 {
     if (self->outcome == DONE)
-        tell_page(self);
+        send_page(self);
     else
         browse_refuse(self->host, self->request, self->outcome, &self->report);
     browse_free(self);

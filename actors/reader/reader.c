@@ -59,7 +59,7 @@ keep_awake(struct reader *self)
 /* ---- searches --------------------------------------------------------------------------- */
 
 static void
-tell_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outcome,
+send_page(struct reader *self, bool is_walk, uint64_t number, enum outcome outcome,
     const struct report *report, struct page *take)
 {
     const enum cause cause = outcome == DONE ? CAUSE_NONE : report->cause;
@@ -138,7 +138,7 @@ search(struct fiber *fiber, void *owner, void *arg, struct report *report)
         page = (struct page){ 0 };
     }
     if (!fiber_is_cancelled(fiber))
-        tell_page(self, task->args.kind == SEARCH_WALK, task->number, outcome, report, &page);
+        send_page(self, task->args.kind == SEARCH_WALK, task->number, outcome, report, &page);
     free(task->texts);
     free(task);
     return outcome;
@@ -238,7 +238,7 @@ on_read_request(void *state, struct envelope *envelope)
     outcome = asked->kind == READER_DETAILED ? begin_browse(self, asked, &report)
                                              : begin_search(self, asked->request, &args, &report);
     if (outcome != DONE)
-        tell_page(self, false, asked->request, outcome, &report, &(struct page){ 0 });
+        send_page(self, false, asked->request, outcome, &report, &(struct page){ 0 });
 }
 
 static void
@@ -255,7 +255,7 @@ on_walk(void *state, struct envelope *envelope)
     enum outcome outcome = begin_search(self, walk->ticket, &args, &report);
 
     if (outcome != DONE)
-        tell_page(self, true, walk->ticket, outcome, &report, &(struct page){ 0 });
+        send_page(self, true, walk->ticket, outcome, &report, &(struct page){ 0 });
 }
 
 /* ---- the actor ------------------------------------------------------------------------------ */

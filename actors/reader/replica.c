@@ -54,7 +54,7 @@ replica_name(char name[REPLICA_NAME_BYTES], uint64_t backup)
 }
 
 static void
-tell_kept_response(struct replica *self, uint64_t ticket, const struct reading *reading,
+send_kept_response(struct replica *self, uint64_t ticket, const struct reading *reading,
     enum outcome outcome, const struct report *report, struct body *take_body)
 {
     host_post(self->host, "reader",
@@ -74,8 +74,8 @@ tell_kept_response(struct replica *self, uint64_t ticket, const struct reading *
 }
 
 static void
-tell(struct replica *self, uint64_t request, const struct reading *reading, enum outcome outcome,
-    const struct report *report, struct body *take_body)
+send_answer(struct replica *self, uint64_t request, const struct reading *reading,
+    enum outcome outcome, const struct report *report, struct body *take_body)
 {
     struct message message = { .tag = BACKUP_RESPONSE };
     struct message_backup_response *backup_response = &message.backup_response;
@@ -100,7 +100,7 @@ tell(struct replica *self, uint64_t request, const struct reading *reading, enum
 static void
 answer(struct task *task, enum outcome outcome, const struct report *report, struct body *take_body)
 {
-    (task->is_loan ? tell_kept_response : tell)(task->replica, task->request, &task->reading,
+    (task->is_loan ? send_kept_response : send_answer)(task->replica, task->request, &task->reading,
         outcome, report, take_body);
 }
 
@@ -135,11 +135,12 @@ static enum outcome
 open_place(struct replica *self)
 {
     enum outcome outcome = DONE;
-    bool began_anew; /* unused: the backup's store handles this case */
+    bool began_again; /* unused: the backup's store handles this case */
 
     self->open_next_ms = clock_ms() + OPEN_AGAIN_MS;
     if (self->place_id[0])
-        outcome = place_identify(self->kind, &self->args, self->place_id, &began_anew, &self->down);
+        outcome =
+            place_identify(self->kind, &self->args, self->place_id, &began_again, &self->down);
     if (outcome == DONE)
         outcome = self->kind->open(&self->backend, &self->args, &self->down);
     if (outcome != DONE)
@@ -232,7 +233,7 @@ on_read_backup(void *arg, struct envelope *envelope)
     if ((m->named || !self->is_ahead) && is_open(self))
         begin_read(self, &read, NULL, m->path);
     else
-        tell(self, m->request, NULL, RETRY, &self->down, NULL);
+        send_answer(self, m->request, NULL, RETRY, &self->down, NULL);
 }
 
 static void
@@ -263,7 +264,7 @@ on_read_kept(void *arg, struct envelope *envelope)
                 .length = m->length },
             m, m->path);
     else
-        tell_kept_response(self, m->ticket, NULL, RETRY, &self->down, NULL);
+        send_kept_response(self, m->ticket, NULL, RETRY, &self->down, NULL);
 }
 
 /* ---- the actor ---------------------------------------------------------------------- */

@@ -49,7 +49,7 @@ transfer_free(struct transfer *transfer)
 /* ---- answers ---------------------------------------------------------------------------- */
 
 static void
-tell_content(struct transfer *transfer, enum outcome outcome, const struct report *report,
+send_content(struct transfer *transfer, enum outcome outcome, const struct report *report,
     struct body *body)
 {
     const struct reading *reading = &transfer->reading;
@@ -73,7 +73,7 @@ tell_content(struct transfer *transfer, enum outcome outcome, const struct repor
 }
 
 static void
-tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report *report,
+send_chunk(struct transfer *transfer, enum outcome outcome, const struct report *report,
     struct body *body)
 {
     const struct reading *reading = &transfer->reading;
@@ -100,10 +100,10 @@ tell_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
 }
 
 static void
-tell(struct transfer *transfer, enum outcome outcome, const struct report *report,
+send_answer(struct transfer *transfer, enum outcome outcome, const struct report *report,
     struct body *body)
 {
-    (transfer->mailbox ? tell_chunk : tell_content)(transfer, outcome, report, body);
+    (transfer->mailbox ? send_chunk : send_content)(transfer, outcome, report, body);
 }
 
 /* ---- the queue ---------------------------------------------------------------------------- */
@@ -153,7 +153,7 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
         content_body(reading, &body);
     else
         body_init(&body);
-    tell(transfer, outcome, report, &body);
+    send_answer(transfer, outcome, report, &body);
     if (!self->spare) {
         self->spare = reading->into;
         reading->into = NULL;
@@ -177,7 +177,7 @@ ask(struct transfers *self, struct transfer *transfer, struct view path)
     transfer->line = transfer->mailbox ? &self->of_stores : &self->of_clients;
     transfer->reading.ended = on_read;
     if (outcome != DONE) {
-        tell(transfer, outcome, &report, NULL);
+        send_answer(transfer, outcome, &report, NULL);
         transfer_free(transfer);
         return;
     }

@@ -1,7 +1,7 @@
 /*
  * answers - deliver answers to a client that may read slowly.
  *
- *     session_say ──▶ the socket, which holds 48 messages of a client
+ *     session_send ──▶ the socket, which holds 48 messages of a client
  *          └─full──▶ unsent ──offered again soon──▶ the socket
  *
  * ZeroMQ counts messages, not bytes, and rejects a message when its queue is full. Rejected answers
@@ -68,7 +68,7 @@ keep(struct router *self, struct session *session, const struct message *message
 }
 
 void
-session_say(struct router *self, struct session *session, const struct message *message,
+session_send(struct router *self, struct session *session, const struct message *message,
     struct body *take_body)
 {
     struct body body;
@@ -86,12 +86,12 @@ session_say(struct router *self, struct session *session, const struct message *
 }
 
 void
-session_say_go(struct request *r, uint64_t credit)
+session_send_go(struct request *r, uint64_t credit)
 {
     r->credit_owed += credit;
     if (r->credit_owed == 0 || session_is_late(r->session))
         return; /* one GO grants all credit when the session is no longer late */
-    session_say(r->router, r->session,
+    session_send(r->router, r->session,
         &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->credit_owed } }, NULL);
     r->credit_owed = 0;
 }
@@ -136,7 +136,7 @@ go_on(struct router *self, struct session *session)
     HASH_ITER(hh_client, session->requests, r, next)
     {
         if (r->credit_owed > 0)
-            session_say_go(r, 0);
+            session_send_go(r, 0);
     }
     lookups_go_on(session);
 }

@@ -32,7 +32,7 @@ static const struct {
 
 /* Make the URI printable, and shorten it at a character boundary. */
 static void
-tell_uri(const char *uri, char into[TOLD_BYTES + 4])
+shorten_uri(const char *uri, char into[TOLD_BYTES + 4])
 {
     size_t whole = strlen(uri), length = whole < TOLD_BYTES ? whole : TOLD_BYTES;
 
@@ -48,7 +48,7 @@ client_error_of_cause(struct report *report, enum cause cause, const char *uri)
 {
     char told[TOLD_BYTES + 4];
 
-    tell_uri(uri, told);
+    shorten_uri(uri, told);
     for (size_t i = 0; i < sizeof sentences / sizeof *sentences; i++)
         if (sentences[i].cause == cause)
             return report_set(report, REFUSED, cause, "%s%s%s", sentences[i].before, told,
@@ -131,7 +131,7 @@ client_error_of_failure(const struct request *r, struct report *report, bool of_
         client_error_of_cause(report, report->cause, uri);
         return;
     }
-    tell_uri(uri, told);
+    shorten_uri(uri, told);
     snprintf(place, sizeof place, " in %.150s", r->router->place);
     snprintf(text, sizeof text, "%s", report->text);
     replace(text, place, "");

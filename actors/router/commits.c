@@ -143,7 +143,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
     r->is_committed = true;
     change_plan(r, &message.commit);
     body_move(&body, &r->body);
-    tell_journal(r->router, &message, &body);
+    send_journal(r->router, &message, &body);
 }
 
 void

@@ -150,7 +150,7 @@ ask_next(struct request *r)
 void
 copies_ask(struct request *r)
 {
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = ROUTE,
             .route = { .request = r->number,
@@ -418,7 +418,7 @@ on_backup_response(void *arg, struct envelope *envelope)
         return;
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
-        tell_journal(self,
+        send_journal(self,
             &(struct message){ .tag = MEND, .mend = { m->backup, view_of(r->path) } }, NULL);
     if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too: fail the read */
         snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));

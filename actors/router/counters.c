@@ -61,5 +61,5 @@ on_measure(void *arg, struct envelope *envelope)
                 &counters);
     body_copy(&body, (struct view){ counters.at, counters.length });
     bytes_free(&counters);
-    tell_journal(self, &(struct message){ .tag = GATHER, .gather = { r->number } }, &body);
+    send_journal(self, &(struct message){ .tag = GATHER, .gather = { r->number } }, &body);
 }

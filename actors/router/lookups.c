@@ -132,7 +132,7 @@ begin_status(struct request *r, const struct message *message)
     struct body reads;
 
     copies_pack(r->router, &reads);
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = SURVEY,
             .survey = { .request = r->number,
@@ -146,7 +146,7 @@ begin_status(struct request *r, const struct message *message)
 static void
 begin_records(struct request *r, const struct message_list_records *m)
 {
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = FIND_RECORDS,
             .find_records = { r->number, m->path, m->size, m->redirected, m->after },
@@ -466,7 +466,7 @@ on_retry_sync(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && optional_path(r, m->uri))
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){
                 .tag = RETRY_PATHS,
                 .retry_paths = { .request = r->number, .path = view_of(r->path ? r->path : "") },
@@ -481,7 +481,7 @@ on_extras(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && is_backup(r, m->backup))
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){
                 .tag = SURVEY,
                 .survey = { .request = r->number,
@@ -499,7 +499,7 @@ on_prune(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && is_backup(r, m->backup))
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){
                 .tag = RETRY_PATHS,
                 .retry_paths = { .request = r->number, .holder = m->backup },
@@ -516,7 +516,7 @@ on_repair(void *arg, struct envelope *envelope)
     if (!r || !is_backup(r, m->backup) || !copy_path(r, m->path, false))
         return;
     checksums_forget(r->router);
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = ENQUEUE,
             .enqueue = { r->number, m->path, m->backup, m->size < INT64_MAX ? m->size : 0,
@@ -542,7 +542,7 @@ on_limit(void *arg, struct envelope *envelope)
         request_answer(r, REFUSED, &report);
         return;
     }
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = SET_GATE,
             .set_gate = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
@@ -557,7 +557,7 @@ on_arrange(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r)
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){ .tag = MIGRATE, .migrate = { r->number, m->begin } }, NULL);
 }
 
@@ -568,7 +568,7 @@ on_wait_sync(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && optional_path(r, m->uri))
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){
                 .tag = AWAIT,
                 .await = { .request = r->number,

@@ -48,7 +48,7 @@ read_failed(struct request *r, enum outcome outcome, const struct report *report
 
     r->router->tally.misses++;
     if (report->cause == CAUSE_NOT_FOUND && r->tag == READ)
-        tell_journal(r->router,
+        send_journal(r->router,
             &(struct message){ .tag = UNFOUND, .unfound = { view_of(r->path) } }, NULL);
     if (report->cause != CAUSE_NOT_FOUND || !r->doubted) {
         request_failed(r, outcome, report);

@@ -15,7 +15,7 @@
 enum { CHECK_MS = 5000 }; /* check for silent uploads and disconnected clients */
 
 void
-tell_journal(struct router *self, const struct message *message, struct body *take_body)
+send_journal(struct router *self, const struct message *message, struct body *take_body)
 {
     host_post(self->host, "journal", message, take_body);
 }
@@ -148,7 +148,7 @@ request_end(struct request *request, const struct message *message, struct body 
 
     if (session && !request->is_cancelled) {
         counters_note(request, message);
-        session_say(request->router, session, message, take_body);
+        session_send(request->router, session, message, take_body);
     } else if (take_body) {
         body_clear(take_body);
     }
@@ -189,7 +189,7 @@ request_abandon(struct request *request)
     if (request->is_upload)
         request_free(request);
     else if (waits)
-        tell_journal(request->router,
+        send_journal(request->router,
             &(struct message){ .tag = GIVE_UP, .give_up = { request->number } }, NULL);
 }
 

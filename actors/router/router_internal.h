@@ -212,8 +212,9 @@ void refuse_peer(struct router *, struct view peer, uint64_t id, const struct re
 void on_greet(void *, struct envelope *);
 
 /* answers.c */
-void session_say(struct router *, struct session *, const struct message *, struct body *take_body);
-void session_say_go(struct request *, uint64_t credit);
+void session_send(struct router *, struct session *, const struct message *,
+    struct body *take_body);
+void session_send_go(struct request *, uint64_t credit);
 bool session_is_late(const struct session *);
 void answers_offer(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
@@ -237,7 +238,7 @@ void on_next_conf(void *, struct envelope *);
 void on_configured(void *, struct envelope *);
 
 /* router.c */
-void tell_journal(struct router *, const struct message *, struct body *take_body);
+void send_journal(struct router *, const struct message *, struct body *take_body);
 /* Create a request in the sender's session. NULL: the request was refused and answered. */
 struct request *request_new(struct router *, struct envelope *, uint64_t id);
 struct request *request_find(struct router *, uint64_t number);

@@ -116,7 +116,7 @@ refuse_peer(struct router *self, struct view peer, uint64_t id, const struct rep
     };
 
     if (session && session->unsent_count < REQUESTS_PER_SESSION)
-        session_say(self, session, &answer, NULL);
+        session_send(self, session, &answer, NULL);
     else
         host_reply(self->host, peer, &answer, NULL);
 }
@@ -177,7 +177,7 @@ on_greet(void *arg, struct envelope *envelope)
         session_end(self, session);
     make_room(self);
     host_welcome(self->host, envelope);
-    session_say(self, session_new(self, peer, account, user),
+    session_send(self, session_new(self, peer, account, user),
         &(struct message){
             .tag = WELCOME,
             .welcome = { .protocol = PROTOCOL,

@@ -113,9 +113,9 @@ did_not_come_back(struct request *r)
 bool
 recall(struct request *r, const struct entry *old)
 {
-    const bool is_anew = r->tag == OFFLOAD && (old->is_odd || r->is_damaged);
+    const bool rewrites = r->tag == OFFLOAD && (old->is_odd || r->is_damaged);
 
-    if (old->content_id == 0 && !is_anew)
+    if (old->content_id == 0 && !rewrites)
         return false;
     if (r->tag != OFFLOAD) {
         if (r->content_id == old->content_id) {
@@ -124,10 +124,12 @@ recall(struct request *r, const struct entry *old)
         }
         r->content_id = old->content_id;
     }
-    tell_journal(r->router,
+    send_journal(r->router,
         &(struct message){
             .tag = RECALL,
-            .recall = { .request = r->number, .path = view_of(r->path), .anew = r->tag == OFFLOAD },
+            .recall = { .request = r->number,
+                .path = view_of(r->path),
+                .rewrite = r->tag == OFFLOAD },
         },
         NULL);
     return true;

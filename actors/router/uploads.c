@@ -195,7 +195,7 @@ on_stage_room(void *arg, struct envelope *envelope)
     if (!r->takes_pieces)
         forward_kept(r);
     else if (r->session && r->is_upload)
-        session_say_go(r, m->bytes);
+        session_send_go(r, m->bytes);
 }
 
 static void

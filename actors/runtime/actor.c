@@ -232,10 +232,10 @@ warn(struct host *host, const char *event, const char *message, bool is_client)
 
 /* Clients may send only CLIENT messages, and actors may not send CLIENT messages. */
 static void
-hear(struct host *host, struct envelope *envelope, bool is_client)
+dispatch(struct host *host, struct envelope *envelope, bool is_client)
 {
     enum message_tag tag = envelope_message(envelope)->tag;
-    bool for_clients = strcmp(message_speaker(tag), "CLIENT") == 0;
+    bool for_clients = strcmp(message_sender(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
     if (handler && for_clients == is_client)
@@ -262,7 +262,7 @@ drain(struct host *host, struct ear *ear)
         if (got < 0)
             warn(host, "malformed", "none", is_client);
         else
-            hear(host, envelope, is_client);
+            dispatch(host, envelope, is_client);
         envelope_close(&envelope);
     }
     return count;
@@ -279,7 +279,7 @@ drain_actors(struct host *host)
 
         if (!envelope)
             break;
-        hear(host, envelope, false);
+        dispatch(host, envelope, false);
         envelope_close(&envelope);
     }
     return count + (host->mailbox.may_have ? drain(host, &host->mailbox) : 0);
@@ -394,11 +394,11 @@ turn(void *arg, unsigned signals)
 
 /* The handler table and the protocol must agree on the receiver of each message. */
 static bool
-hears_only_its_own(const struct actor_kind *kind)
+handles_only_its_own(const struct actor_kind *kind)
 {
     for (size_t i = 0; i < kind->handler_count; i++)
-        if (strcasecmp(message_hearer(kind->handlers[i].tag), kind->name) != 0 &&
-            strcmp(message_hearer(kind->handlers[i].tag), "ANY") != 0)
+        if (strcasecmp(message_receiver(kind->handlers[i].tag), kind->name) != 0 &&
+            strcmp(message_receiver(kind->handlers[i].tag), "ANY") != 0)
             return false;
     return true;
 }
@@ -437,7 +437,7 @@ actor_start_in(struct team *team, const struct actor_kind *kind, const char *nam
     struct host *host = &actor->host;
     struct report why = { CAUSE_NONE, "" };
 
-    assert(hears_only_its_own(kind));
+    assert(handles_only_its_own(kind));
     if (!team || !team_member(team, name))
         team = actor->own_team = team_new(&name, 1, report);
     if (!team) {

@@ -59,7 +59,7 @@ struct event {
 };
 
 static bool
-hear(struct connection_limit *self, struct event *event)
+receive(struct connection_limit *self, struct event *event)
 {
     zframe_t *frame, *endpoint = NULL;
     int32_t value = -1;
@@ -126,11 +126,11 @@ on_disconnected(struct connection_limit *self, int descriptor)
 }
 
 static void
-hear_all(struct connection_limit *self)
+receive_all(struct connection_limit *self)
 {
     struct event event;
 
-    while (!self->is_over && hear(self, &event)) {
+    while (!self->is_over && receive(self, &event)) {
         if (event.number == ZMQ_EVENT_ACCEPTED)
             on_accepted(self, event.descriptor);
         else if (event.number == ZMQ_EVENT_DISCONNECTED)
@@ -163,7 +163,7 @@ thread_main(void *arg)
 
     while (!is_over) {
         pthread_mutex_lock(&self->lock);
-        hear_all(self);
+        receive_all(self);
         eventfd_read(self->bell, &rings);
         show_out(self);
         is_over = self->is_over;
@@ -203,7 +203,7 @@ void
 connection_limit_welcome(struct connection_limit *self, int descriptor)
 {
     pthread_mutex_lock(&self->lock);
-    hear_all(self);
+    receive_all(self);
     forget(self, descriptor);
     pthread_mutex_unlock(&self->lock);
 }
@@ -222,7 +222,7 @@ is_empty(struct connection_limit *self)
     bool nobody;
 
     pthread_mutex_lock(&self->lock);
-    hear_all(self);
+    receive_all(self);
     nobody = self->count == 0;
     pthread_mutex_unlock(&self->lock);
     return nobody;

@@ -78,7 +78,7 @@ static struct {
 } porter = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void
-tell_twins(const struct roster *keys)
+log_twins(const struct roster *keys)
 {
     for (size_t i = 0; i < keys->count; i++) {
         const struct roster_key *key = &keys->keys[i], *twin = roster_twin(keys, i);
@@ -104,7 +104,7 @@ keys_in(zhashx_t *rosters, const char *directory)
 
     if (keys) {
         roster_refresh(keys, directory);
-        tell_twins(keys);
+        log_twins(keys);
         return keys;
     }
     keys = memory_new(sizeof *keys);
@@ -115,7 +115,7 @@ keys_in(zhashx_t *rosters, const char *directory)
 
 /* Limit the log rate: a refused peer retries several times per second. */
 static void
-tell_refused(const char *directory, const char *address)
+log_refused(const char *directory, const char *address)
 {
     static uint64_t quiet_until_ms; /* only the porter's thread uses this variable */
 
@@ -144,7 +144,7 @@ answer(zsock_t *door, zhashx_t *rosters)
     }
     if (!may_enter) {
         status = *domain == SILENT ? "300" : "400";
-        tell_refused(directory, address);
+        log_refused(directory, address);
     }
     zsock_send(door, "ssssss", "1.0", number, status, may_enter ? "OK" : "No access",
         may_enter ? known : "", "");
@@ -217,7 +217,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
             DOMAIN_BYTES_MAX - KIND_BYTES);
     }
     roster_refresh(&keys, directory);
-    tell_twins(&keys);
+    log_twins(&keys);
     roster_clear(&keys);
     zcert_apply(own, socket);
     zcert_destroy(&own);

@@ -132,7 +132,7 @@ stagings_free(struct stagings **stagings)
 }
 
 static void
-tell_staged(struct staging *s, enum outcome outcome, const struct report *report)
+send_staged(struct staging *s, enum outcome outcome, const struct report *report)
 {
     uint8_t hash[CONTENT_HASH_BYTES];
 
@@ -157,7 +157,7 @@ tell_staged(struct staging *s, enum outcome outcome, const struct report *report
 }
 
 static void
-tell_room(struct staging *s, uint64_t bytes)
+send_room(struct staging *s, uint64_t bytes)
 {
     host_post(s->all->host, "router",
         &(struct message){
@@ -173,7 +173,7 @@ on_ended(struct change *change, enum outcome outcome, const struct report *repor
     struct staging *s = (struct staging *) change;
 
     if (outcome != DONE)
-        tell_staged(s, outcome, report);
+        send_staged(s, outcome, report);
     else
         s->phase = WHOLE;
 }
@@ -186,14 +186,14 @@ on_consumed(struct change *change, size_t bytes)
     const size_t gone = held_consume(&s->held, bytes);
 
     if (s->phase == FRESH && gone > 0)
-        tell_room(s, gone);
+        send_room(s, gone);
 }
 
 static void
 fail(struct staging *s, enum outcome outcome, const struct report *report)
 {
     s->all->kind->cancel(s->all->backend, &s->change);
-    tell_staged(s, outcome, report);
+    send_staged(s, outcome, report);
 }
 
 /* False if the stage is gone: the backend refused the bytes. */
@@ -328,7 +328,7 @@ step(struct staging *s)
             return true;
         s->phase = FRESH;
         if (s->head > 0)
-            tell_room(s, 0);
+            send_room(s, 0);
     }
     if (s->phase == FRESH)
         return s->is_last && leave_fresh(s);
@@ -492,6 +492,6 @@ stagings_flushed(struct stagings *all, enum outcome outcome, const struct report
     HASH_ITER(hh, all->by_request, s, next)
     {
         if (s->phase == FLUSHING)
-            tell_staged(s, outcome, report);
+            send_staged(s, outcome, report);
     }
 }

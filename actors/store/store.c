@@ -61,7 +61,7 @@ seqs_swap(struct seqs *a, struct seqs *b)
 }
 
 void
-tell_applied(struct store *self, uint64_t attempt, enum outcome outcome,
+send_applied(struct store *self, uint64_t attempt, enum outcome outcome,
     const struct report *report)
 {
     fault_point("ack");
@@ -80,7 +80,7 @@ tell_applied(struct store *self, uint64_t attempt, enum outcome outcome,
 }
 
 static void
-tell_flushed(struct store *self, uint64_t ticket, enum outcome outcome, const struct report *report)
+send_flushed(struct store *self, uint64_t ticket, enum outcome outcome, const struct report *report)
 {
     host_post(self->host, "journal",
         &(struct message){
@@ -149,7 +149,7 @@ on_chunk(void *arg, struct envelope *envelope)
 {
     pace_charge(arg, envelope);
     if (!store_is_dropping(arg))
-        fetch_heard(arg, envelope);
+        fetch_on_chunk(arg, envelope);
 }
 
 static void
@@ -186,11 +186,11 @@ on_flush_ended(struct flush *flush, enum outcome outcome, const struct report *r
         self->applied.count = 0;
     }
     for (size_t i = 0; i < self->flushing.count; i++)
-        tell_applied(self, self->flushing.at[i], outcome, report);
+        send_applied(self, self->flushing.at[i], outcome, report);
     for (size_t i = 0; i < self->tickets_flushing.count; i++)
-        tell_flushed(self, self->tickets_flushing.at[i], outcome, report);
+        send_flushed(self, self->tickets_flushing.at[i], outcome, report);
     if (outcome != DONE && self->number == 0 && self->tickets_flushing.count == 0)
-        tell_flushed(self, 0, outcome, report); /* the journal did not ask, but must know */
+        send_flushed(self, 0, outcome, report); /* the journal did not ask, but must know */
     self->flushing.count = self->tickets_flushing.count = 0;
     if (self->stagings)
         stagings_flushed(self->stagings, outcome, report);
@@ -205,7 +205,7 @@ on_reach(void *arg, struct envelope *envelope)
     if (store_is_dropping(self))
         return;
     handle_is_open(self);
-    handle_tell_reached(self);
+    handle_send_reached(self);
 }
 
 static void

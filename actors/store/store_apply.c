@@ -40,7 +40,7 @@ gather(struct store *self)
 
 /* A change that needs a flush is reported after the flush. A lost handle never reports DONE. */
 static void
-tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
+send_end(struct apply *apply, enum outcome outcome, const struct report *report)
 {
     struct store *self = apply->store;
     uint64_t attempt = apply->change.seq;
@@ -58,12 +58,12 @@ tell_end(struct apply *apply, enum outcome outcome, const struct report *report)
             },
             NULL);
     if (outcome == DONE && self->is_lost) {
-        tell_applied(self, attempt, RETRY, &self->down);
+        send_applied(self, attempt, RETRY, &self->down);
     } else if (outcome == DONE && self->number > 0 && !apply->is_logged) {
         gather(self);
         seqs_add(&self->applied, attempt);
     } else {
-        tell_applied(self, attempt, outcome, report);
+        send_applied(self, attempt, outcome, report);
     }
 }
 
@@ -86,7 +86,7 @@ apply_end(struct apply *apply, enum outcome outcome, const struct report *report
     }
     if (apply->is_barrier)
         self->barrier_runs = false;
-    tell_end(apply, outcome, report);
+    send_end(apply, outcome, report);
     apply_free(apply);
     applies_advance(self);
 }

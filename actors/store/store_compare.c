@@ -93,7 +93,7 @@ compare_job(struct apply *apply, struct report *report)
 
 /* A file that was removed meanwhile, or is excluded, needs no copy. */
 void
-compare_heard(struct apply *apply, const struct message_chunk *m, const struct report *report)
+compare_on_chunk(struct apply *apply, const struct message_chunk *m, const struct report *report)
 {
     const bool is_directory = m->cause == CAUSE_IS_A_DIRECTORY;
     const bool is_gone = m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY;
@@ -123,7 +123,7 @@ attributes_job(struct apply *apply, struct report *report)
     if (blocking_lookup(apply_place(apply), &here, report) != DONE || here.entry.is_directory ||
         found.are_unsupported || here.entry.size != apply->change.size ||
         here.entry.mtime_ns != apply->was_ns) {
-        fetch_anew(apply);
+        fetch_from_start(apply);
         return DONE;
     }
     apply->change.sets_attributes = true;

@@ -27,7 +27,7 @@ enum {
 };
 
 void
-tell_fetch(struct apply *apply, const char *path, uint64_t length)
+fetch_request(struct apply *apply, const char *path, uint64_t length)
 {
     apply->is_fetching = true;
     if (length == 0 || !pace_delays(apply))
@@ -68,7 +68,7 @@ fetch_await(struct apply *apply, const char *path, uint64_t length, struct repor
     apply->chunk = NULL;
     apply->is_answered = false;
     if (!apply->store->is_lost && !fiber_is_cancelled(apply->fiber)) {
-        tell_fetch(apply, path, length);
+        fetch_request(apply, path, length);
         fiber_wait(apply->fiber, &apply->is_answered);
     }
     if (apply->chunk)
@@ -188,27 +188,27 @@ fetch_start(struct apply *apply)
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         apply_run(apply, prune_job);
     else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
-        tell_fetch(apply, apply->path, 0); /* only size, time and mode are needed */
+        fetch_request(apply, apply->path, 0); /* only size, time and mode are needed */
     else if (apply->was_ns)
         apply_run(apply, attributes_job);
     else if (apply->grows && apply->change.hash &&
         !apply_is_excluded(apply, apply->path, apply->change.size))
         apply_run(apply, grow_job);
     else
-        tell_fetch(apply, apply->path, UINT64_MAX);
+        fetch_request(apply, apply->path, UINT64_MAX);
 }
 
 /* ---- content ---------------------------------------------------------------------------- */
 
 void
-fetch_anew(struct apply *apply)
+fetch_from_start(struct apply *apply)
 {
     proof_free(&apply->growth);
     apply->change.whole = 0;
     apply->fetched = 0;
     apply->version = 0;
     apply->is_sated = false;
-    tell_fetch(apply, apply->path, UINT64_MAX);
+    fetch_request(apply, apply->path, UINT64_MAX);
 }
 
 bool
@@ -227,8 +227,8 @@ fetch_unnamed(struct apply *apply)
     apply_cancel(apply);
     if (!found)
         HASH_ADD(hh, apply->store->fetching, change.seq, sizeof apply->change.seq, apply);
-    if (!apply->is_fetching) /* else after the CHUNK, in grow_heard() */
-        fetch_anew(apply);
+    if (!apply->is_fetching) /* else after the CHUNK, in grow_on_chunk() */
+        fetch_from_start(apply);
     return true;
 }
 
@@ -236,7 +236,7 @@ void
 fetch_more(struct apply *apply)
 {
     if (apply->is_sated)
-        tell_fetch(apply, apply->path, UINT64_MAX);
+        fetch_request(apply, apply->path, UINT64_MAX);
     apply->is_sated = false;
 }
 
@@ -254,7 +254,7 @@ fetch_again(struct apply *apply, const struct report *report)
     apply_cancel(apply);
     apply->change.hash = NULL;
     if (++apply->tries < FETCH_TRIES)
-        fetch_anew(apply);
+        fetch_from_start(apply);
     else
         apply_end(apply, RETRY, report);
 }
@@ -314,7 +314,7 @@ fetch_give(struct apply *apply, struct body *take, uint64_t end)
     else if (apply->held)
         apply->is_sated = true;
     else
-        tell_fetch(apply, apply->path, UINT64_MAX); /* read ahead during the write */
+        fetch_request(apply, apply->path, UINT64_MAX); /* read ahead during the write */
     apply_give(apply, take);
 }
 
@@ -350,7 +350,7 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
 }
 
 void
-fetch_heard(struct store *self, struct envelope *envelope)
+fetch_on_chunk(struct store *self, struct envelope *envelope)
 {
     const struct message_chunk *m = &envelope_message(envelope)->chunk;
     struct report report;
@@ -365,9 +365,9 @@ fetch_heard(struct store *self, struct envelope *envelope)
     if (apply->fiber)
         fetch_continue(apply);
     else if (apply->compares)
-        compare_heard(apply, m, &report);
+        compare_on_chunk(apply, m, &report);
     else if (apply->growth)
-        grow_heard(apply, m, envelope_body(envelope));
+        grow_on_chunk(apply, m, envelope_body(envelope));
     else if (m->outcome != DONE)
         fetch_failed(apply, m, &report);
     else

@@ -61,7 +61,7 @@ open_backend(struct store *self, struct report *report)
 }
 
 static void
-tell_opened(struct store *self, bool is_open, bool is_ahead)
+send_opened(struct store *self, bool is_open, bool is_ahead)
 {
     char name[REPLICA_NAME_BYTES];
 
@@ -74,7 +74,7 @@ tell_opened(struct store *self, bool is_open, bool is_ahead)
 
 /* If the backup has no pending change, only this message tells the journal about the place. */
 void
-handle_tell_reached(struct store *self)
+handle_send_reached(struct store *self)
 {
     const char *reason = self->backend ? "" : self->down.text;
 
@@ -108,7 +108,7 @@ let_look(struct store *self, bool was_ahead)
     if (self->is_ahead && !was_ahead)
         self->is_ahead = settle(self);
     if (self->is_ahead != was_ahead)
-        tell_opened(self, self->is_ahead, true);
+        send_opened(self, self->is_ahead, true);
 }
 
 enum outcome
@@ -123,12 +123,12 @@ handle_open(struct store *self, struct report *report)
     if (outcome == DONE)
         outcome = open_backend(self, report);
     if (outcome == DONE)
-        tell_opened(self, true, false);
+        send_opened(self, true, false);
     else
         self->down = *report;
     if (outcome != DONE)
         let_look(self, was_ahead);
-    handle_tell_reached(self);
+    handle_send_reached(self);
     if (outcome != DONE && is_first && self->number > 0)
         LOG(WARN, "backup_not_opened", "backup=%s reason=%s", self->opened.name,
             log_quote(report->text));
@@ -149,7 +149,7 @@ static void
 answer_unflushed(struct store *self)
 {
     for (size_t i = 0; i < self->applied.count; i++)
-        tell_applied(self, self->applied.at[i], RETRY, &self->down);
+        send_applied(self, self->applied.at[i], RETRY, &self->down);
     self->applied.count = 0;
     self->is_awaited = false;
 }
@@ -194,7 +194,7 @@ answer_waiting(struct store *self)
     DL_FOREACH_SAFE(self->waiting, apply, next)
     {
         DL_DELETE(self->waiting, apply);
-        tell_applied(self, apply->change.seq, RETRY, &self->down);
+        send_applied(self, apply->change.seq, RETRY, &self->down);
         apply_free(apply);
     }
 }
@@ -209,7 +209,7 @@ handle_give_up(struct store *self)
     answer_waiting(self);
     if (self->running > 0)
         return; /* an asynchronous backend: the store calls again later */
-    tell_opened(self, false, false);
+    send_opened(self, false, false);
     intake_free(&self->intake);
     handle_close(self);
     handle_open(self, &report);

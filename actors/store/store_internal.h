@@ -140,7 +140,7 @@ struct store {
 
 /* A stopping backup drops changes that have not begun. The changes stay pending. */
 bool store_is_dropping(const struct store *);
-void tell_applied(struct store *, uint64_t attempt, enum outcome, const struct report *);
+void send_applied(struct store *, uint64_t attempt, enum outcome, const struct report *);
 void seqs_add(struct seqs *, uint64_t seq);
 void store_flush(struct store *); /* flush applied changes; no flush may be running */
 
@@ -174,19 +174,19 @@ void applies_advance(struct store *);
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
 /* `length` 0 asks for metadata. UINT64_MAX asks for content of apply.path, and may be delayed. */
-void tell_fetch(struct apply *, const char *path, uint64_t length);
+void fetch_request(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
-/* For a job: like tell_fetch, and wait. After DONE, apply.chunk is valid until the next wait. */
+/* For a job: like fetch_request, and wait. After DONE, apply.chunk is valid until the next wait. */
 enum outcome fetch_await(struct apply *, const char *path, uint64_t length, struct report *);
-void fetch_continue(struct apply *); /* end that wait */
-void fetch_anew(struct apply *);     /* from the first byte */
-/* Like fetch_anew, after the backend has found a wrong hash or head. false: another cause. */
+void fetch_continue(struct apply *);   /* end that wait */
+void fetch_from_start(struct apply *); /* from the first byte */
+/* Like fetch_from_start, after the backend has found a wrong hash or head. false: another cause. */
 bool fetch_unnamed(struct apply *);
 /* Give fetched bytes to the backend, and fetch more up to the offset `end`. */
 void fetch_give(struct apply *, struct body *take, uint64_t end);
 void fetch_more(struct apply *); /* all fetched bytes are consumed */
 bool fetch_has_room(const struct store *, const struct apply *); /* for one more change */
-void fetch_heard(struct store *, struct envelope *);             /* a CHUNK */
+void fetch_on_chunk(struct store *, struct envelope *);          /* a CHUNK */
 
 /* A policy excludes the file from this backup. */
 bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
@@ -194,7 +194,7 @@ bool apply_is_excluded(const struct apply *, const char *path, uint64_t size);
 /* append/grow.c */
 enum outcome grow_job(struct apply *, struct report *);
 uint64_t grow_left(const struct apply *); /* bytes to fetch */
-void grow_heard(struct apply *, const struct message_chunk *, struct body *take);
+void grow_on_chunk(struct apply *, const struct message_chunk *, struct body *take);
 
 /* store_pace.c */
 void on_pace(void *, struct envelope *);
@@ -203,7 +203,7 @@ void pace_charge(struct store *, struct envelope *); /* an APPLY or a CHUNK */
 void pace_work(struct store *);
 
 /* store_compare.c */
-void compare_heard(struct apply *, const struct message_chunk *, const struct report *);
+void compare_on_chunk(struct apply *, const struct message_chunk *, const struct report *);
 /* Set only the attributes if the copy has the time `was_ns`. Otherwise fetch the file. */
 enum outcome attributes_job(struct apply *, struct report *);
 
@@ -238,7 +238,7 @@ uint64_t place_marker_due_ms(const struct store *); /* in clock_ms(); UINT64_MAX
 /* store_handle.c */
 enum outcome handle_open(struct store *, struct report *);
 bool handle_is_open(struct store *);      /* periodically tries to open the handle */
-void handle_tell_reached(struct store *); /* tell the journal if the place opens, or why not */
+void handle_send_reached(struct store *); /* tell the journal if the place opens, or why not */
 void handle_close(struct store *);        /* also ends the jobs, without an answer */
 void handle_give_up(struct store *);      /* answer all changes and open the handle again */
 

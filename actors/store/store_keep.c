@@ -93,7 +93,7 @@ link_kept_job(struct apply *apply, struct report *report)
     outcome = blocking_change(apply_place(apply), &change, NULL, report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
         apply->has_none_kept = true;
-        fetch_anew(apply);
+        fetch_from_start(apply);
     }
     if (outcome != DONE)
         return outcome;

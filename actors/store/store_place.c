@@ -90,7 +90,7 @@ find_others(struct store *self, bool *has_others, struct report *report)
 /* ---- the judgement ------------------------------------------------------------------------ */
 
 static void
-tell_placed(const struct store *self, const char *id)
+send_placed(const struct store *self, const char *id)
 {
     host_post(self->host, "journal",
         &(struct message){
@@ -184,7 +184,7 @@ judge(struct store *self, struct report *report)
     self->checking_ms = clock_ms() + WATCH_MS;
     memcpy(known->id, place.marker.id, sizeof known->id);
     if (verdict == IS_NEW)
-        tell_placed(self, known->id);
+        send_placed(self, known->id);
     return DONE;
 }
 
@@ -258,7 +258,7 @@ set_marked_seq(struct store *self, uint64_t seq)
     if (self->marked_seq == seq)
         return;
     self->marked_seq = seq;
-    handle_tell_reached(self);
+    handle_send_reached(self);
 }
 
 /*

@@ -21,7 +21,7 @@ enum {
 
 /* Handle a limited number of messages, so a busy peer cannot starve the remaining peers. */
 static void
-hear_some(struct hub *self)
+receive_some(struct hub *self)
 {
     struct envelope *envelope;
     struct parcel parcel;
@@ -34,7 +34,7 @@ hear_some(struct hub *self)
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
             visits_answer(self, envelope);
         else if (got > 0)
-            handle_hear(self, &envelope);
+            handle_receive(self, &envelope);
         envelope_close(&envelope);
     }
     for (unsigned i = 0; i < AT_ONCE; i++) {
@@ -43,7 +43,7 @@ hear_some(struct hub *self)
             break;
         if (got < 0)
             continue;
-        session_hear(self, &parcel);
+        session_receive(self, &parcel);
         parcel_clear(&parcel);
     }
 }
@@ -62,7 +62,7 @@ thread_main(zsock_t *pipe, void *arg)
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN)) {
         zmq_poll(items, 3, sessions_pump(self, TICK_MS));
-        hear_some(self);
+        receive_some(self);
         sessions_tick(self);
         handles_tick(self);
     }

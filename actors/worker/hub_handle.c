@@ -33,7 +33,7 @@ mount_free(struct hub *self, struct mount *mount)
 }
 
 static void
-tell_lost(struct hub *self, struct mount *mount, const char *reason)
+send_lost(struct hub *self, struct mount *mount, const char *reason)
 {
     mount->session = NULL;
     mount->is_lost = true;
@@ -43,12 +43,12 @@ tell_lost(struct hub *self, struct mount *mount, const char *reason)
 }
 
 static void
-tell_absent(struct hub *self, struct mount *mount)
+send_absent(struct hub *self, struct mount *mount)
 {
     char reason[REASON_BYTES];
 
     keys_explain(self, mount->backup, reason);
-    tell_lost(self, mount, reason);
+    send_lost(self, mount, reason);
 }
 
 /* An older worker gets the content without the attributes. */
@@ -89,8 +89,8 @@ forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
         message.far_read.shows_damage = false;
     if (!session->knows_attributes)
         drop_attributes(&message);
-    link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel, &message,
-        envelope_body(envelope));
+    link_send(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
+        &message, envelope_body(envelope));
 }
 
 static struct mount *
@@ -130,12 +130,12 @@ on_closed(struct hub *self, struct mount *mount, const struct message_closed *m)
 {
     char *reason = view_dup(m->reason);
 
-    tell_lost(self, mount, reason);
+    send_lost(self, mount, reason);
     free(reason);
 }
 
 void
-handle_hear(struct hub *self, struct envelope **envelope)
+handle_receive(struct hub *self, struct envelope **envelope)
 {
     const enum message_tag tag = envelope_message(*envelope)->tag;
     struct mount *mount =
@@ -147,7 +147,7 @@ handle_hear(struct hub *self, struct envelope **envelope)
     if (mount->session) {
         forward(self, mount, *envelope);
     } else if (!mount->is_lost && !is_vacant(self, mount->backup)) {
-        tell_absent(self, mount);
+        send_absent(self, mount);
     } else if (!mount->is_lost) {
         held = memory_new(sizeof *held);
         held->envelope = *envelope;
@@ -172,7 +172,7 @@ handle_answer(struct hub *self, const struct session *session, struct parcel *pa
     }
     if (mount && message && message->tag == CLOSED)
         on_closed(self, mount, &message->closed);
-    else if (mount && message && strcmp(message_speaker(message->tag), "WORKER") == 0)
+    else if (mount && message && strcmp(message_sender(message->tag), "WORKER") == 0)
         message_send(zsock_resolve(self->handles), body_view(&mount->peer), message,
             envelope_body(envelope));
     envelope_close(&envelope);
@@ -207,7 +207,7 @@ handles_lose(struct hub *self, const struct session *session, const char *reason
     DL_FOREACH(self->mounts, mount)
     {
         if (mount->session == session)
-            tell_lost(self, mount, reason);
+            send_lost(self, mount, reason);
     }
 }
 
@@ -227,7 +227,7 @@ look_after(struct hub *self, struct mount *mount)
 
     if (!mount->is_beside || !session || is_connected(self, mount))
         return;
-    link_say(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
+    link_send(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
         &(struct message){ .tag = UNMOUNT, .unmount = { view_of(mount->backup) } }, NULL);
     mount_free(self, mount);
 }
@@ -256,7 +256,7 @@ handles_tick(struct hub *self)
     DL_FOREACH(self->mounts, mount)
     {
         if (!mount->session && !mount->is_lost && !is_vacant(self, mount->backup))
-            tell_absent(self, mount);
+            send_absent(self, mount);
     }
 }
 

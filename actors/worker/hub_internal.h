@@ -80,7 +80,7 @@ struct hub {
 };
 
 /* hub_handle.c */
-void handle_hear(struct hub *, struct envelope **);
+void handle_receive(struct hub *, struct envelope **);
 void handle_answer(struct hub *, const struct session *, struct parcel *);
 void handles_serve(struct hub *, struct session *); /* send the held requests */
 void handles_lose(struct hub *, const struct session *, const char *reason);
@@ -89,7 +89,7 @@ void handles_free(struct hub *);
 
 /* hub_session.c */
 struct session *session_for(const struct hub *, const char *backup); /* or NULL */
-void session_hear(struct hub *, struct parcel *);
+void session_receive(struct hub *, struct parcel *);
 /* True if a worker may connect soon.  Requests then wait instead of failing. */
 bool is_vacant(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
@@ -113,7 +113,7 @@ void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
  * hub_invitation.c.  False: the key `text` (may be NULL) is no invitation for the backup.  Else the
  * report has the reason of a refusal, or an empty text.
  */
-bool invitation_hear(struct hub *, const char *text, const char *address,
+bool invitation_receive(struct hub *, const char *text, const char *address,
     const struct message_hail *, struct report *);
 
 /* hub_visit.c */

@@ -48,7 +48,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 }
 
 bool
-invitation_hear(struct hub *self, const char *text, const char *address,
+invitation_receive(struct hub *self, const char *text, const char *address,
     const struct message_hail *m, struct report *report)
 {
     const struct roster_key *invitation;

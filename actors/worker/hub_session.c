@@ -242,7 +242,7 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
     const bool is_allowed = keys_allow(self, key_of(parcel), backup, why);
     struct report report;
 
-    if (!is_allowed && invitation_hear(self, key_of(parcel), address_of(parcel), m, &report))
+    if (!is_allowed && invitation_receive(self, key_of(parcel), address_of(parcel), m, &report))
         answer_hail(self, parcel, NULL, report.text);
     else if (!is_allowed)
         LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
@@ -280,7 +280,7 @@ on_farewell(struct hub *self, const struct parcel *parcel, const struct message_
 }
 
 void
-session_hear(struct hub *self, struct parcel *parcel)
+session_receive(struct hub *self, struct parcel *parcel)
 {
     struct session *session = parcel->session ? session_of(self, parcel, parcel->session) : NULL;
     struct envelope *envelope;
@@ -301,7 +301,7 @@ session_hear(struct hub *self, struct parcel *parcel)
         return;
     }
     session->heard_ms = clock_ms();
-    if (!link_hear(&session->link, parcel))
+    if (!link_receive(&session->link, parcel))
         session_end(self, session, "what the worker says makes no sense");
     else if (parcel->has_header)
         handle_answer(self, session, parcel);

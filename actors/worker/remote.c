@@ -27,7 +27,7 @@ send_mount(struct backend *self)
 }
 
 void
-remote_say(struct backend *self, const struct message *message, struct body *take_body)
+remote_send(struct backend *self, const struct message *message, struct body *take_body)
 {
     if (!self->is_mounted)
         send_mount(self);
@@ -39,7 +39,7 @@ static void
 disconnect(struct backend *self)
 {
     if (self->is_mounted)
-        remote_say(self, &(struct message){ .tag = UNMOUNT, .unmount = { view_of(self->name) } },
+        remote_send(self, &(struct message){ .tag = UNMOUNT, .unmount = { view_of(self->name) } },
             NULL);
     zsock_destroy(&self->channel);
     self->is_mounted = self->may_have = false;
@@ -89,7 +89,7 @@ remote_flush(struct backend *self, struct flush *flush)
         flush->ended(flush, RETRY, &report);
         return;
     }
-    remote_say(self,
+    remote_send(self,
         &(struct message){ .tag = FAR_FLUSH,
             .far_flush = { call_new(self, ASKS_FLUSH, flush)->ticket } },
         NULL);
@@ -106,7 +106,7 @@ remote_lookup(struct backend *self, struct lookup *lookup)
         lookup->ended(lookup, REFUSED, &report);
         return;
     }
-    remote_say(self,
+    remote_send(self,
         &(struct message){
             .tag = FAR_LOOKUP,
             .far_lookup = { call_new(self, ASKS_LOOKUP, lookup)->ticket, view_of(lookup->path),
@@ -123,7 +123,7 @@ remote_read_on(struct backend *self, struct call *call)
     const size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
 
     call->asked = reading->got + piece;
-    remote_say(self,
+    remote_send(self,
         &(struct message){
             .tag = FAR_READ,
             .far_read = { .ticket = call->ticket,
@@ -160,7 +160,7 @@ remote_list(struct backend *self, struct listing *listing)
         listing->ended(listing, REFUSED, &report);
         return;
     }
-    remote_say(self,
+    remote_send(self,
         &(struct message){
             .tag = FAR_LIST,
             .far_list = { .ticket = call_new(self, ASKS_LISTING, listing)->ticket,
@@ -193,7 +193,7 @@ remote_space(struct backend *self, struct space *space, struct report *report)
     struct room room = { .space = space, .report = report };
     struct call *call = call_new(self, ASKS_SPACE, &room);
 
-    remote_say(self, &(struct message){ .tag = FAR_SPACE, .far_space = { call->ticket } }, NULL);
+    remote_send(self, &(struct message){ .tag = FAR_SPACE, .far_space = { call->ticket } }, NULL);
     while (room.space && clock_ms() < until_ms) {
         struct pollfd fd;
         int timeout_ms = (int) (until_ms - clock_ms());

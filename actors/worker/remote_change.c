@@ -2,8 +2,8 @@
  * Sends changes and their content.
  *
  * A small file goes at once, in a single message; the caller limits the number of small files.  The
- * content of a larger file stays with the caller until there is credit (transport/credit.h).  Waiting
- * files send their pieces in turn.
+ * content of a larger file stays with the caller until there is credit (transport/credit.h).
+ * Waiting files send their pieces in turn.
  *
  * The worker may have the start of a very large file from a lost session.  If the hash matches the
  * caller's bytes, the start is not sent again.
@@ -25,7 +25,7 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
     const struct change *change = call->change;
 
     call->is_sent = true;
-    remote_say(self,
+    remote_send(self,
         &(struct message){
             .tag = FAR_CHANGE,
             .far_change = { .ticket = call->ticket,
@@ -50,7 +50,7 @@ send_change(struct backend *self, struct call *call, struct body *take_body)
 static void
 send_bytes(struct backend *self, const struct call *call, struct body *take_body, bool is_last)
 {
-    remote_say(self,
+    remote_send(self,
         &(struct message){ .tag = FAR_BYTES,
             .far_bytes = { .ticket = call->ticket, .last = is_last } },
         take_body);
@@ -81,7 +81,7 @@ next_turn(struct backend *self, struct call *call)
 
 /* The callback may write more bytes, or cancel the change. */
 static void
-tell_consumed(struct change *change, size_t bytes)
+report_consumed(struct change *change, size_t bytes)
 {
     if (change->consumed)
         change->consumed(change, bytes);
@@ -105,7 +105,7 @@ refuse_others(struct backend *self, struct call *call)
 {
     struct report report;
 
-    remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
+    remote_send(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } }, NULL);
     report_set(&report, RETRY, CAUSE_CONFLICT, "%s: the worker has other bytes of %s", self->name,
         path_excerpt(call->change->path).text);
     call_end(self, call, RETRY, &report);
@@ -126,7 +126,7 @@ skip_piece(struct backend *self, struct call *call)
     }
     take_given(call, length);
     next_turn(self, call);
-    tell_consumed(change, length);
+    report_consumed(change, length);
 }
 
 static void
@@ -146,11 +146,11 @@ send_piece(struct backend *self, struct call *call)
     send_bytes(self, call, &body, false);
     take_given(call, length);
     next_turn(self, call);
-    tell_consumed(change, length);
+    report_consumed(change, length);
 }
 
 void
-remote_send(struct backend *self)
+remote_send_content(struct backend *self)
 {
     if (self->is_sending)
         return;
@@ -177,7 +177,7 @@ call_go_on(struct backend *self, struct call *call, const struct message_far_has
     }
     if (call->given_bytes)
         DL_APPEND(self->senders, call);
-    remote_send(self);
+    remote_send_content(self);
 }
 
 void
@@ -226,7 +226,7 @@ refuse_more(struct backend *self, struct call *call)
     struct report report;
 
     if (call->is_sent)
-        remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
+        remote_send(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
             NULL);
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "%s: more bytes came for %s than were announced", self->name,
@@ -260,10 +260,10 @@ remote_write(struct backend *self, struct change *change, const void *bytes, siz
     if (length == change->size && length <= PARCEL_BYTES) {
         body_copy(&body, (struct view){ bytes, length });
         send_change(self, call, &body);
-        tell_consumed(change, length);
+        report_consumed(change, length);
     } else {
         keep(self, call, bytes, length);
-        remote_send(self);
+        remote_send_content(self);
     }
 }
 
@@ -283,7 +283,7 @@ remote_cancel(struct backend *self, struct change *change)
     struct call *call = change->of_backend;
 
     if (call->is_sent)
-        remote_say(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
+        remote_send(self, &(struct message){ .tag = FAR_CANCEL, .far_cancel = { call->ticket } },
             NULL);
     call_free(self, call);
 }

@@ -6,7 +6,7 @@
  *
  *     remote.c        the handle, and the start of calls
  *     remote_change.c changes and their content
- *     remote_hear.c   the end of calls
+ *     remote_receive.c   the end of calls
  */
 
 #include "actors/worker/remote.h"
@@ -78,7 +78,7 @@ struct backend {
 };
 
 /* Send a message to the worker, through the hub. */
-void remote_say(struct backend *, const struct message *, struct body *take_body);
+void remote_send(struct backend *, const struct message *, struct body *take_body);
 /* Request the next bytes of a read. */
 void remote_read_on(struct backend *, struct call *);
 
@@ -97,7 +97,7 @@ void remote_write(struct backend *, struct change *, const void *bytes, size_t l
 void remote_finish(struct backend *, struct change *);
 void remote_cancel(struct backend *, struct change *);
 /* Send content while credit lasts. */
-void remote_send(struct backend *);
+void remote_send_content(struct backend *);
 /* Continue a PUT after FAR_HAS. */
 void call_go_on(struct backend *, struct call *, const struct message_far_has *);
 /* Drop the unsent bytes of a call, and return its credit. */

@@ -14,7 +14,7 @@
 enum { TURN_MS = 50, IDLE_MS = 250, LOCK_AGAIN_MS = 2 };
 
 void
-worker_say(struct worker *self, uint64_t channel, const struct message *message,
+worker_send(struct worker *self, uint64_t channel, const struct message *message,
     struct body *take_body)
 {
     const struct passage passage = { self->session, channel };
@@ -68,7 +68,7 @@ follow_order(struct worker *self, struct envelope **envelope)
     fault_point("order");
     if (!is_leased(self, passage.session)) /* follow_session() may have taken long */
         return;
-    mounts_hear(self, passage.channel, envelope);
+    mounts_receive(self, passage.channel, envelope);
 }
 
 /* False if orders remain. */

@@ -11,10 +11,10 @@ enum {
 };
 
 static void
-tell_found(struct job *job, const struct entry *entry, enum outcome outcome,
+send_found(struct job *job, const struct entry *entry, enum outcome outcome,
     const struct report *report, bool has_more, struct body *take_body)
 {
-    worker_say(job->mount->worker, job->mount->channel,
+    worker_send(job->mount->worker, job->mount->channel,
         &(struct message){
             .tag = FAR_FOUND,
             .far_found = { .ticket = job->ticket,
@@ -38,7 +38,7 @@ on_looked(struct lookup *lookup, enum outcome outcome, const struct report *repo
 {
     struct job *job = (struct job *) lookup;
 
-    tell_found(job, &lookup->entry, outcome, report, false, NULL);
+    send_found(job, &lookup->entry, outcome, report, false, NULL);
     job_free(job);
 }
 
@@ -51,10 +51,10 @@ on_read(struct reading *reading, enum outcome outcome, const struct report *repo
 
     for (; left.length > PARCEL_BYTES; left.at += PARCEL_BYTES, left.length -= PARCEL_BYTES) {
         body_copy(&body, (struct view){ left.at, PARCEL_BYTES });
-        tell_found(job, &reading->entry, outcome, report, true, &body);
+        send_found(job, &reading->entry, outcome, report, true, &body);
     }
     body_copy(&body, left);
-    tell_found(job, &reading->entry, outcome, report, false, &body);
+    send_found(job, &reading->entry, outcome, report, false, &body);
     job_free(job);
 }
 
@@ -83,7 +83,7 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
     struct body body;
 
     body_copy(&body, (struct view){ job->names.at, job->names.length });
-    worker_say(job->mount->worker, job->mount->channel,
+    worker_send(job->mount->worker, job->mount->channel,
         &(struct message){
             .tag = FAR_NAMES,
             .far_names = { .ticket = job->ticket,
@@ -97,14 +97,14 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
 }
 
 static void
-tell_space(struct mount *mount, uint64_t ticket)
+send_space(struct mount *mount, uint64_t ticket)
 {
     struct report report = mount->down;
     struct space space = { 0, 0, 0 };
     const enum outcome outcome =
         mount->is_up ? kind_of(mount)->space(mount->backend, &space, &report) : RETRY;
 
-    worker_say(mount->worker, mount->channel,
+    worker_send(mount->worker, mount->channel,
         &(struct message){
             .tag = FAR_ROOM,
             .far_room = { .ticket = ticket,
@@ -171,7 +171,7 @@ on_list(struct mount *mount, const struct message_far_list *m)
 }
 
 void
-ask_hear(struct mount *mount, const struct message *message)
+ask_receive(struct mount *mount, const struct message *message)
 {
     if (message->tag == FAR_LOOKUP)
         on_lookup(mount, &message->far_lookup);
@@ -180,5 +180,5 @@ ask_hear(struct mount *mount, const struct message *message)
     else if (message->tag == FAR_LIST)
         on_list(mount, &message->far_list);
     else
-        tell_space(mount, message->far_space.ticket);
+        send_space(mount, message->far_space.ticket);
 }

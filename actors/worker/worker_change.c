@@ -12,7 +12,7 @@
 static void
 on_changed(struct change *change, enum outcome outcome, const struct report *report)
 {
-    job_tell_ended((struct job *) change, outcome, report);
+    job_send_ended((struct job *) change, outcome, report);
 }
 
 static void
@@ -21,7 +21,7 @@ on_consumed(struct change *change, size_t bytes)
     struct job *job = (struct job *) change;
 
     if (job->tells_taken)
-        worker_say(job->mount->worker, job->mount->channel,
+        worker_send(job->mount->worker, job->mount->channel,
             &(struct message){ .tag = FAR_TAKEN, .far_taken = { job->ticket, bytes } }, NULL);
     held_consume(&job->held, bytes);
 }
@@ -38,7 +38,7 @@ refuse_tail(struct job *job)
         kind_of(job->mount)->cancel(job->mount->backend, &job->change);
     report_set(&report, RETRY, CAUSE_CONFLICT, "%s: cannot append to the copy of %s",
         job->mount->args.name, path_excerpt(job->path).text);
-    job_tell_ended(job, RETRY, &report);
+    job_send_ended(job, RETRY, &report);
 }
 
 /* NULL if the place cannot append the tail.  A kept version needs a file of its own. */
@@ -146,7 +146,7 @@ begin_change(struct mount *mount, const struct message_far_change *m, struct bod
     job->has_ended = &has_ended;
     kind_of(mount)->begin(mount->backend, &job->change);
     if (!has_ended && m->kind == PUT && m->whole == 0 && link_resumes(m->size))
-        put_tell_has(job);
+        put_send_has(job);
     if (!has_ended && body_view(body).length > 0)
         give(job, body);
     if (!has_ended)
@@ -164,7 +164,7 @@ on_change(struct mount *mount, const struct message_far_change *m, struct body *
         return;
     }
     take_attributes(job, m->attributes);
-    put_tell_has(job);
+    put_send_has(job);
 }
 
 /* NULL if the PUT has already failed: its bytes or its cancel may still arrive. */
@@ -219,7 +219,7 @@ on_flushed(struct flush *flush, enum outcome outcome, const struct report *repor
     struct job *job = (struct job *) flush;
 
     job->mount->is_unsure = job->mount->is_unsure || outcome != DONE;
-    job_tell_ended(job, outcome, report);
+    job_send_ended(job, outcome, report);
 }
 
 static void
@@ -236,7 +236,7 @@ on_flush(struct mount *mount, uint64_t ticket)
 }
 
 void
-change_hear(struct mount *mount, const struct message *message, struct body *body)
+change_receive(struct mount *mount, const struct message *message, struct body *body)
 {
     if (message->tag == FAR_CHANGE)
         on_change(mount, &message->far_change, body);

@@ -57,7 +57,7 @@ void line_main(zsock_t *pipe, void *line_args);
 /* ---- worker.c ---- */
 
 /* Send a message to the handle of the channel. */
-void worker_say(struct worker *, uint64_t channel, const struct message *, struct body *take_body);
+void worker_send(struct worker *, uint64_t channel, const struct message *, struct body *take_body);
 
 /* True if the session is still valid.  A frozen worker may have been evicted. */
 bool worker_may_work(struct worker *);
@@ -121,7 +121,7 @@ kind_of(const struct mount *mount)
 struct job *job_new(struct mount *, enum message_tag, uint64_t ticket, struct view path,
     struct view to);
 void job_free(struct job *);
-void job_tell_ended(struct job *, enum outcome, const struct report *); /* frees the job */
+void job_send_ended(struct job *, enum outcome, const struct report *); /* frees the job */
 
 /* worker_resume.c */
 /* The session is lost.  False: the mount has no large PUT to continue. */
@@ -130,7 +130,7 @@ struct mount *mount_return(struct worker *, uint64_t channel, const struct messa
 void mounts_forget_left(struct worker *);
 /* Find the same PUT from the last session, and assign the new ticket; or NULL. */
 struct job *put_resume(struct mount *, const struct message_far_change *);
-void put_tell_has(struct job *);
+void put_send_has(struct job *);
 void put_note(struct job *, struct view bytes); /* count and hash received bytes */
 
 /* worker_lock.c */
@@ -142,16 +142,17 @@ void lock_release(struct mount *);
 enum outcome lock_check(const struct worker_args *, struct report *);
 
 /* worker_change.c */
-void change_hear(struct mount *, const struct message *, struct body *);
+void change_receive(struct mount *, const struct message *, struct body *);
 void change_cancel(struct job *);
 bool change_reads_head(const struct job *);
 void change_read_head(struct job *); /* the next slice; may end the job */
 
 /* worker_ask.c */
-void ask_hear(struct mount *, const struct message *);
+void ask_receive(struct mount *, const struct message *);
 
 /* worker_mount.c */
-void mounts_hear(struct worker *, uint64_t channel, struct envelope **); /* may take the envelope */
+void mounts_receive(struct worker *, uint64_t channel,
+    struct envelope **); /* may take the envelope */
 void mount_forget_orders(struct mount *);
 void mount_close(struct worker *, struct mount *);
 /* Drop all requests. */

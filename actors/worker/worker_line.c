@@ -144,7 +144,7 @@ on_admit(struct line *self, const struct message_admit *m)
 
 /* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
 static void
-hear_control(struct line *self, struct parcel *parcel)
+on_control(struct line *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
     const struct message *message = envelope ? envelope_message(envelope) : NULL;
@@ -173,16 +173,16 @@ pass_order(struct line *self, struct parcel *parcel)
 }
 
 static void
-hear(struct line *self, struct parcel *parcel)
+receive(struct line *self, struct parcel *parcel)
 {
     fault_point("heard");
     if (parcel->session == 0) {
-        hear_control(self, parcel);
+        on_control(self, parcel);
         return;
     }
     if (parcel->session != self->link.session || !renew_lease(self))
         return;
-    if (link_hear(&self->link, parcel))
+    if (link_receive(&self->link, parcel))
         pass_order(self, parcel);
     else
         hang_up(self);
@@ -191,7 +191,7 @@ hear(struct line *self, struct parcel *parcel)
 /* ---- the loop --------------------------------------------------------------------------------- */
 
 static void
-hear_server(struct line *self)
+receive_server(struct line *self)
 {
     const uint64_t end_ms = clock_ms() + BEAT_MS / 4;
     struct parcel parcel;
@@ -201,7 +201,7 @@ hear_server(struct line *self)
         (got = parcel_receive(zsock_resolve(self->server), false, &parcel))) {
         if (got < 0)
             continue;
-        hear(self, &parcel);
+        receive(self, &parcel);
         parcel_clear(&parcel);
     }
 }
@@ -217,7 +217,7 @@ pass_answers(struct line *self)
         assert(got > 0);
         memcpy(&passage, envelope_peer(envelope).at, sizeof passage);
         if (self->link.session && passage.session == self->link.session)
-            link_say(&self->link, zsock_resolve(self->server), NULL, passage.channel,
+            link_send(&self->link, zsock_resolve(self->server), NULL, passage.channel,
                 envelope_message(envelope), envelope_body(envelope));
         envelope_close(&envelope);
     }
@@ -252,7 +252,7 @@ send_more(struct line *self)
 }
 
 static void
-say_farewell(struct line *self)
+send_farewell(struct line *self)
 {
     if (!self->link.session)
         return;
@@ -275,13 +275,13 @@ line_main(zsock_t *pipe, void *arg)
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN)) {
         keep_alive(&self); /* first: after a freeze, received requests are stale */
-        hear_server(&self);
+        receive_server(&self);
         pass_answers(&self);
         items[2].socket = self.server ? zsock_resolve(self.server) : NULL;
         zmq_poll(items, self.server ? 3 : 2, send_more(&self));
     }
     pass_answers(&self);
-    say_farewell(&self);
+    send_farewell(&self);
     link_end(&self.link);
     zsock_destroy(&self.server);
     OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */

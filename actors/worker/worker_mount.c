@@ -42,9 +42,9 @@ job_free(struct job *job)
 }
 
 void
-job_tell_ended(struct job *job, enum outcome outcome, const struct report *report)
+job_send_ended(struct job *job, enum outcome outcome, const struct report *report)
 {
-    worker_say(job->mount->worker, job->mount->channel,
+    worker_send(job->mount->worker, job->mount->channel,
         &(struct message){
             .tag = FAR_ENDED,
             .far_ended = { .ticket = job->ticket,
@@ -86,7 +86,9 @@ mount_close(struct worker *worker, struct mount *mount)
     free(mount);
 }
 
-/* NULL if the place cannot be opened.  The server then checks the marker again before the next use. */
+/*
+ * NULL if the place cannot be opened.  The server then checks the marker again before the next use.
+ */
 static struct mount *
 mount_open(struct worker *worker, uint64_t channel, const struct message_mount *m)
 {
@@ -104,7 +106,7 @@ mount_open(struct worker *worker, uint64_t channel, const struct message_mount *
     if (kind_of(mount)->open(&mount->backend, &mount->args, &mount->down) == DONE)
         return mount;
     mount->backend = NULL;
-    worker_say(worker, channel,
+    worker_send(worker, channel,
         &(struct message){ .tag = CLOSED, .closed = { .reason = view_of(mount->down.text) } },
         NULL);
     mount_close(worker, mount);
@@ -143,7 +145,7 @@ mount_forget_orders(struct mount *mount)
 }
 
 static void
-hear(struct mount *mount, struct envelope *envelope)
+receive(struct mount *mount, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
 
@@ -151,17 +153,17 @@ hear(struct mount *mount, struct envelope *envelope)
     case FAR_CHANGE:
     case FAR_BYTES:
     case FAR_CANCEL:
-    case FAR_FLUSH: change_hear(mount, message, envelope_body(envelope)); break;
+    case FAR_FLUSH: change_receive(mount, message, envelope_body(envelope)); break;
     case FAR_LOOKUP:
     case FAR_READ:
     case FAR_LIST:
-    case FAR_SPACE: ask_hear(mount, message); break;
+    case FAR_SPACE: ask_receive(mount, message); break;
     default: break;
     }
 }
 
 static void
-hear_orders(struct mount *mount)
+receive_orders(struct mount *mount)
 {
     struct order *order;
 
@@ -169,13 +171,13 @@ hear_orders(struct mount *mount)
         return;
     LL_FOREACH(mount->orders, order)
     {
-        hear(mount, order->envelope);
+        receive(mount, order->envelope);
     }
     mount_forget_orders(mount);
 }
 
 void
-mounts_hear(struct worker *worker, uint64_t channel, struct envelope **envelope)
+mounts_receive(struct worker *worker, uint64_t channel, struct envelope **envelope)
 {
     const struct message *message = envelope_message(*envelope);
     struct mount *mount = mount_of(worker, channel);
@@ -195,7 +197,7 @@ mounts_hear(struct worker *worker, uint64_t channel, struct envelope **envelope)
         *envelope = NULL;
         LL_APPEND(mount->orders, order);
     } else {
-        hear(mount, *envelope);
+        receive(mount, *envelope);
     }
 }
 
@@ -224,7 +226,7 @@ mounts_turn(struct worker *worker)
     mounts_forget_left(worker);
     DL_FOREACH(worker->mounts, mount)
     {
-        hear_orders(mount);
+        receive_orders(mount);
         HASH_ITER(hh, mount->jobs, job, next)
         {
             if (change_reads_head(job))

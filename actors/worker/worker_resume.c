@@ -124,14 +124,14 @@ put_resume(struct mount *mount, const struct message_far_change *m)
 }
 
 void
-put_tell_has(struct job *job)
+put_send_has(struct job *job)
 {
     uint8_t hash[CONTENT_HASH_BYTES];
 
     if (!job->came_hash)
         job->came_hash = content_hash_new();
     content_hash_write(hash, XXH3_128bits_digest(job->came_hash));
-    worker_say(job->mount->worker, job->mount->channel,
+    worker_send(job->mount->worker, job->mount->channel,
         &(struct message){ .tag = FAR_HAS,
             .far_has = { .ticket = job->ticket,
                 .bytes = job->came,

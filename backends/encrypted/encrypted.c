@@ -121,7 +121,7 @@ encrypted_lookup(struct backend *self, struct lookup *lookup)
 
 /* A file that is gone meanwhile is left out. */
 static enum outcome
-tell_name(struct backend *self, struct fiber *fiber, struct listing *listing,
+emit_name(struct backend *self, struct fiber *fiber, struct listing *listing,
     const struct name *name, struct report *report)
 {
     char path[PATH_BYTES_MAX + NAME_BYTES_MAX + 2];
@@ -143,7 +143,7 @@ list(struct fiber *fiber, void *owner, void *arg, struct report *report)
     enum outcome outcome = blocking_list(encrypted_inner(owner, fiber), listing, &names, report);
 
     for (size_t i = 0; i < names.count && outcome == DONE; i++)
-        outcome = tell_name(owner, fiber, listing, &names.at[i], report);
+        outcome = emit_name(owner, fiber, listing, &names.at[i], report);
     listing->has_more = names.has_more;
     names_free(&names);
     return outcome;

@@ -93,7 +93,7 @@ on_ended(struct change *change, enum outcome outcome, const struct report *repor
 
 /* Call after the wrapped kind has consumed the output, so the caller never sends too fast. */
 static void
-tell_consumed(struct task *task)
+report_consumed(struct task *task)
 {
     const size_t bytes = task->untold;
 
@@ -114,7 +114,7 @@ on_consumed(struct change *change, size_t bytes)
     if (task->sent)
         task->sent->left -= bytes;
     else if (!task->has_ended)
-        tell_consumed(task);
+        report_consumed(task);
 }
 
 /* Write the ready bytes to the wrapped kind. false: the task has ended. */
@@ -252,7 +252,7 @@ on_passed(struct change *change, size_t bytes)
     struct task *task = (struct task *) change;
 
     task->untold = bytes;
-    tell_consumed(task);
+    report_consumed(task);
 }
 
 static void
@@ -348,7 +348,7 @@ encrypted_write(struct backend *self, struct change *change, const void *bytes, 
     if (!is_last && !pass_on(task))
         return;
     if (is_last || !task->sent)
-        tell_consumed(task);
+        report_consumed(task);
     if (is_last)
         complete(task);
 }

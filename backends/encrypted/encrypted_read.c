@@ -419,7 +419,7 @@ read_alone(struct fiber *fiber, void *self, void *reading, struct report *report
 }
 
 static void
-tell_read(void *owner, void *arg, enum outcome outcome, const struct report *report)
+on_read_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
 {
     struct reading *reading = arg;
 
@@ -435,7 +435,7 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
     struct reading *reading = arg;
 
     if (outcome != DONE && report->cause == CAUSE_ELSEWHERE && !reading->is_hasty)
-        fiber_start(&self->wholes, read_alone, tell_read, reading);
+        fiber_start(&self->wholes, read_alone, on_read_ended, reading);
     else
         reading->ended(reading, outcome, report);
 }

@@ -82,7 +82,7 @@ ask(int dir, enum question question)
 }
 
 static void
-hear_time(struct keeps *keeps, enum question question, const struct stat *found)
+read_time(struct keeps *keeps, enum question question, const struct stat *found)
 {
     const uint64_t asked_ns = questions[question].mtime_ns;
     const uint64_t got_ns = ns_or_zero(&found->st_mtim);
@@ -97,7 +97,7 @@ hear_time(struct keeps *keeps, enum question question, const struct stat *found)
 }
 
 static void
-hear(struct keeps *keeps, int dir, enum question question)
+read_answer(struct keeps *keeps, int dir, enum question question)
 {
     const char *alias = questions[question].alias;
     struct stat found;
@@ -106,7 +106,7 @@ hear(struct keeps *keeps, int dir, enum question question)
         return;
     keeps->has_no_modes = (found.st_mode & MODE_MASK) != MODE_ASKED;
     if (is_answer(question, &found))
-        hear_time(keeps, question, &found);
+        read_time(keeps, question, &found);
     if (!alias || disk->statat(dir, alias, &found) != 0)
         return;
     if (question == DOTTED)
@@ -145,7 +145,7 @@ keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
     for (enum question question = 0; question < QUESTIONS; question++) {
         if (may_ask)
             ask(dir, question);
-        hear(keeps, dir, question);
+        read_answer(keeps, dir, question);
     }
     if (is_trial)
         forget(root, dir);

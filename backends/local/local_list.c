@@ -216,7 +216,7 @@ struct page {
 
 /* Report names to the caller, and skip names that no longer exist. Returns 0, or -1 with errno. */
 static int
-tell(const struct backend *backend, int dir, struct page *page)
+emit_page(const struct backend *backend, int dir, struct page *page)
 {
     const struct snapshot *self = backend->snapshot;
     struct listing *listing = page->listing;
@@ -282,7 +282,7 @@ list_open(struct backend *self, int dir, struct listing *listing)
 
     memcpy(page.reached, listing->after, strlen(listing->after) + 1);
     do {
-        if (snapshot_ready(self, dir, page.reached) != 0 || tell(self, dir, &page) != 0)
+        if (snapshot_ready(self, dir, page.reached) != 0 || emit_page(self, dir, &page) != 0)
             return -1;
     } while (listing->has_more && page.told < listing->limit);
     if (!listing->has_more)

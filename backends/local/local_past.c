@@ -254,7 +254,7 @@ gather(const struct past *past, const char *path, struct candidates *all)
 }
 
 static enum outcome
-tell_name(const struct past *past, struct listing *listing, const char *name, bool *has_told)
+emit_name(const struct past *past, struct listing *listing, const char *name, bool *has_told)
 {
     const char *directory = past_plain(view_of(listing->path)).at;
     char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
@@ -299,7 +299,7 @@ list_some(const struct past *past, struct listing *listing, char **after, bool *
             break;
         free(*after);
         *after = memory_copy(all.names[i], strlen(all.names[i]));
-        all.outcome = tell_name(past, listing, *after, has_told);
+        all.outcome = emit_name(past, listing, *after, has_told);
     }
     listing->has_more = all.has_more || i < all.count;
     for (i = 0; i < all.count; i++)

@@ -176,7 +176,7 @@ run_query(struct job *job)
 }
 
 static void
-tell(struct query *query)
+call_back(struct query *query)
 {
     const struct job *job = &query->job;
 
@@ -201,11 +201,11 @@ on_query_ended(struct job *job)
 
     pool_unlock(self);
     if (query->shelf && !job->is_cancelled)
-        shelf_tell(query->shelf, query->listing);
+        shelf_emit(query->shelf, query->listing);
     if (query->shelf) /* only this thread uses the shelves */
         shelf_keep(self, query->shelf);
     if (!job->is_cancelled)
-        tell(query);
+        call_back(query);
     free(query);
     pool_lock(self);
 }

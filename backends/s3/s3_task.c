@@ -74,7 +74,7 @@ task_free(struct task *task)
 }
 
 static void
-tell(struct task *task)
+call_back(struct task *task)
 {
     struct backend *self = task->job.place;
     struct change *change = task->change;
@@ -99,7 +99,7 @@ on_certain(struct job *job)
         folder_doubt(job->place, *key, true);
         folder_forget_above(job->place, *key);
     }
-    tell(task);
+    call_back(task);
 }
 
 void
@@ -117,7 +117,7 @@ task_end(struct task *task, enum outcome outcome, const struct report *report)
     if (may_come)
         job_end_at(self, &task->job, doubt_of_task(task), on_certain);
     else
-        tell(task);
+        call_back(task);
 }
 
 /* ---- the beginning -------------------------------------------------------------------------- */

@@ -56,7 +56,7 @@ take(const struct names lists[SOURCES], size_t at[SOURCES], const char *name)
  * name, because its next names are unknown.
  */
 static bool
-tell(const struct names lists[SOURCES], struct listing *listing)
+emit_page(const struct names lists[SOURCES], struct listing *listing)
 {
     size_t at[SOURCES] = { 0 };
     const char *name;
@@ -110,7 +110,7 @@ list(struct fiber *fiber, void *owner, void *arg, struct report *report)
         stubs_list(self, listing->path, listing->after, listing->limit, &lists[STUBS_AFTER]);
     if (!fiber)
         stubs_release();
-    listing->has_more = outcome == DONE && tell(lists, listing);
+    listing->has_more = outcome == DONE && emit_page(lists, listing);
     for (size_t i = 0; i < SOURCES; i++)
         names_free(&lists[i]);
     return outcome;

@@ -238,7 +238,7 @@ is_time(const struct rule *rule)
 
 /* Print one line for each rule, so that a test can count the faults. */
 static void
-tell_fired(const struct rule *rule, const char *call)
+log_fired(const struct rule *rule, const char *call)
 {
     const char *name = "";
 
@@ -269,7 +269,7 @@ follow_rules(const char *call, bool is_changing, int fd, const char *name)
         if (decided.act != FAULT_PASS || rule->fault.act == FAULT_COUNT_ONLY || !is_time(rule))
             continue;
         if (rule->fired++ == 0)
-            tell_fired(rule, call);
+            log_fired(rule, call);
         decided = rule->fault;
     }
     if (decided.act == FAULT_FREEZE) {

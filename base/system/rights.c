@@ -195,7 +195,7 @@ quote(char into[PATH_BYTES + 2], struct view path)
 
 /* False if the text is too long. The advice is then empty, because half a command could do harm. */
 static bool __attribute__((format(printf, 2, 3)))
-say(struct advice *advice, const char *format, ...)
+print_line(struct advice *advice, const char *format, ...)
 {
     va_list args;
     int length;
@@ -221,9 +221,10 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
         (denial->lacks & ~granted) || is_member(gid))
         return false;
     if (will_be_member(user, gid))
-        return say(advice, RIGHTS_ADVICE "%s, who is in the group %s from the next login on: %s",
-            user, group_name(gid).text, again);
-    return say(advice, RIGHTS_ADVICE "%s; say: sudo usermod -aG %s %s, and %s", user,
+        return print_line(advice,
+            RIGHTS_ADVICE "%s, who is in the group %s from the next login on: %s", user,
+            group_name(gid).text, again);
+    return print_line(advice, RIGHTS_ADVICE "%s; say: sudo usermod -aG %s %s, and %s", user,
         group_name(gid).text, user, again);
 }
 
@@ -236,7 +237,7 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
     if (geteuid() < FIRST_PERSON || owner >= FIRST_PERSON ||
         (owner == 0 && !S_ISREG(denial->stat.st_mode)))
         return false;
-    return say(advice, RIGHTS_ADVICE "%s; say this as the user %s: sudo -u %s ...", user,
+    return print_line(advice, RIGHTS_ADVICE "%s; say this as the user %s: sudo -u %s ...", user,
         user_name(owner).text, user_name(owner).text);
 }
 
@@ -248,16 +249,16 @@ by_owner(struct advice *advice, const struct denial *denial, const char *user, s
     if (!quote(at, missing.length > 0 ? missing : view_of(denial->path)))
         return;
     if (denial->stat.st_uid == geteuid())
-        say(advice, RIGHTS_ADVICE "%s; say: chmod u+rwX %s", user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; say: chmod u+rwX %s", user, at);
     else if (denial->is_above && !denial->is_inside)
-        say(advice, RIGHTS_ADVICE "%s; say: sudo chmod %s+x %s", user,
+        print_line(advice, RIGHTS_ADVICE "%s; say: sudo chmod %s+x %s", user,
             is_member(denial->stat.st_gid) ? "g" : "o", at);
     else if (!has_owners(denial))
-        say(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user, user);
+        print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user, user);
     else if (missing.length > 0)
-        say(advice, RIGHTS_ADVICE "%s; say: sudo install -d -o %s %s", user, user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; say: sudo install -d -o %s %s", user, user, at);
     else
-        say(advice, RIGHTS_ADVICE "%s; say: sudo chown %s%s: %s", user,
+        print_line(advice, RIGHTS_ADVICE "%s; say: sudo chown %s%s: %s", user,
             denial->is_inside ? "-R " : "", user, at);
 }
 

@@ -467,7 +467,7 @@ wal_open(struct wal **opened, const struct wal_args *args, wal_each *each, void 
 }
 
 static enum outcome
-hear_nothing(void *context, const struct wal_record *record, struct report *report)
+ignore_record(void *context, const struct wal_record *record, struct report *report)
 {
     (void) context;
     (void) record;
@@ -478,7 +478,7 @@ hear_nothing(void *context, const struct wal_record *record, struct report *repo
 enum outcome
 wal_check(int directory, struct wal_found *found, struct report *report)
 {
-    struct opening opening = { .each = hear_nothing, .found = found, .is_check = true };
+    struct opening opening = { .each = ignore_record, .found = found, .is_check = true };
     enum outcome outcome;
 
     memset(found, 0, sizeof *found);

@@ -14,7 +14,7 @@
 enum { SENTENCE_BYTES = 4096 };
 
 static void
-say(const char *format, va_list args)
+print_line(const char *format, va_list args)
 {
     char sentence[SENTENCE_BYTES];
 
@@ -29,7 +29,7 @@ call_usage(const struct call *call, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    say(format, args);
+    print_line(format, args);
     va_end(args);
     if (call->command)
         fprintf(stderr, "Usage: knarr %s %s\n", call->command->name, call->command->arguments);
@@ -42,7 +42,7 @@ call_failed(const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    say(format, args);
+    print_line(format, args);
     va_end(args);
     return EXIT_FAILED;
 }

@@ -116,7 +116,7 @@ interrupt_remove(const char *path)
 }
 
 void
-interrupt_say(const char *text)
+interrupt_print(const char *text)
 {
     farewell = text;
     catch_signals();

@@ -38,6 +38,6 @@ bool local_is_directory(const char *path); /* follows links */
  */
 
 void interrupt_remove(const char *path); /* a temporary file; NULL: no file */
-void interrupt_say(const char *text);    /* on stderr */
+void interrupt_print(const char *text);  /* on stderr */
 
 #endif

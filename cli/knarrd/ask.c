@@ -41,7 +41,7 @@ ask_status(const struct conf *conf)
     json_t *status;
 
     child_start(&child, become_client, (void *) (uintptr_t) conf);
-    children_hear(&child, 1, keep, &text);
+    children_receive(&child, 1, keep, &text);
     status = json_loads(text, 0, NULL);
     free(text);
     return status;

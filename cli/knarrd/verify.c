@@ -157,7 +157,8 @@ path_json(const char *path)
 }
 
 static void
-tell(struct comparison *self, uint64_t *count, const char *what, const char *path, const char *how)
+print_finding(struct comparison *self, uint64_t *count, const char *what, const char *path,
+    const char *how)
 {
     ++*count;
     if (self->paths)
@@ -304,7 +305,7 @@ judge(struct comparison *self, struct doubt *doubt)
     struct report report;
 
     if (is_wanted && !doubt->there.is_there) {
-        tell(self, &self->missing, "missing", doubt->path, "");
+        print_finding(self, &self->missing, "missing", doubt->path, "");
     } else if (is_wanted) {
         how = difference(here, there);
         if (!how && self->options->reads_content && !here->is_directory)
@@ -313,10 +314,11 @@ judge(struct comparison *self, struct doubt *doubt)
             have_other_attributes(&doubt->here.attributes, &doubt->there.attributes))
             how = "attributes";
         if (how)
-            tell(self, &self->different, "different", doubt->path, how);
+            print_finding(self, &self->different, "different", doubt->path, how);
     } else if (doubt->there.is_there && !is_redirected(self, doubt->path, there)) {
         self->only_there += !doubt->here.is_there && !there->is_directory;
-        tell(self, &self->extra, "extra", doubt->path, doubt->here.is_there ? "excluded" : "");
+        print_finding(self, &self->extra, "extra", doubt->path,
+            doubt->here.is_there ? "excluded" : "");
     }
 }
 
@@ -450,7 +452,7 @@ pass_over_unknown(struct comparison *self)
 
     if (!foreign_is(self->copy.kind, self->copy.walked, walk))
         return false;
-    tell(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
+    print_finding(self, &uncounted, "unknown", walk->path, "not on the primary, and not compared");
     walk_prune(walk);
     step(self, &self->copy);
     return true;
@@ -536,7 +538,7 @@ compare_one(struct comparison *self)
 }
 
 static void
-tell_summary(const struct comparison *self)
+print_result(const struct comparison *self)
 {
     const char *failure = *self->report->text ? self->report->text : NULL;
     json_t *line;
@@ -571,7 +573,7 @@ verify_one(const struct conf *conf, const struct verify_options *options, unsign
         report_set(&report, RETRY, CAUSE_NONE, "%s", trouble);
     is_same =
         !trouble && compare_one(self) == DONE && self->missing + self->extra + self->different == 0;
-    tell_summary(self);
+    print_result(self);
     json_decref(self->paths);
     free(self->pieces[0]);
     free(self->pieces[1]);
@@ -612,7 +614,7 @@ visit_one(void *context)
 }
 
 static void
-hear(void *context, const char *line)
+on_line(void *context, const char *line)
 {
     struct all *all = context;
 
@@ -625,7 +627,7 @@ hear(void *context, const char *line)
 
 /* True: there is no difference. */
 static bool
-hear_one(struct all *all, const char *trouble)
+on_child_ended(struct all *all, const char *trouble)
 {
     struct child child = { .patience_ms = SILENCE_MS, .is_long = true };
 
@@ -633,12 +635,12 @@ hear_one(struct all *all, const char *trouble)
     child.on_beat = verify_progress_draw;
     verify_progress_begin();
     child_start(&child, visit_one, all);
-    children_hear(&child, 1, hear, all);
+    children_receive(&child, 1, on_line, all);
     verify_progress_clear();
     if (child.end == CHILD_LEFT)
-        return hear_one(all, "it does not answer");
+        return on_child_ended(all, "it does not answer");
     if (child.end == CHILD_CRASHED)
-        return hear_one(all, "the comparison crashed; please report this");
+        return on_child_ended(all, "the comparison crashed; please report this");
     return child.end == CHILD_SAID_YES;
 }
 
@@ -651,7 +653,8 @@ verify_all(struct all *all)
     bool is_same = true;
 
     for (all->backup = 0; all->backup < conf->backup_count; all->backup++)
-        is_same = hear_one(all, ask_trouble(ask_backup(status, conf->backups[all->backup].name))) &&
+        is_same =
+            on_child_ended(all, ask_trouble(ask_backup(status, conf->backups[all->backup].name))) &&
             is_same;
     json_decref(status);
     return is_same;

@@ -54,7 +54,7 @@ find_target(json_t *redirect, const char *name, size_t *place)
 /* ---- contradictions ---------------------------------------------------------------------- */
 
 static void
-tell_contradiction(struct comparing *c, const char *name, uint64_t size,
+report_contradiction(struct comparing *c, const char *name, uint64_t size,
     const struct policy *redirect, const struct policy *exclude, size_t target)
 {
     struct spot rule = { c->spot, NULL, redirect->index }, list = { &rule, "target", 0 };
@@ -81,7 +81,7 @@ compare_file(struct comparing *c, const char *path, uint64_t size)
         !find_target(json_array_get(c->json, redirect->index), backup->name, &target))
         return;
     c->told[redirect->index / 64] |= UINT64_C(1) << redirect->index % 64;
-    tell_contradiction(c, path + 1, size, redirect, exclude, target);
+    report_contradiction(c, path + 1, size, redirect, exclude, target);
 }
 
 static void

@@ -88,7 +88,7 @@ print_path(const struct spot *spot, unsigned parts_left)
 }
 
 static void
-tell(struct reader *self, unsigned line, const struct spot *spot, const char *prefix,
+add_problem(struct reader *self, unsigned line, const struct spot *spot, const char *prefix,
     const char *format, va_list args)
 {
     struct conf_problems *problems = self->problems;
@@ -130,7 +130,7 @@ complain(struct reader *self, const struct spot *spot, const char *format, ...)
 
     self->errors++;
     va_start(args, format);
-    tell(self, line_of(self, spot), spot, "", format, args);
+    add_problem(self, line_of(self, spot), spot, "", format, args);
     va_end(args);
 }
 
@@ -140,7 +140,7 @@ warn_about(struct reader *self, const struct spot *spot, const char *format, ...
     va_list args;
 
     va_start(args, format);
-    tell(self, line_of(self, spot), spot, "warning: ", format, args);
+    add_problem(self, line_of(self, spot), spot, "warning: ", format, args);
     va_end(args);
 }
 
@@ -151,7 +151,7 @@ complain_line(struct reader *self, unsigned line, const struct spot *spot, const
 
     self->errors++;
     va_start(args, format);
-    tell(self, line, spot, "", format, args);
+    add_problem(self, line, spot, "", format, args);
     va_end(args);
 }
 
@@ -161,7 +161,7 @@ warn_line(struct reader *self, unsigned line, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    tell(self, line, NULL, "warning: ", format, args);
+    add_problem(self, line, NULL, "warning: ", format, args);
     va_end(args);
 }
 

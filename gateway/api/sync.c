@@ -127,7 +127,7 @@ has_backups(struct request *request, const char *uri)
 }
 
 static void
-tell_status(struct request *request, const char *uri)
+answer_status(struct request *request, const char *uri)
 {
     struct syncing self = { .entries = json_array(), .backups = json_array() };
     struct knarr_result result;
@@ -175,7 +175,7 @@ sync_status(struct request *request)
     const char *uri;
 
     if (request_text(request, "uri", &uri) && has_backups(request, uri))
-        tell_status(request, uri);
+        answer_status(request, uri);
 }
 
 void
@@ -191,7 +191,7 @@ void
 sync_status_of_path(struct request *request)
 {
     if (has_backups(request, request->rest))
-        tell_status(request, request->rest);
+        answer_status(request, request->rest);
 }
 
 void

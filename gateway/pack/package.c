@@ -64,7 +64,7 @@ read_source(struct source *self, void *into, uint64_t room)
 }
 
 static zip_int64_t
-tell_size(const struct source *self, void *into)
+give_size(const struct source *self, void *into)
 {
     zip_stat_t *stat = into;
 
@@ -84,7 +84,7 @@ on_source(void *context, void *data, zip_uint64_t length, zip_source_cmd_t comma
     case ZIP_SOURCE_OPEN: self->position = 0; return 0;
     case ZIP_SOURCE_READ: return read_source(self, data, length);
     case ZIP_SOURCE_CLOSE: return 0;
-    case ZIP_SOURCE_STAT: return tell_size(self, data);
+    case ZIP_SOURCE_STAT: return give_size(self, data);
     case ZIP_SOURCE_ERROR: return zip_error_to_data(&self->error, data, length);
     case ZIP_SOURCE_FREE: free(self); return 0;
     case ZIP_SOURCE_SEEK:

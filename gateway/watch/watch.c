@@ -32,7 +32,7 @@ struct answer { /* to one request */
 };
 
 static bool
-hear_tally(void *context, const struct knarr_tally *tally)
+on_tally(void *context, const struct knarr_tally *tally)
 {
     ((struct answer *) context)->tally = *tally;
     return true;
@@ -55,7 +55,7 @@ lag_fini(struct knarr_lag *lag)
 }
 
 static bool
-hear_lag(void *context, const struct knarr_lag *lag)
+on_lag(void *context, const struct knarr_lag *lag)
 {
     struct answer *answer = context;
     struct knarr_lag *kept = &answer->lags[answer->count];
@@ -70,7 +70,7 @@ hear_lag(void *context, const struct knarr_lag *lag)
 }
 
 static bool
-hear_counter(void *context, const struct knarr_counter *counter)
+on_counter(void *context, const struct knarr_counter *counter)
 {
     struct counters *self = context;
 
@@ -97,7 +97,7 @@ ask_counters(struct knarr *knarr)
     struct counters counters = { NULL, 0 };
     struct knarr_result result;
 
-    knarr_counters(knarr, hear_counter, &counters, &result);
+    knarr_counters(knarr, on_counter, &counters, &result);
     knarr_result_clear(&result);
     return counters;
 }
@@ -156,7 +156,7 @@ look(struct watch *self, struct knarr **knarr)
     if (!*knarr)
         *knarr = knarr_open(self->conf->endpoint, &self->identity, &result);
     if (*knarr)
-        knarr_status(*knarr, NULL, hear_tally, hear_lag, NULL, &answer, &result);
+        knarr_status(*knarr, NULL, on_tally, on_lag, NULL, &answer, &result);
     if (*knarr && result.outcome == KNARR_DONE)
         counters = ask_counters(*knarr);
     pthread_mutex_lock(&self->mutex);

@@ -28,7 +28,7 @@ answer(enum message_tag request, size_t i)
     else if (request == WRITE)
         fake_answer(&fake, server.ids[i], DONE, CAUSE_NONE, "");
     else
-        fake_say(&fake,
+        fake_send(&fake,
             &(struct message){ .tag = CONTENT,
                 .content = { .id = server.ids[i], .size = i == 0 ? 2 : 100 } },
             view_of(content));
@@ -44,7 +44,7 @@ hear(struct fake *self, const struct message *message, struct view body)
         return;
     answer(message->tag, 2);
     if (server.manner == STOPS) {
-        fake_say(self, &(struct message){ .tag = LEAVING }, view_of(""));
+        fake_send(self, &(struct message){ .tag = LEAVING }, view_of(""));
         return;
     }
     answer(message->tag, server.manner == ANSWERS_TWICE ? 2 : 1);

@@ -55,9 +55,9 @@ say_content(struct fake *fake, const struct message_read *read)
         bytes[i] = (char) byte_at(read->offset + i);
     if (read->offset > 0)
         content.content.size += (uint64_t) file->size_off;
-    fake_say(fake, &content, (struct view){ bytes, length });
+    fake_send(fake, &content, (struct view){ bytes, length });
     if (file->is_doubled)
-        fake_say(fake, &content, (struct view){ bytes, length });
+        fake_send(fake, &content, (struct view){ bytes, length });
     free(bytes);
 }
 
@@ -93,7 +93,7 @@ on_read(struct fake *fake, const struct message *message, struct view body)
     else if (file->is_answer)
         fake_answer(fake, message->read.id, DONE, CAUSE_NONE, "");
     else if (file->is_page)
-        fake_say(fake, &page, view_of(""));
+        fake_send(fake, &page, view_of(""));
     else if (file->is_shuffled)
         say_shuffled(fake, &message->read);
     else

@@ -65,7 +65,7 @@ say_page(struct fake *fake, struct book *book, uint64_t id)
     page.page.count = book->per_page + (uint64_t) book->count_off;
     page.page.more = book->page < book->pages;
     page.page.next = view_of(book->next ? book->next : next);
-    fake_say(fake, &page, packed_view(&packed));
+    fake_send(fake, &page, packed_view(&packed));
 }
 
 static void
@@ -101,7 +101,7 @@ on_request(struct fake *fake, const struct message *message, struct view body)
         fake_answer(fake, id, REFUSED, CAUSE_INTERNAL, "another page was expected");
     else if (book->is_go) {
         go.go.id = id;
-        fake_say(fake, &go, view_of(""));
+        fake_send(fake, &go, view_of(""));
     } else
         say_page(fake, book, id);
 }

@@ -89,7 +89,7 @@ go_on(struct fake *fake, struct seen *seen, size_t length)
     }
     seen->granted =
         go.go.credit > UINT64_MAX - seen->granted ? UINT64_MAX : seen->granted + go.go.credit;
-    fake_say(fake, &go, view_of(""));
+    fake_send(fake, &go, view_of(""));
 }
 
 static void

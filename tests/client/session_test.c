@@ -67,7 +67,7 @@ say_data(struct fake *fake, const struct message *message, struct view body)
 {
     (void) message;
     (void) body;
-    fake_say(fake, fake->data, view_of(""));
+    fake_send(fake, fake->data, view_of(""));
 }
 
 static void
@@ -290,7 +290,7 @@ say_frames(struct fake *fake, const struct message *message, struct view body)
 
     (void) message;
     (void) body;
-    fake_say_frames(fake, frames->header, frames->body);
+    fake_send_frames(fake, frames->header, frames->body);
 }
 
 static void
@@ -347,7 +347,7 @@ answer_with_copies(struct fake *fake, const struct message *message, struct view
     };
 
     (void) body;
-    fake_say(fake, &answer, packed_view(fake->data));
+    fake_send(fake, &answer, packed_view(fake->data));
 }
 
 static const struct message a_copy = {

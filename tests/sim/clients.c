@@ -143,7 +143,7 @@ say(const struct client *client, const struct step *step, uint64_t id)
         break;
     }
     if (m.tag != MESSAGE_TAGS)
-        sim_say(peer_of(client), &m, NULL);
+        sim_send(peer_of(client), &m, NULL);
     free(path);
     free(target);
 }
@@ -220,7 +220,7 @@ do_fault(const struct client *client, const struct deed *deed)
     case DEED_RULES: reload(settings_change_policies, deed->amount); return;
     case DEED_PLACES: reload(settings_change_backups, deed->amount); return;
     case DEED_ARRANGE:
-        sim_say(peer_of(client),
+        sim_send(peer_of(client),
             &(struct message){ .tag = ARRANGE, .arrange = { client->deed + 1, true } }, NULL);
         return;
     case DEED_WIRE: workers_disturb_network(deed->amount, deed->lasts_ms); return;
@@ -355,7 +355,7 @@ hear_content(struct client *client, struct envelope *envelope)
 
     if (is_rotten(m->source))
         return true;
-    if (!pieces_hear(peer_of(client), below_root(path), envelope, read))
+    if (!pieces_receive(peer_of(client), below_root(path), envelope, read))
         return false;
     if (read->length != m->size)
         return true;
@@ -377,7 +377,7 @@ clients_told(struct view peer, struct envelope *envelope)
     if (m->tag == WELCOME) {
         be(client, FREE, 0);
     } else if (client == &clients[OPERATOR]) {
-        operator_hear(envelope);
+        operator_receive(envelope);
     } else if (client->state == ASKING &&
         ((m->tag == ANSWER && m->answer.id == client->deed + 1) ||
             (m->tag == CONTENT && m->content.id == client->deed + 1))) {
@@ -401,7 +401,7 @@ act(struct client *client)
         if (!has_begun && sim_is_served())
             world_see();
         has_begun |= sim_is_served();
-        if (sim_say(peer_of(client), &greeting, NULL))
+        if (sim_send(peer_of(client), &greeting, NULL))
             be(client, GREETING, PATIENCE_MS);
         else
             be(client, AWAY, RETRY_MS);

@@ -57,7 +57,7 @@ turn_to(int next_task)
 static void
 say_arrange(bool begin)
 {
-    sim_say(view_of("op"),
+    sim_send(view_of("op"),
         &(struct message){ .tag = ARRANGE, .arrange = { .id = ARRANGE_ID, .begin = begin } }, NULL);
 }
 
@@ -69,7 +69,7 @@ operator_look(void)
     if (since_ns == 0)
         turn_to(AWAITING);
     switch (task) {
-    case AWAITING: sim_say(view_of("op"), &status, NULL); break;
+    case AWAITING: sim_send(view_of("op"), &status, NULL); break;
     case ARRANGING: say_arrange(false); break;
     case VISITING:
         if (sim_now_ns() > since_ns + VISIT_MS * (uint64_t) MS_NS) {
@@ -201,7 +201,7 @@ prune(const struct message_lag *lag)
             VIEW(lag->backup), lag->missing);
     if (lag->held == 0)
         return false;
-    sim_say(view_of("op"),
+    sim_send(view_of("op"),
         &(struct message){ .tag = PRUNE, .prune = { .id = PRUNE_ID, .backup = lag->backup } },
         NULL);
     least_pending = UINT64_MAX; /* the backup has new work */
@@ -275,7 +275,7 @@ hear_arranged(const struct message_answer *m)
 }
 
 void
-operator_hear(struct envelope *envelope)
+operator_receive(struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
 
@@ -283,6 +283,6 @@ operator_hear(struct envelope *envelope)
         hear_status(envelope);
     else if (task == ARRANGING && m->tag == ANSWER && m->answer.id == ARRANGE_ID)
         hear_arranged(&m->answer);
-    else if (task == VISITING && visit_hear(envelope))
+    else if (task == VISITING && visit_receive(envelope))
         end_at_rest();
 }

@@ -13,6 +13,6 @@ struct envelope;
 
 void operator_begin(void);
 void operator_look(void); /* call repeatedly after operator_begin */
-void operator_hear(struct envelope *);
+void operator_receive(struct envelope *);
 
 #endif

@@ -24,14 +24,14 @@ pieces_write(struct view peer, const struct message *write, uint64_t size)
 
         payload_fill(id, said, bytes, length);
         body_wrap(&body, bytes, length);
-        sim_say(peer, &m, &body);
+        sim_send(peer, &m, &body);
         said += length;
         m = (struct message){ .tag = DATA, .data = { .id = id, .offset = said } };
     } while (said < size);
     m.data.last = true;
     m.data.attributes = write->write.attributes;
     if (write->write.size == UINT64_MAX)
-        sim_say(peer, &m, NULL);
+        sim_send(peer, &m, NULL);
 }
 
 static void
@@ -39,7 +39,7 @@ ask(struct view peer, uint64_t id, const char *path, uint64_t offset, uint64_t v
 {
     char *uri = memory_print("viking://resources/%s", path);
 
-    sim_say(peer,
+    sim_send(peer,
         &(struct message){ .tag = READ,
             .read = { .id = id,
                 .uri = view_of(uri),
@@ -57,7 +57,7 @@ pieces_read(struct view peer, uint64_t id, const char *path)
 }
 
 bool
-pieces_hear(struct view peer, const char *path, struct envelope *envelope, struct bytes *got)
+pieces_receive(struct view peer, const char *path, struct envelope *envelope, struct bytes *got)
 {
     const struct message_content *m = &envelope_message(envelope)->content;
     const struct view bytes = body_view(envelope_body(envelope));

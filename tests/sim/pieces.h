@@ -14,6 +14,6 @@ void pieces_write(struct view peer, const struct message *write, uint64_t size);
 /* Request the first bytes of a file. `path` is below viking://resources/. */
 void pieces_read(struct view peer, uint64_t id, const char *path);
 /* Append the received bytes to `got`. False: more bytes remain, and were requested. */
-bool pieces_hear(struct view peer, const char *path, struct envelope *, struct bytes *got);
+bool pieces_receive(struct view peer, const char *path, struct envelope *, struct bytes *got);
 
 #endif

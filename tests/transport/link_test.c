@@ -75,7 +75,7 @@ say(struct end *from)
 
     snprintf(text, sizeof text, "%llu", (unsigned long long) from->link.sent + 1);
     body_copy(&body, view_of(text));
-    link_send(&from->link, from->socket, NULL, 3, view_of("header"), &body);
+    link_send_packed(&from->link, from->socket, NULL, 3, view_of("header"), &body);
     body_clear(&body);
 }
 
@@ -88,7 +88,7 @@ hear(struct end *at)
     if (parcel_receive(at->socket, false, &parcel) != 1)
         return false;
     check(parcel.session == 7);
-    check(link_hear(&at->link, &parcel));
+    check(link_receive(&at->link, &parcel));
     if (parcel.has_header) {
         snprintf(text, sizeof text, "%llu", (unsigned long long) at->next++);
         check(view_is(body_view(&parcel.body), text) && parcel.channel == 3);
@@ -125,9 +125,9 @@ a_gap_or_a_repetition_ends_the_session(void)
         struct parcel parcel = { .session = 7, .number = 1, .has_header = true };
 
         begin(false, 0);
-        check(link_hear(&ends[0].link, &parcel));
+        check(link_receive(&ends[0].link, &parcel));
         parcel.number = second;
-        check(link_hear(&ends[0].link, &parcel) == (second == 2));
+        check(link_receive(&ends[0].link, &parcel) == (second == 2));
         end();
     }
 }
@@ -177,7 +177,7 @@ send_packed(struct view bytes, struct squeeze *squeeze)
     body_copy(&header, bytes);
     squeeze_pack(squeeze, &header);
     body_copy(&body, body_view(&header));
-    link_send(&ends[0].link, ends[0].socket, NULL, 3, body_view(&header), &body);
+    link_send_packed(&ends[0].link, ends[0].socket, NULL, 3, body_view(&header), &body);
     body_clear(&header);
     body_clear(&body);
 }
@@ -198,7 +198,7 @@ what_would_unpack_to_too_much_is_refused(void)
         ends[1].link.squeeze = squeeze_new();
         send_packed(rows[i], squeeze);
         check(parcel_receive(ends[1].socket, false, &parcel) == 1);
-        check(!link_hear(&ends[1].link, &parcel));
+        check(!link_receive(&ends[1].link, &parcel));
         parcel_clear(&parcel);
         squeeze_free(&squeeze);
         end();

@@ -275,14 +275,14 @@ static void
 every_message_has_a_name_a_speaker_and_a_hearer(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
-        check(message_name(tag)[0] && message_speaker(tag)[0] && message_hearer(tag)[0]);
+        check(message_name(tag)[0] && message_sender(tag)[0] && message_receiver(tag)[0]);
         check(every_fields(tag) > 0 && every_fields(tag) <= FIELDS_MAX);
         for (enum message_tag other = 0; other < tag; other++)
             check(strcmp(message_name(tag), message_name(other)) != 0);
     }
     check(strcmp(message_name(MESSAGE_TAGS), "?") == 0);
-    check(strcmp(message_speaker(MESSAGE_TAGS), "?") == 0);
-    check(strcmp(message_hearer(MESSAGE_TAGS), "?") == 0);
+    check(strcmp(message_sender(MESSAGE_TAGS), "?") == 0);
+    check(strcmp(message_receiver(MESSAGE_TAGS), "?") == 0);
 }
 
 /* To write the seed of a new row, set KNARR_SEEDS=1 in the environment. */

@@ -94,7 +94,7 @@ migrate_close(struct journal *self)
 }
 
 static void
-tell(struct journal *self, uint64_t request)
+send_answer(struct journal *self, uint64_t request)
 {
     const struct migration *migration = &self->migration;
     const bool is_partial = !migration->is_on && migration->closed > 0;
@@ -137,7 +137,7 @@ on_migrate(void *arg, struct envelope *envelope)
         self->migration.backoff_ms = 0;
         self->migration.due_ms = 0;
     }
-    tell(self, m->request);
+    send_answer(self, m->request);
 }
 
 /* This checkpoint makes the results durable, so it can also clear the wish. */
@@ -159,7 +159,7 @@ migrate_committed(struct journal *self)
             self->migration.closed);
     }
     if (self->migration.request > 0)
-        tell(self, self->migration.request);
+        send_answer(self, self->migration.request);
     self->migration.request = 0;
 }
 

@@ -339,7 +339,7 @@ offload_inherit(struct journal *self, uint32_t from, unsigned backup)
 /* ---- recalls ----------------------------------------------------------------------------- */
 
 static void
-tell_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
+send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum cause cause,
     struct view reason)
 {
     host_post(self->host, "router",
@@ -361,8 +361,8 @@ offload_recall(struct journal *self, const struct op *op)
         catalog_redirected_get(self->catalog, op->path, &redirected) && redirected.is_stub;
     struct offload_task *task;
 
-    if (!is_stub && !op->is_anew) {
-        tell_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
+    if (!is_stub && !op->rewrites) {
+        send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
     task = offload_task_send(self, RECALLING, 0, op->path, &(struct message_apply){ .kind = PUT },
@@ -370,7 +370,7 @@ offload_recall(struct journal *self, const struct op *op)
     self->offload.recalls++;
     task->request = op->request;
     task->content_id = is_stub ? redirected.content_id : 0;
-    task->is_anew = op->is_anew;
+    task->rewrites = op->rewrites;
 }
 
 /*
@@ -384,7 +384,7 @@ recalling_applied(struct journal *self, const struct offload_task *task,
 {
     if (m->outcome != DONE) {
         self->offload.recalls--;
-        tell_recalled(self, task->request, m->outcome, m->cause, m->reason);
+        send_recalled(self, task->request, m->outcome, m->cause, m->reason);
         return false;
     }
     host_post(self->host, "store/0",
@@ -410,11 +410,11 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
         redirected.is_open = true;
         catalog_redirected_put(self->catalog, &redirected, &report);
         map_loses(self, task->path);
-        if (task->is_anew)
+        if (task->rewrites)
             migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
                 redirected.mode);
     }
-    tell_recalled(self, task->request, m->outcome, m->cause, m->reason);
+    send_recalled(self, task->request, m->outcome, m->cause, m->reason);
     offload_task_end(self, task);
     offload_soon(self);
 }

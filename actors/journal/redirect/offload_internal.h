@@ -27,7 +27,7 @@ struct offload_task {
     unsigned backup;
     uint64_t content_id;
     uint64_t request;  /* the router's RECALL */
-    bool is_anew;      /* from the RECALL: replace the content that backups keep */
+    bool rewrites;     /* from the RECALL: replace the content that backups keep */
     uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
     uint64_t store;    /* CHECKING: the store that is asked; 0 is the primary */
     uint64_t size;     /* CHECKING: the size of the file */

@@ -255,7 +255,7 @@ on_recall(void *arg, struct envelope *envelope)
 
     op->request = m->request;
     op->path = view_dup(m->path);
-    op->is_anew = m->anew;
+    op->rewrites = m->rewrite;
     body_init(&op->body);
     DL_APPEND(self->offload.later, op);
     if (self->offload.later == op)

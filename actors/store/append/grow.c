@@ -36,7 +36,7 @@ static void
 go_on(struct apply *apply)
 {
     apply->fetched = apply->growth->head;
-    tell_fetch(apply, apply->path, is_hashing(apply) ? 0 : UINT64_MAX);
+    fetch_request(apply, apply->path, is_hashing(apply) ? 0 : UINT64_MAX);
 }
 
 /* A kept version needs a file of its own. */
@@ -61,7 +61,7 @@ give_up(struct apply *apply)
 {
     apply_cancel(apply);
     apply->change.hash = NULL;
-    fetch_anew(apply);
+    fetch_from_start(apply);
 }
 
 static bool
@@ -79,7 +79,7 @@ bytes_fit(struct apply *apply, struct view bytes)
 }
 
 void
-grow_heard(struct apply *apply, const struct message_chunk *m, struct body *take)
+grow_on_chunk(struct apply *apply, const struct message_chunk *m, struct body *take)
 {
     const struct proof *growth = apply->growth;
     const bool was_hashing = is_hashing(apply);

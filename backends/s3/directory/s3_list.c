@@ -226,7 +226,7 @@ by_name(const void *a, const void *b)
 
 /* Report one page, starting after `after`. */
 void
-shelf_tell(const struct shelf *shelf, struct listing *listing)
+shelf_emit(const struct shelf *shelf, struct listing *listing)
 {
     size_t first = 0, end = shelf->count, last;
 

@@ -157,7 +157,7 @@ refusal_sets_clock(struct backend *self, const struct ask *ask)
 }
 
 enum outcome
-refusal_tell(const struct backend *self, const struct ask *ask, const struct refusal *refusal,
+refusal_report(const struct backend *self, const struct ask *ask, const struct refusal *refusal,
     struct report *report)
 {
     const struct meaning *meaning = meaning_of(ask, refusal->code);
@@ -213,7 +213,7 @@ static const struct right {
 };
 
 void
-right_tell(const struct ask *ask, const struct refusal *refusal, struct report *report)
+right_report(const struct ask *ask, const struct refusal *refusal, struct report *report)
 {
     const size_t length = strlen(report->text);
     const struct right *row = rights;

@@ -264,8 +264,8 @@ judge(struct job *job, enum outcome *outcome)
         widen(self);
         return NO_DEADLINE;
     }
-    *outcome = refusal_tell(self, ask, &refusal, &job->report);
-    right_tell(ask, &refusal, &job->report);
+    *outcome = refusal_report(self, ask, &refusal, &job->report);
+    right_report(ask, &refusal, &job->report);
     if (refusal.how & TOO_MUCH)
         narrow(self, ask);
     if (identity_refused(self, ask, &refusal) && may_repeat(self, ask, 0))

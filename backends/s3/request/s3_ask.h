@@ -88,10 +88,10 @@ struct refusal {
  * error, or be cut off. A response may also come from a proxy in front of the service.
  */
 bool refusal_read(const struct ask *, struct refusal *);
-enum outcome refusal_tell(const struct backend *, const struct ask *, const struct refusal *,
+enum outcome refusal_report(const struct backend *, const struct ask *, const struct refusal *,
     struct report *);
 /* Append the missing permission, if any, to the report. */
-void right_tell(const struct ask *, const struct refusal *, struct report *);
+void right_report(const struct ask *, const struct refusal *, struct report *);
 /* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
 bool refusal_sets_clock(struct backend *, const struct ask *);
 

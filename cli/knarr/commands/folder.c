@@ -469,7 +469,7 @@ run(struct folder *self)
 
     self->plan.excludes = excludes;
     if (!is_dry_run)
-        interrupt_say("\nInterrupted: the same command goes on from here.\n");
+        interrupt_print("\nInterrupted: the same command goes on from here.\n");
     copy_plan_make(&self->plan);
     has_plan = !self->plan.is_over;
     if (has_plan && is_dry_run)

@@ -10,7 +10,7 @@
 #include <string.h>
 
 static bool
-tell_down(void *context, const struct knarr_lag *lag)
+find_down(void *context, const struct knarr_lag *lag)
 {
     const struct call *call = context;
 
@@ -28,7 +28,7 @@ list_extras(struct call *call, const char *name)
     struct extras list;
 
     if (!options.json) {
-        knarr_status(call->knarr, NULL, NULL, tell_down, NULL, call, &result);
+        knarr_status(call->knarr, NULL, NULL, find_down, NULL, call, &result);
         knarr_result_clear(&result);
     }
     extras_begin(&list, name, options.json);

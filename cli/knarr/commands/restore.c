@@ -244,7 +244,9 @@ compare_all_in(struct restoring *all, const char *path)
     restoring_is_done(all, &result);
 }
 
-/* --missing judges each file of a directory; --newer must skip a directory that is being removed. */
+/*
+ * --missing judges each file of a directory; --newer must skip a directory that is being removed.
+ */
 static void
 compare_missing(struct restoring *all, const struct knarr_entry *there, const char *uri)
 {
@@ -400,7 +402,7 @@ run_restore(struct call *call)
 
 /* Compares from inside the callback: the page has arrived, so the connection is free. */
 static bool
-tell_missing_of(void *context, const struct knarr_lag *lag)
+print_missing_of(void *context, const struct knarr_lag *lag)
 {
     struct call *reader = context, writer = { .command = reader->command };
     char *backup = memory_copy(lag->backup, strlen(lag->backup));
@@ -422,14 +424,14 @@ tell_missing_of(void *context, const struct knarr_lag *lag)
 }
 
 void
-restore_tell_missing(struct call *call)
+restore_print_missing(struct call *call)
 {
     char *account = options.account; /* `call` still uses the name */
     struct knarr_result result;
 
     options.account = NULL;
     options.wait = 0; /* the further connections wait for no backup */
-    knarr_status(call->knarr, NULL, NULL, tell_missing_of, NULL, call, &result);
+    knarr_status(call->knarr, NULL, NULL, print_missing_of, NULL, call, &result);
     knarr_result_clear(&result);
     free(options.account);
     options.account = account;

@@ -14,7 +14,7 @@
 enum exit_code run_restore(struct call *);
 
 /* Prints for each backup the number of files that --missing would restore. Needs a connection. */
-void restore_tell_missing(struct call *);
+void restore_print_missing(struct call *);
 
 /* restore NAME [URI] --at TIME [--overwrite] [--dry-run] */
 enum exit_code restore_at(struct call *);

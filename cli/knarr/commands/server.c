@@ -261,7 +261,7 @@ run_arrange(struct call *call)
     if (result.outcome == KNARR_DONE)
         print_arranged(&result);
     if (result.outcome == KNARR_DONE && options.wait && !options.json)
-        restore_tell_missing(call);
+        restore_print_missing(call);
     return call_end(&result);
 }
 

@@ -74,7 +74,7 @@ struct told {
 
 /* Most reasons already begin with the name of the backup. */
 static void
-say(const struct knarr_copy *copy)
+print_line(const struct knarr_copy *copy)
 {
     const size_t length = strlen(copy->backup);
     const bool has_name =
@@ -86,7 +86,7 @@ say(const struct knarr_copy *copy)
 }
 
 static void
-tell(struct told *told, const struct knarr_result *result)
+print_delays(struct told *told, const struct knarr_result *result)
 {
     for (size_t i = 0; i < result->copy_count && i < BACKUPS_MAX; i++) {
         const struct knarr_copy *copy = &result->copies[i];
@@ -94,7 +94,7 @@ tell(struct told *told, const struct knarr_result *result)
         const char *cause = !is_late ? "" : *copy->cause ? copy->cause : "none";
 
         if (is_late && strcmp(told->causes[i], cause) != 0) {
-            say(copy);
+            print_line(copy);
         }
         snprintf(told->causes[i], sizeof told->causes[i], "%s", cause);
     }
@@ -114,7 +114,7 @@ watch(const struct delay *delay, const char *endpoint, const struct knarr_identi
     progress.is_due = true;
     while (knarr) {
         knarr_sync_wait(knarr, delay->seq, delay->uri, delay->backup, LOOK_MS, &result);
-        tell(&told, &result);
+        print_delays(&told, &result);
         knarr_result_clear(&result);
         if (delay->shows_progress)
             delay_show(&progress, knarr, delay->backup);

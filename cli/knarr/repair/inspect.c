@@ -128,10 +128,10 @@ stream_read(struct stream *self, void *into, uint64_t room)
 
     self->next.length = room < self->knarr->chunk_bytes ? room : self->knarr->chunk_bytes;
     if (outcome == DONE)
-        outcome = session_say(self->knarr,
+        outcome = session_send(self->knarr,
             &(struct message){ .tag = READ_PLACE, .read_place = self->next }, NULL, &ending.report);
     if (outcome == DONE)
-        outcome = session_hear(self->knarr, (struct span){ id, id }, &envelope, &ending.report);
+        outcome = session_receive(self->knarr, (struct span){ id, id }, &envelope, &ending.report);
     if (outcome == DONE && envelope_message(envelope)->tag == CONTENT)
         outcome = take_piece(self, envelope, into, &ending.report);
     else if (outcome == DONE)

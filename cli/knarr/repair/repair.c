@@ -76,7 +76,7 @@ is_answered(struct repair *self, struct knarr_result *result)
 
 /* `count` is the counter of the result.  `detail` may be NULL. */
 static void
-tell(struct repair *self, const struct order *order, uint64_t *count, const char *detail)
+print_finding(struct repair *self, const struct order *order, uint64_t *count, const char *detail)
 {
     const char *result = count == &self->mended ? "mended"
         : count == &self->held                  ? "held"
@@ -97,7 +97,7 @@ tell(struct repair *self, const struct order *order, uint64_t *count, const char
 }
 
 static void
-tell_summary(const struct repair *self, json_t *unchecked)
+print_result(const struct repair *self, json_t *unchecked)
 {
     char mended[TEXT_SIZE_BYTES], held[TEXT_SIZE_BYTES], left[TEXT_SIZE_BYTES];
     const char *name;
@@ -283,9 +283,10 @@ mend_copy(struct repair *self, const struct copy *copy, const struct knarr_resul
     if (copy->remedy != REMEDY_NONE && copy->remedy != REMEDY_WRITE)
         order_copy(self->call->knarr, file, name_of(self, copy->backup), copy->remedy, &result);
     if (copy->remedy == REMEDY_NONE) {
-        tell(self, &order, &self->left, copy->advice);
+        print_finding(self, &order, &self->left, copy->advice);
     } else if (copy->remedy == REMEDY_WRITE ? written->seq == 0 : result.outcome != KNARR_DONE) {
-        tell(self, &order, &self->left, (copy->remedy == REMEDY_WRITE ? written : &result)->reason);
+        print_finding(self, &order, &self->left,
+            (copy->remedy == REMEDY_WRITE ? written : &result)->reason);
     } else {
         self->orders[self->order_count++] = order;
         path = NULL;
@@ -392,13 +393,13 @@ static void
 confirm(struct repair *self, const struct order *order)
 {
     if (!await(self, order))
-        tell(self, order, &self->left, "the copy is still pending: knarr sync status");
+        print_finding(self, order, &self->left, "the copy is still pending: knarr sync status");
     else if (order->remedy == REMEDY_HOLD)
-        tell(self, order, &self->held, "knarr prune lists and removes such files");
+        print_finding(self, order, &self->held, "knarr prune lists and removes such files");
     else if (is_still_wrong(self, order))
-        tell(self, order, &self->left, "the new copy is wrong, too");
+        print_finding(self, order, &self->left, "the new copy is wrong, too");
     else
-        tell(self, order, &self->mended,
+        print_finding(self, order, &self->mended,
             order->remedy == REMEDY_COMPARE ? "a newer version stays as a held file" : NULL);
 }
 
@@ -577,7 +578,7 @@ repair(struct call *call, const json_t *comparisons)
     if (ask_backups(self)) {
         note_comparisons(self, comparisons, unchecked);
         mend_all(self);
-        tell_summary(self, unchecked);
+        print_result(self, unchecked);
     }
     is_whole = !self->is_over && self->left == 0 && json_object_size(unchecked) == 0;
     for (size_t b = 0; b < self->backup_count; b++)

@@ -66,7 +66,7 @@ look_for_workspace(struct conf *conf, struct checks *checks)
     struct child child = { .patience_ms = WORKSPACE_MS };
 
     child_start(&child, look_there, conf);
-    children_hear(&child, 1, checks_hear, checks);
+    children_receive(&child, 1, checks_on_line, checks);
     if (child.end == CHILD_LEFT)
         check_fail(checks, "Workspace", fix_of(CAUSE_TIMEOUT),
             "%s does not answer: it was given up after %d s", conf->workspace, WORKSPACE_MS / 1000);

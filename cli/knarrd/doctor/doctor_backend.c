@@ -105,7 +105,7 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
 }
 
 static void
-tell_unread(struct patient *patient, const char *place, const char *label, uint64_t count)
+report_unread(struct patient *patient, const char *place, const char *label, uint64_t count)
 {
     char *fix =
         memory_print("nothing is lost: the backups were compared. Look at them if you like, "
@@ -130,7 +130,7 @@ look_for_leftovers(struct patient *patient, const struct conf_backend *backend, 
     count_below(&found, directory, false, 0);
     disk->close(directory);
     if (found.unread > 0)
-        tell_unread(patient, backend->place, label, found.unread);
+        report_unread(patient, backend->place, label, found.unread);
     part = found.is_cut_short ? ", as far as three seconds went" : "";
     if (found.temporaries + found.stages == 0) {
         check_pass(patient->checks, label, "none in %" PRIu64 " names%s", found.looked_at, part);

@@ -58,7 +58,7 @@ take_check(struct checks *self, json_t *check)
 }
 
 void
-checks_hear(void *checks, const char *line)
+checks_on_line(void *checks, const char *line)
 {
     json_t *check = json_loads(line, 0, NULL);
 

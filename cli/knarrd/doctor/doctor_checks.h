@@ -26,8 +26,8 @@ struct checks {
 };
 
 void checks_begin(struct checks *, bool wants_json);
-bool checks_end(struct checks *);                 /* true if no check failed */
-void checks_hear(void *checks, const char *line); /* a result from a child */
+bool checks_end(struct checks *);                    /* true if no check failed */
+void checks_on_line(void *checks, const char *line); /* a result from a child */
 
 void check_pass(struct checks *, const char *label, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

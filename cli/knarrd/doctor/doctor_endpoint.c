@@ -92,7 +92,7 @@ try_http(struct patient *patient)
 
 /* A running server may have another environment and another user than this command. */
 static void
-tell_unusable(struct patient *patient, const char *label, const char *fix, const char *reason)
+report_unusable(struct patient *patient, const char *label, const char *fix, const char *reason)
 {
     (patient->is_running ? check_warn : check_fail)(patient->checks, label, fix, "%s", reason);
 }
@@ -108,7 +108,7 @@ try_secrets(struct patient *patient)
         char *secret = conf_s3_secret(&s3->keys[i], &report);
 
         if (!secret)
-            tell_unusable(patient, "S3 keys",
+            report_unusable(patient, "S3 keys",
                 "set the variable for the server, or let the server's user read the file",
                 report.text);
         usable += secret != NULL;
@@ -150,8 +150,8 @@ try_tls(struct patient *patient)
     if (is_readable(s3->tls_certificate_file, &report) && is_readable(s3->tls_key_file, &report))
         check_pass(patient->checks, "S3 TLS", "the certificate and the key can be read");
     else
-        tell_unusable(patient, "S3 TLS", "correct the path, or let the server's user read the file",
-            report.text);
+        report_unusable(patient, "S3 TLS",
+            "correct the path, or let the server's user read the file", report.text);
 }
 
 static void
@@ -205,5 +205,5 @@ look_at_endpoints(struct patient *self)
     struct child child = { .patience_ms = LISTEN_MS };
 
     child_start(&child, try_endpoints, self);
-    children_hear(&child, 1, checks_hear, self->checks);
+    children_receive(&child, 1, checks_on_line, self->checks);
 }

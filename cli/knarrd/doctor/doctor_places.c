@@ -105,7 +105,7 @@ look_side_by_side(struct patient *self)
         child_start(&children[count], is_worker ? look_at_workers : look_at_part, &parts[count]);
         count++;
     }
-    children_hear(children, count, checks_hear, self->checks);
+    children_receive(children, count, checks_on_line, self->checks);
     for (size_t i = 0; i < count; i++)
         judge_end(self, &children[i]);
 }
@@ -113,7 +113,7 @@ look_side_by_side(struct patient *self)
 /* ---- the server's report ------------------------------------------------------------------ */
 
 static void
-tell_status(struct patient *self, const json_t *status, size_t number)
+report_status(struct patient *self, const json_t *status, size_t number)
 {
     const json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
     const char *trouble = ask_trouble(backup), *state = "";
@@ -140,7 +140,7 @@ ask_server(struct patient *self)
     json_t *status = ask_status(self->conf);
 
     for (size_t i = 1; status && i <= self->conf->backup_count; i++)
-        tell_status(self, status, i);
+        report_status(self, status, i);
     if (!status)
         check_fail(self->checks, "Server",
             "wait for the end of another command, or see the server's log",
@@ -252,5 +252,5 @@ look_at_places(struct patient *self)
             compare_sizes(self, i);
     }
     child_start(&last, finish_places, self);
-    children_hear(&last, 1, checks_hear, self->checks);
+    children_receive(&last, 1, checks_on_line, self->checks);
 }

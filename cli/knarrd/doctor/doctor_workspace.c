@@ -212,7 +212,7 @@ release_workspace(struct patient *self)
 /* ---- journal, catalog ---------------------------------------------------------------- */
 
 static void
-tell_journal(struct patient *self, const struct wal_found *found)
+report_journal(struct patient *self, const struct wal_found *found)
 {
     if (found->torn_bytes > 0)
         check_warn(self->checks, "Journal",
@@ -242,7 +242,7 @@ look_at_journal(struct patient *self)
         report_errno_at(&report, errno, path, "cannot open %.200s", path);
         check_fail(self->checks, "Journal", fix_of(report.cause), "%s", report.text);
     } else if (wal_check(directory, &found, &report) == DONE) {
-        tell_journal(self, &found);
+        report_journal(self, &found);
     } else {
         check_fail(self->checks, "Journal",
             report.cause == CAUSE_DAMAGED ? "see 'Recovery' in docs/OPERATIONS.md first"

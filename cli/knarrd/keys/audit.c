@@ -273,7 +273,7 @@ audit_all(void *context)
 }
 
 static void
-hear(void *context, const char *line)
+on_line(void *context, const char *line)
 {
     (void) context;
     puts(line);
@@ -291,7 +291,7 @@ keyring_audit(const struct conf *conf, bool wants_json, struct report *report)
     all.status = ask_is_used(conf) ? ask_status(conf) : NULL;
     all.result = child_share(sizeof *all.result);
     child_start(&child, audit_all, &all);
-    children_hear(&child, 1, hear, NULL);
+    children_receive(&child, 1, on_line, NULL);
     outcome = all.result->outcome;
     *report = all.result->report;
     if (child.end != CHILD_SAID_YES)

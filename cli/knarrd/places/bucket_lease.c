@@ -80,8 +80,8 @@ remove_lease(struct bucket_lease *self, struct report *report)
 }
 
 static enum outcome
-tell_user(const struct bucket_lease *self, const char *text, enum outcome outcome, const char *more,
-    struct report *report)
+report_to_user(const struct bucket_lease *self, const char *text, enum outcome outcome,
+    const char *more, struct report *report)
 {
     return report_set(report, outcome, CAUSE_CONFLICT, "another server (%.*s) uses %.200s%s",
         (int) strcspn(text, "\n"), text, self->place, more);
@@ -125,10 +125,10 @@ watch_other(struct bucket_lease *self, const char *text, struct report *report)
         snprintf(self->seen, sizeof self->seen, "%s", text);
         self->seen_ms = clock_ms();
         if (!is_first)
-            return tell_user(self, text, REFUSED, "", report);
+            return report_to_user(self, text, REFUSED, "", report);
     }
     if (clock_ms() < self->seen_ms + SILENT_MS)
-        return tell_user(self, text, RETRY, ", or ended without a stop; it has 15 s to answer",
+        return report_to_user(self, text, RETRY, ", or ended without a stop; it has 15 s to answer",
             report);
     return DONE;
 }
@@ -195,7 +195,7 @@ renew(struct bucket_lease *self, struct report *report)
         if (outcome != DONE)
             return RETRY;
         if (text[0] && !begins(text, self->run))
-            return tell_user(self, text, REFUSED, "", report);
+            return report_to_user(self, text, REFUSED, "", report);
         outcome = write_lease(self, report);
     }
     return outcome == DONE ? DONE : RETRY;

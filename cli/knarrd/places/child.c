@@ -19,8 +19,8 @@ enum { BEAT_MS = 1000, PIECE_BYTES = 4096 };
 /* ---- the child -------------------------------------------------------------------------- */
 
 /*
- * A child that hangs must not hold the lock of the workspace, nor a pipe of the shell that reads the
- * output of this command.
+ * A child that hangs must not hold the lock of the workspace, nor a pipe of the shell that reads
+ * the output of this command.
  */
 static void
 keep_only(int output)
@@ -87,11 +87,11 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 }
 
 /*
- * An empty line is a beat.  The last line is the answer, as a control character: a process that hangs
- * while it exits has no exit status.
+ * An empty line is a beat.  The last line is the answer, as a control character: a process that
+ * hangs while it exits has no exit status.
  */
 static void
-hear_lines(struct child *self, void (*hear)(void *, const char *), void *context)
+read_lines(struct child *self, void (*on_line)(void *, const char *), void *context)
 {
     char *line = self->heard, *end;
 
@@ -100,7 +100,7 @@ hear_lines(struct child *self, void (*hear)(void *, const char *), void *context
         if (*line > 0 && *line < ' ')
             self->end = (enum child_end) * line;
         else if (*line)
-            hear(context, line);
+            on_line(context, line);
         else if (self->on_beat)
             self->on_beat();
         line = end + 1;
@@ -119,7 +119,7 @@ stop_hearing(struct child *self)
 }
 
 static void
-child_hear(struct child *self, void (*hear)(void *, const char *), void *context)
+child_receive(struct child *self, void (*on_line)(void *, const char *), void *context)
 {
     ssize_t got;
 
@@ -129,7 +129,7 @@ child_hear(struct child *self, void (*hear)(void *, const char *), void *context
         self->length += (size_t) got;
         if (self->is_long)
             self->until_ms = clock_ms() + (uint64_t) self->patience_ms;
-        hear_lines(self, hear, context);
+        read_lines(self, on_line, context);
     } else if (got == 0) {
         stop_hearing(self);
     }
@@ -161,7 +161,8 @@ patience_left(const struct child *at, size_t count)
 }
 
 void
-children_hear(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
+children_receive(struct child *at, size_t count, void (*on_line)(void *, const char *),
+    void *context)
 {
     struct pollfd *outputs = memory_new((count + 1) * sizeof *outputs);
     int left_ms;
@@ -173,7 +174,7 @@ children_hear(struct child *at, size_t count, void (*hear)(void *, const char *)
             continue;
         for (size_t i = 0; i < count; i++)
             if (outputs[i].revents)
-                child_hear(&at[i], hear, context);
+                child_receive(&at[i], on_line, context);
             else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms)
                 leave(&at[i]);
     }

@@ -6,14 +6,14 @@
  *
  *     parent ──child_start──▶ child: opens the place, prints lines
  *        ▲                      │
- *        └───children_hear──────┘ a pipe
+ *        └───children_receive──────┘ a pipe
  *
- * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal ends
- * the process.  So a command opens places in child processes only.  A child that takes too long is
- * killed and left behind, and Ctrl-C ends the command at once.
+ * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal
+ * ends the process.  So a command opens places in child processes only.  A child that takes too
+ * long is killed and left behind, and Ctrl-C ends the command at once.
  *
- * The parent must have no threads, and so no ZeroMQ sockets: a fork copies locks, but not the threads
- * that hold them.
+ * The parent must have no threads, and so no ZeroMQ sockets: a fork copies locks, but not the
+ * threads that hold them.
  */
 
 #include <stdbool.h>
@@ -29,7 +29,7 @@ struct child {
     bool is_long;          /* the patience limits the time between two lines, not the whole time */
     void (*on_beat)(void); /* called in the parent; or NULL */
 
-    enum child_end end; /* after children_hear */
+    enum child_end end; /* after children_receive */
 
     /* Private. */
     pid_t pid;
@@ -45,8 +45,8 @@ void *child_share(size_t bytes);
 /* `work` prints lines of text to stdout, and returns the answer. */
 void child_start(struct child *, bool (*work)(void *context), void *context);
 /* Passes on each line.  Returns when each child has ended or was left behind. */
-void children_hear(struct child *, size_t count, void (*hear)(void *context, const char *line),
-    void *context);
+void children_receive(struct child *, size_t count,
+    void (*on_line)(void *context, const char *line), void *context);
 
 /* Says that a long child still makes progress. */
 void child_beat(void);

@@ -197,7 +197,7 @@ ask_backups(const struct conf *conf, struct report *report)
 
 /* The marker names the other server's workspace, and the workspace has the pid. */
 static enum outcome
-tell_user(const struct conf *conf, struct report *report)
+report_to_user(const struct conf *conf, struct report *report)
 {
     char host[MARKER_USER_BYTES] = "", pid[16] = "";
     struct place place;
@@ -225,7 +225,7 @@ lock_primary(const struct conf *conf, struct workspace *workspace, struct report
     if (workspace->primary < 0 || disk->lock(workspace->primary, LOCK_EX) == 0 ||
         errno != EWOULDBLOCK)
         return DONE;
-    return tell_user(conf, report);
+    return report_to_user(conf, report);
 }
 
 /* ---- the life of this run ---------------------------------------------------------------- */
@@ -359,7 +359,9 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
     return catalog_number(catalog, name) > 0;
 }
 
-/* A new catalog for marked files does not know the backups.  An empty place may be a mount point. */
+/*
+ * A new catalog for marked files does not know the backups.  An empty place may be a mount point.
+ */
 static enum outcome
 note_older_backups(const struct beginning *self, struct catalog *catalog, struct report *report)
 {

@@ -10,7 +10,7 @@
 enum { COMING_MS = 12000, AGAIN_MS = 100 };
 
 static void
-tell_order(struct hub *hub, const struct conf *conf)
+set_order(struct hub *hub, const struct conf *conf)
 {
     const char *names[BACKUPS_MAX];
 
@@ -23,7 +23,7 @@ enum outcome
 workers_reach(struct workers *self, const struct conf *conf, bool is_served, struct report *report)
 {
     if (self->hub)
-        tell_order(self->hub, conf);
+        set_order(self->hub, conf);
     if (self->hub || self->address || !conf->worker_endpoint)
         return DONE;
     self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
@@ -36,7 +36,7 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
                              .own_endpoint = self->address },
         report);
     if (self->hub)
-        tell_order(self->hub, conf);
+        set_order(self->hub, conf);
     return self->hub ? DONE : REFUSED;
 }
 

@@ -180,7 +180,7 @@ print_end(const struct restore *self, uint64_t began_ms)
 
 /* Another backup may have a good copy of a file that cannot be read. */
 static enum outcome
-tell_failed(const struct restore *self, struct report *report)
+report_failed(const struct restore *self, struct report *report)
 {
     const struct copier *copier = &self->copier;
 
@@ -208,7 +208,7 @@ fill_primary(struct restore *self, struct report *report)
         outcome = (restore_adds_only(self) ? copy_more : copy_whole)(self, report);
     if (outcome == DONE)
         print_end(self, began_ms);
-    return outcome == DONE ? tell_failed(self, report) : outcome;
+    return outcome == DONE ? report_failed(self, report) : outcome;
 }
 
 /* ---- the command ------------------------------------------------------------------------- */

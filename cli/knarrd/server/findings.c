@@ -104,7 +104,7 @@ log_finding(const struct message_finding *m)
 }
 
 void
-findings_tell(const struct findings *findings, struct inbox *inbox, uint64_t request,
+findings_send(const struct findings *findings, struct inbox *inbox, uint64_t request,
     const struct report *refused)
 {
     struct view all = { findings->at, findings->used };

@@ -22,7 +22,7 @@ struct conf *findings_read(struct findings *, const struct conf *old, const char
  * Writes the findings to the log and, if `request` is not 0, to the router.  `refused`: the reason
  * if the new configuration is not used; else NULL.
  */
-void findings_tell(const struct findings *, struct inbox *, uint64_t request,
+void findings_send(const struct findings *, struct inbox *, uint64_t request,
     const struct report *refused);
 void findings_fini(struct findings *);
 

@@ -30,7 +30,7 @@ http_init(struct http all[GATEWAYS])
 }
 
 static void
-tell(struct http *self, const char *reason)
+log_failure(struct http *self, const char *reason)
 {
     if (!self->is_told)
         LOG(WARN, self->is_s3 ? "s3_off" : "http_off", "reason=%s", log_quote(reason));
@@ -62,7 +62,7 @@ listen_as(struct http *self, const struct conf *conf)
     close_listener(self);
     self->listener = listener_open(host, (unsigned) port, &report);
     if (self->listener < 0) {
-        tell(self, report.text);
+        log_failure(self, report.text);
         return false;
     }
     self->host = memory_print("%s", host);
@@ -109,7 +109,7 @@ start(struct http *self, const struct conf *conf)
         char *reason = memory_print("%s: %s", program, strerror(error));
 
         self->gateway = 0;
-        tell(self, reason);
+        log_failure(self, reason);
         free(reason);
     }
     free(server);
@@ -127,7 +127,7 @@ keep(struct http *self, const struct conf *conf)
         return -1;
     }
     if (!self->is_s3 && conf_is_unset_variable(conf->http.root_key)) {
-        tell(self, "server.root_api_key names a variable that is not set for the server");
+        log_failure(self, "server.root_api_key names a variable that is not set for the server");
         close_listener(self);
         return -1;
     }

@@ -26,7 +26,7 @@
 static void
 end(struct server *s, const struct report *refused)
 {
-    findings_tell(&s->findings, s->inbox, s->request, refused);
+    findings_send(&s->findings, s->inbox, s->request, refused);
     findings_fini(&s->findings);
     s->findings = (struct findings){ 0 };
     s->accepted.name[0] = '\0';
@@ -109,7 +109,7 @@ on_reconfigured(struct server *s, const struct message_reconfigured *m, struct r
 }
 
 enum outcome
-reload_hear(struct server *s, struct envelope **envelope, struct report *report)
+reload_receive(struct server *s, struct envelope **envelope, struct report *report)
 {
     const struct message *m = envelope_message(*envelope);
 

@@ -131,7 +131,7 @@ await_recovery(struct server *s, struct report *report)
     while (outcome == DONE && !is_serving) {
         struct envelope *envelope;
 
-        outcome = server_hear(s, -1, &envelope, report);
+        outcome = server_receive(s, -1, &envelope, report);
         if (envelope && envelope_message(envelope)->tag == SERVING) {
             const struct message_serving *m = &envelope_message(envelope)->serving;
 

@@ -144,7 +144,7 @@ reap(struct server *s)
 }
 
 static void
-hear_signal(struct server *s)
+receive_signal(struct server *s)
 {
     struct signalfd_siginfo info;
 
@@ -159,13 +159,13 @@ hear_signal(struct server *s)
 }
 
 enum outcome
-server_hear(struct server *s, int timeout_ms, struct envelope **envelope, struct report *report)
+server_receive(struct server *s, int timeout_ms, struct envelope **envelope, struct report *report)
 {
     enum outcome outcome = DONE;
 
     *envelope = inbox_wait(s->inbox, s->signals, timeout_ms);
     if (!*envelope) {
-        hear_signal(s);
+        receive_signal(s);
     } else if (envelope_message(*envelope)->tag == FATAL) {
         outcome = report_set(report, RETRY, CAUSE_IO, "%.*s",
             VIEW(envelope_message(*envelope)->fatal.reason));
@@ -188,10 +188,10 @@ run(struct server *s, struct report *report)
         struct envelope *envelope = NULL;
 
         reload_work(s);
-        outcome = server_hear(s, schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)),
-            &envelope, report);
+        outcome = server_receive(s,
+            schedule_keep(&s->schedule, s->conf, http_keep(s->http, s->conf)), &envelope, report);
         if (envelope)
-            outcome = reload_hear(s, &envelope, report);
+            outcome = reload_receive(s, &envelope, report);
         envelope_close(&envelope);
     }
     return outcome;
@@ -247,7 +247,7 @@ begin_primary(struct server *s, struct report *report)
 
     while (outcome == RETRY && !s->is_stopping) {
         LOG(WARN, "primary_away", "reason=%s again_ms=%d", log_quote(report->text), AGAIN_MS);
-        server_hear(s, AGAIN_MS, &envelope, &untold);
+        server_receive(s, AGAIN_MS, &envelope, &untold);
         envelope_close(&envelope);
         if (!s->is_stopping)
             outcome = try_primary(s, report);

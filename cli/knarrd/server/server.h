@@ -63,7 +63,7 @@ struct server {
  * Waits for one message.  NULL: a timeout, or a signal.  A FATAL message becomes RETRY, with the
  * reason.
  */
-enum outcome server_hear(struct server *, int timeout_ms, struct envelope **, struct report *);
+enum outcome server_receive(struct server *, int timeout_ms, struct envelope **, struct report *);
 size_t server_connections_max(const struct conf *);
 /* The file descriptors for all places, without those for clients. */
 uint64_t server_descriptors_needed(const struct conf *);
@@ -83,7 +83,7 @@ bool replication_await_late(struct server *, uint64_t by_ms);
 
 /* reload.c */
 /* Takes a message if it concerns a reload.  Not DONE: the server must end. */
-enum outcome reload_hear(struct server *, struct envelope **, struct report *);
+enum outcome reload_receive(struct server *, struct envelope **, struct report *);
 /* Begins the next wanted reload, unless a reload is in progress. */
 void reload_work(struct server *);
 void reload_fini(struct server *);

@@ -11,12 +11,12 @@ static void
 one_follows_a_flush_that_failed(void)
 {
     journal_begin();
-    journal_say((struct message){ .tag = FLUSHED,
+    journal_send((struct message){ .tag = FLUSHED,
         .flushed = { .outcome = RETRY,
             .cause = CAUSE_IO,
             .reason = view_of("as the test wants") } });
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_end();
 }
 

@@ -25,14 +25,14 @@ commit(uint64_t request, enum change_kind kind, const char *path)
     struct body body;
 
     body_copy(&body, (struct view){ content, kind == PUT ? sizeof content : 0 });
-    journal_say_with(message, &body);
+    journal_send_with(message, &body);
 }
 
 static uint64_t
 hear_apply(void)
 {
-    if (journal_hear(to_primary)->tag == FLUSH) /* a checkpoint may begin at any time */
-        journal_hear(to_primary);
+    if (journal_receive(to_primary)->tag == FLUSH) /* a checkpoint may begin at any time */
+        journal_receive(to_primary);
     check(envelope_message(journal_heard)->tag == APPLY);
     return envelope_message(journal_heard)->apply.attempt;
 }
@@ -40,14 +40,14 @@ hear_apply(void)
 static void
 say_applied(uint64_t attempt, enum outcome outcome, enum cause cause)
 {
-    journal_say((struct message){ .tag = APPLIED,
+    journal_send((struct message){ .tag = APPLIED,
         .applied = { .attempt = attempt, .outcome = outcome, .cause = cause } });
 }
 
 static enum cause
 hear_answer(uint64_t request)
 {
-    const struct message *m = journal_hear(to_router);
+    const struct message *m = journal_receive(to_router);
 
     check(m->tag == COMMITTED && m->committed.request == request && m->committed.is_final);
     return m->committed.cause;

@@ -12,7 +12,7 @@ commit_mkdirs(unsigned count)
         char path[32];
 
         snprintf(path, sizeof path, "/d%u", i);
-        journal_say((struct message){ .tag = COMMIT,
+        journal_send((struct message){ .tag = COMMIT,
             .commit = { .request = i + 1, .kind = MKDIR, .path = view_of(path), .mode = 0755 } });
     }
 }
@@ -20,7 +20,7 @@ commit_mkdirs(unsigned count)
 static void
 commit_rename(uint64_t request)
 {
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = request,
             .kind = RENAME,
             .path = view_of("/a"),
@@ -38,10 +38,10 @@ a_flush_follows_all_changes_before_the_rename_of_a_directory(void)
     commit_mkdirs(PUTS);
     commit_rename(PUTS + 1);
     for (unsigned i = 0; i < PUTS; i++)
-        check(journal_hear(to_primary)->tag == APPLY);
-    check(journal_hear(to_primary)->tag == FLUSH);
+        check(journal_receive(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == APPLY);
     check(envelope_message(journal_heard)->apply.kind == RENAME);
     journal_end();
 }
@@ -53,13 +53,13 @@ what_comes_behind_the_rename_of_a_directory_waits_for_its_flush(void)
     commit_rename(1);
     commit_mkdirs(PUTS);
     commit_rename(2);
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == APPLY);
     check(envelope_message(journal_heard)->apply.kind == RENAME);
     for (unsigned i = 0; i < PUTS; i++)
-        check(journal_hear(to_primary)->tag == APPLY);
-    check(journal_hear(to_primary)->tag == FLUSH);
+        check(journal_receive(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_end();
 }
 
@@ -72,14 +72,14 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
     journal_begin();
     commit_rename(1);
     commit_rename(2);
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     journal_flushed(ticket);
-    check(journal_hear(to_primary)->tag == APPLY);
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == FLUSH);
     check(envelope_message(journal_heard)->flush.ticket == ticket); /* the second rename waits */
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     check(envelope_message(journal_heard)->flush.ticket != ticket);
     journal_end();
 }
@@ -87,14 +87,14 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
 static uint64_t
 attempt_at(uint64_t store)
 {
-    check(journal_hear(store == 0 ? to_primary : to_backup)->tag == APPLY);
+    check(journal_receive(store == 0 ? to_primary : to_backup)->tag == APPLY);
     return envelope_message(journal_heard)->apply.attempt;
 }
 
 static void
 say_applied(uint64_t store, uint64_t attempt)
 {
-    journal_say(
+    journal_send(
         (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
 }
 
@@ -107,7 +107,7 @@ applied(uint64_t store)
 static bool
 router_hears_the_end_of(uint64_t request, enum cause cause)
 {
-    const struct message *m = journal_hear(to_router);
+    const struct message *m = journal_receive(to_router);
 
     return m->tag == COMMITTED && m->committed.request == request && m->committed.is_final &&
         m->committed.cause == cause;
@@ -117,22 +117,22 @@ static void
 who_gives_up_is_waited_for_no_longer(void)
 {
     journal_begin();
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
             .kind = MKDIR,
             .path = view_of("/d"),
             .targets = 1,
             .acks = UINT64_MAX } });
     applied(0);
-    check(journal_hear(to_router)->tag == COMMITTED &&
+    check(journal_receive(to_router)->tag == COMMITTED &&
         !envelope_message(journal_heard)->committed.is_final);
     for (uint64_t request = 2; request < 4; request++)
-        journal_say((struct message){ .tag = AWAIT, .await = { .request = request } });
-    journal_say((struct message){ .tag = GIVE_UP, .give_up = { 1 } });
+        journal_send((struct message){ .tag = AWAIT, .await = { .request = request } });
+    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 1 } });
     check(router_hears_the_end_of(1, CAUSE_QUORUM));
-    journal_say((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
+    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
     check(router_hears_the_end_of(3, CAUSE_QUORUM));
-    journal_say((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
+    journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
     applied(1);
     check(router_hears_the_end_of(2, CAUSE_NONE));
     journal_end();
@@ -145,20 +145,20 @@ a_last_checkpoint_covers_all(void)
     uint64_t ticket;
 
     journal_begin();
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_supervisor)->tag == FINISHED &&
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 0);
     commit_mkdirs(1);
     applied(0);
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
     applied(0);
     journal_flushed(ticket);
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(ticket);
-    check(journal_hear(to_supervisor)->tag == FINISHED &&
+    check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 2);
     journal_end();
 }
@@ -170,17 +170,17 @@ one_checkpoint_ends_before_the_next_begins(void)
     uint64_t ticket;
 
     journal_begin();
-    journal_say((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
+    check(journal_receive(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
     applied(0);
-    journal_say((struct message){ .tag = FINISH });
+    journal_send((struct message){ .tag = FINISH });
     check(!inbox_wait(to_primary, -1, SOON_MS));
     journal_flushed(ticket);
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(ticket);
-    check(journal_hear(to_supervisor)->tag == FINISHED &&
+    check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 1);
     journal_end();
 }
@@ -192,14 +192,14 @@ a_checkpoint_whose_flush_failed_is_none(void)
     journal_begin();
     commit_mkdirs(1);
     applied(0);
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
-    journal_say((struct message){ .tag = FLUSHED,
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FLUSHED,
         .flushed = { .ticket = envelope_message(journal_heard)->flush.ticket,
             .outcome = RETRY,
             .cause = CAUSE_IO,
             .reason = view_of("as the test wants") } });
-    check(journal_hear(to_supervisor)->tag == FATAL);
+    check(journal_receive(to_supervisor)->tag == FATAL);
     journal_end();
 }
 
@@ -213,20 +213,20 @@ no_more_than_write_concurrency_is_under_way(void)
         char path[32];
 
         snprintf(path, sizeof path, "/d%u", i);
-        journal_say((struct message){ .tag = COMMIT,
+        journal_send((struct message){ .tag = COMMIT,
             .commit = { .request = i + 1, .kind = MKDIR, .path = view_of(path), .targets = 1 } });
         applied(0);
-        check(journal_hear(to_router)->tag == COMMITTED);
+        check(journal_receive(to_router)->tag == COMMITTED);
     }
     for (unsigned i = 0; i < PUTS; i++) {
-        check(journal_hear(to_backup)->tag == APPLY);
+        check(journal_receive(to_backup)->tag == APPLY);
         attempts[i] = envelope_message(journal_heard)->apply.attempt;
         if (i + 1 < JOURNAL_CONCURRENCY)
             continue;
         envelope_close(&journal_heard);
         journal_heard = inbox_wait(to_backup, -1, 1);
         check(!journal_heard);
-        journal_say((struct message){ .tag = APPLIED,
+        journal_send((struct message){ .tag = APPLIED,
             .applied = { .store = 1, .attempt = attempts[i + 1 - JOURNAL_CONCURRENCY] } });
     }
     journal_end();
@@ -235,7 +235,7 @@ no_more_than_write_concurrency_is_under_way(void)
 static bool
 backup_is_to_copy(const char *path)
 {
-    return journal_hear(to_backup)->tag == APPLY &&
+    return journal_receive(to_backup)->tag == APPLY &&
         view_is(envelope_message(journal_heard)->apply.path, path);
 }
 
@@ -247,7 +247,7 @@ static void
 what_was_found_wrong_is_owed_for_sure_before_it_is_copied(void)
 {
     journal_begin();
-    journal_say((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
+    journal_send((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
     check(backup_is_to_copy("/a"));
     journal_run("cp -a \"$PWD\" \"$PWD-cut\""); /* the state after a crash right now */
     journal_stop();
@@ -264,8 +264,8 @@ is_down(void)
     struct message lag;
     bool is_told = false;
 
-    journal_say((struct message){ .tag = SURVEY, .survey = { .request = 1 } });
-    check(journal_hear(to_router)->tag == SURVEYED);
+    journal_send((struct message){ .tag = SURVEY, .survey = { .request = 1 } });
+    check(journal_receive(to_router)->tag == SURVEYED);
     page = body_view(envelope_body(journal_heard));
     while (page.length > 0 && message_next(&page, &lag) && !is_told)
         is_told = lag.tag == LAG;
@@ -276,7 +276,7 @@ is_down(void)
 static void
 report_place(uint64_t store, const char *reason)
 {
-    journal_say((struct message){ .tag = REACHED, .reached = { store, view_of(reason) } });
+    journal_send((struct message){ .tag = REACHED, .reached = { store, view_of(reason) } });
 }
 
 /* A hung store may remain after a reload, although its backup was removed or has a new place. */
@@ -299,7 +299,7 @@ a_backup_is_down_by_its_own_place_only(void)
 static void
 commit_file(enum change_kind kind, const char *path, const char *to, uint64_t content_id)
 {
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
             .kind = kind,
             .path = view_of(path),
@@ -329,7 +329,7 @@ begin_with_redirected_file(void)
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     for (unsigned i = 0; i < 3; i++)
         applied(1); /* the backup sweeps, gets the file, and keeps the content */
-    check(journal_hear(to_router)->tag == OFFLOAD &&
+    check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
 }
 
@@ -341,8 +341,8 @@ static void
 a_file_that_was_away_and_came_back_stays(void)
 {
     begin_with_redirected_file();
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     done_on_the_primary(RENAME, "/default/resources/a.bin", "/default/resources/b.bin");
     done_on_the_primary(RENAME, "/default/resources/b.bin", "/default/resources/a.bin");
     commit_file(STUB, "/default/resources/a.bin", "", 1);
@@ -355,10 +355,10 @@ static void
 a_file_stays_that_is_no_longer_redirected(void)
 {
     begin_with_redirected_file();
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_supervisor)->tag == FINISHED);
+    check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_open();
     commit_file(STUB, "/default/resources/a.bin", "", 1);
@@ -376,15 +376,15 @@ a_number_is_never_used_twice(void)
     journal_begin();
     commit_mkdirs(CHANGES);
     for (unsigned i = 0; i < CHANGES; i++)
-        last = journal_hear(to_primary)->apply.seq;
+        last = journal_receive(to_primary)->apply.seq;
     journal_stop(); /* without a checkpoint */
     journal_open();
     for (unsigned i = 0; i < CHANGES; i++)
-        say_applied(0, journal_hear(to_primary)->apply.attempt);
-    check(journal_hear(to_primary)->tag == FLUSH);
+        say_applied(0, journal_receive(to_primary)->apply.attempt);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    say_applied(0, journal_hear(to_primary)->apply.attempt); /* stages are removed */
-    check(journal_hear(to_supervisor)->tag == SERVING);
+    say_applied(0, journal_receive(to_primary)->apply.attempt); /* stages are removed */
+    check(journal_receive(to_supervisor)->tag == SERVING);
     check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
     journal_end();
 }
@@ -398,14 +398,14 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     begin_with_redirected_file();
     commit_file(STUB, "/default/resources/a.bin", "", 1);
     attempt = attempt_at(0);
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     say_applied(0, attempt);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == APPLY);
     check(
         view_is(envelope_message(journal_heard)->apply.path, "/default/resources/.redirect.json"));
-    check(journal_hear(to_primary)->tag == FLUSH);
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_end();
 }
 
@@ -414,16 +414,16 @@ static void
 what_cannot_be_read_is_not_all_right(void)
 {
     journal_begin();
-    journal_say((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = MIGRATE, .migrate = { .request = 1, .begin = true } });
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_reader)->tag == WALK);
-    journal_say((struct message){ .tag = WALKED,
+    check(journal_receive(to_reader)->tag == WALK);
+    journal_send((struct message){ .tag = WALKED,
         .walked = { .ticket = envelope_message(journal_heard)->walk.ticket,
             .outcome = REFUSED,
             .cause = CAUSE_PERMISSION_DENIED,
             .reason = view_of("as the test wants") } });
-    check(journal_hear(to_reader)->tag == WALK);
+    check(journal_receive(to_reader)->tag == WALK);
     journal_end();
 }
 

@@ -30,17 +30,17 @@ begin_with_two_targets(void)
 static void
 write_redirected(void)
 {
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
             .kind = PUT,
             .path = view_of("/default/resources/a.bin"),
             .size = 1,
             .mtime_ns = 5,
             .targets = 3 } });
-    check(journal_hear(to_primary)->tag == APPLY);
-    journal_say((struct message){ .tag = APPLIED,
+    check(journal_receive(to_primary)->tag == APPLY);
+    journal_send((struct message){ .tag = APPLIED,
         .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
-    check(journal_hear(to_router)->tag == COMMITTED);
+    check(journal_receive(to_router)->tag == COMMITTED);
 }
 
 /* Answer orders until the order to keep the file. That order gets `outcome` and `cause`. */
@@ -50,11 +50,11 @@ answer(struct inbox *inbox, uint64_t store, enum outcome outcome, enum cause cau
     bool is_to_keep;
 
     do {
-        const struct message *m = journal_hear(inbox);
+        const struct message *m = journal_receive(inbox);
 
         check(m->tag == APPLY);
         is_to_keep = m->apply.kind == APPLY_KEEP;
-        journal_say((struct message){ .tag = APPLIED,
+        journal_send((struct message){ .tag = APPLIED,
             .applied = { .store = store,
                 .attempt = m->apply.attempt,
                 .outcome = is_to_keep ? outcome : DONE,
@@ -71,7 +71,7 @@ a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
     write_redirected();
     answer(to_backup, 1, REFUSED, CAUSE_UNSUPPORTED);
     answer(to_other, 2, DONE, CAUSE_NONE);
-    check(journal_hear(to_router)->tag == OFFLOAD &&
+    check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
     check(!inbox_wait(to_backup, -1, SOON_MS));
     journal_end();

@@ -23,13 +23,13 @@ called(const char *name)
 static void
 say_placed(const char *id)
 {
-    journal_say((struct message){ .tag = PLACED, .placed = { 1, view_of(id) } });
+    journal_send((struct message){ .tag = PLACED, .placed = { 1, view_of(id) } });
 }
 
 static bool
 is_owed_all(void)
 {
-    return journal_hear(to_backup)->tag == APPLY &&
+    return journal_receive(to_backup)->tag == APPLY &&
         envelope_message(journal_heard)->apply.kind == APPLY_PRUNE &&
         view_is(envelope_message(journal_heard)->apply.path, "/");
 }
@@ -43,10 +43,10 @@ a_place_that_had_another_name_gets_all(void)
 {
     journal_begin_with(called("old"), 1, JOURNAL_CONCURRENCY);
     say_placed(PLACE);
-    journal_say((struct message){ .tag = FINISH });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = FINISH });
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_supervisor)->tag == FINISHED);
+    check(journal_receive(to_supervisor)->tag == FINISHED);
     journal_stop();
     journal_start_with(called("new"), 1, JOURNAL_CONCURRENCY);
     say_placed(PLACE);
@@ -59,7 +59,7 @@ a_new_place_gets_what_is_written_from_then_on(void)
 {
     journal_begin_with(called("b1"), 1, JOURNAL_CONCURRENCY);
     say_placed(OTHER);
-    check(!journal_hear_soon(to_backup));
+    check(!journal_receive_soon(to_backup));
     journal_end();
 }
 

@@ -17,7 +17,7 @@ backup(const char *name, const char *place)
 static void
 say_applied(uint64_t store, uint64_t attempt)
 {
-    journal_say(
+    journal_send(
         (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
 }
 
@@ -25,10 +25,10 @@ say_applied(uint64_t store, uint64_t attempt)
 static uint64_t
 attempt_at(struct inbox *store, const char *path)
 {
-    const struct message *m = journal_hear(store);
+    const struct message *m = journal_receive(store);
 
     while (m->tag != APPLY || !view_is(m->apply.path, path))
-        m = journal_hear(store);
+        m = journal_receive(store);
     return m->apply.attempt;
 }
 
@@ -36,7 +36,7 @@ attempt_at(struct inbox *store, const char *path)
 static uint64_t
 commit(uint64_t request, const char *path)
 {
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = request,
             .kind = PUT,
             .path = view_of(path),
@@ -50,14 +50,14 @@ static void
 begin_wait(uint64_t attempt)
 {
     say_applied(0, attempt);
-    check(journal_hear(to_router)->tag == COMMITTED &&
+    check(journal_receive(to_router)->tag == COMMITTED &&
         !envelope_message(journal_heard)->committed.is_final);
 }
 
 static bool
 ends(uint64_t request, uint64_t acked)
 {
-    const struct message *m = journal_hear(to_router);
+    const struct message *m = journal_receive(to_router);
 
     return m->tag == COMMITTED && m->committed.request == request && m->committed.is_final &&
         m->committed.cause == (acked ? CAUSE_NONE : CAUSE_QUORUM) && m->committed.acked == acked;
@@ -111,7 +111,7 @@ changes_follow_their_backup_to_another_index_and_reach_a_new_backup(void)
     sent = attempt_at(to_backup, paths[0]);
     logged = commit(2, paths[1]);
     to_new = open_store(journal_reload(next, 2));
-    check(journal_hear(to_backup)->tag == RECONFIGURE);
+    check(journal_receive(to_backup)->tag == RECONFIGURE);
     say_applied(1, sent);
     check(ends(1, 1));
     for (uint64_t i = 1; i < 3; i++) {
@@ -141,7 +141,7 @@ only_the_new_store_acknowledges(void)
     again = attempt_at(to_new, "/f");
     say_applied(1, attempt);
     say_applied(1, again);
-    check(!journal_hear_soon(to_router));
+    check(!journal_receive_soon(to_router));
     say_applied(1 + serial, again);
     check(ends(1, 1));
     inbox_close(&to_new);

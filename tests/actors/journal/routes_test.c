@@ -34,21 +34,21 @@ begin(void)
 static uint64_t
 enqueue(enum change_kind kind, const char *path, const char *to)
 {
-    journal_say((struct message){ .tag = COMMIT,
+    journal_send((struct message){ .tag = COMMIT,
         .commit = { .request = 1,
             .kind = kind,
             .path = view_of(path),
             .to = view_of(to),
             .mode = 0644,
             .targets = BACKUP } });
-    check(journal_hear(to_primary)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == APPLY);
     return envelope_message(journal_heard)->apply.attempt;
 }
 
 static void
 applied(uint64_t store, uint64_t attempt)
 {
-    journal_say(
+    journal_send(
         (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
 }
 
@@ -57,14 +57,14 @@ static uint64_t
 change(enum change_kind kind, const char *path, const char *to)
 {
     applied(0, enqueue(kind, path, to));
-    check(journal_hear(to_router)->tag == COMMITTED);
+    check(journal_receive(to_router)->tag == COMMITTED);
     return envelope_message(journal_heard)->committed.seq;
 }
 
 static void
 catch_up(void)
 {
-    check(journal_hear(to_backup)->tag == APPLY);
+    check(journal_receive(to_backup)->tag == APPLY);
     applied(1, envelope_message(journal_heard)->apply.attempt);
 }
 
@@ -73,12 +73,12 @@ catch_up(void)
 static struct message_routed
 ask(const char *path, uint64_t stale_ms, uint64_t min_seq)
 {
-    journal_say((struct message){ .tag = ROUTE,
+    journal_send((struct message){ .tag = ROUTE,
         .route = { .request = 7,
             .path = view_of(path),
             .stale_ms = stale_ms,
             .min_seq = min_seq } });
-    check(journal_hear(to_router)->tag == ROUTED);
+    check(journal_receive(to_router)->tag == ROUTED);
     check(envelope_message(journal_heard)->routed.request == 7);
     return envelope_message(journal_heard)->routed;
 }
@@ -212,7 +212,7 @@ a_change_that_is_on_its_way_is_lacking(void)
 
     begin();
     first = change(PUT, "/d/a", "");
-    check(journal_hear(to_backup)->tag == APPLY);
+    check(journal_receive(to_backup)->tag == APPLY);
     attempt = envelope_message(journal_heard)->apply.attempt;
     change(PUT, "/d/a", "");
     check(who("/d/a", UINT64_MAX, first) == 0);
@@ -252,7 +252,7 @@ a_change_that_nobody_made_yet_is_told(void)
     change(PUT, "/b", "");
     check(!ask("/a", 0, made + 2).ahead); /* the previous change is still in progress */
     applied(0, attempt);
-    check(journal_hear(to_router)->tag == COMMITTED);
+    check(journal_receive(to_router)->tag == COMMITTED);
     check(!ask("/a", 0, made + 1).ahead);
     journal_end();
 }
@@ -275,9 +275,9 @@ find(const char *path)
     char packed[64];
     struct body body;
 
-    check(journal_hear(to_reader)->tag == WALK);
+    check(journal_receive(to_reader)->tag == WALK);
     body_copy(&body, (struct view){ packed, message_pack(&found, packed, sizeof packed) });
-    journal_say_with(
+    journal_send_with(
         (struct message){ .tag = WALKED,
             .walked = { .ticket = envelope_message(journal_heard)->walk.ticket, .count = 1 } },
         &body);
@@ -291,13 +291,13 @@ begin_comparison(void)
 
     begin_filling(true);
     check(who("/a", 0, 0) == OPERATORS);
-    check(journal_hear(to_backup)->tag == APPLY); /* the search for extra files on the backup */
+    check(journal_receive(to_backup)->tag == APPLY); /* the search for extra files on the backup */
     attempt = envelope_message(journal_heard)->apply.attempt;
     check(!envelope_message(journal_heard)->apply.removes);
     find("/a"); /* first count, then compare */
     find("/a");
     applied(1, attempt);
-    check(journal_hear(to_backup)->tag == APPLY &&
+    check(journal_receive(to_backup)->tag == APPLY &&
         view_is(envelope_message(journal_heard)->apply.path, "/a"));
     return envelope_message(journal_heard)->apply.attempt;
 }
@@ -320,11 +320,11 @@ the_first_change_after_a_start_is_not_taken_for_what_a_backup_is_filled_with(voi
 static bool
 is_set_aside(uint64_t attempt)
 {
-    journal_say((struct message){ .tag = EXTRA,
+    journal_send((struct message){ .tag = EXTRA,
         .extra = { .store = 1, .attempt = attempt, .path = view_of("/a"), .is_newer = true } });
-    journal_say((struct message){ .tag = APPLIED,
+    journal_send((struct message){ .tag = APPLIED,
         .applied = { .store = 1, .attempt = attempt, .outcome = RETRY, .cause = CAUSE_BUSY } });
-    check(journal_hear(to_backup)->tag == APPLY);
+    check(journal_receive(to_backup)->tag == APPLY);
     return envelope_message(journal_heard)->apply.sets_aside;
 }
 
@@ -356,11 +356,11 @@ a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
     change(PUT, "/a", "");
     catch_up();
     attempt = enqueue(PUT, "/a", "");
-    journal_say((struct message){ .tag = MEND, .mend = { .backup = 0, .path = view_of("/a") } });
-    check(journal_hear(to_backup)->tag == APPLY);
+    journal_send((struct message){ .tag = MEND, .mend = { .backup = 0, .path = view_of("/a") } });
+    check(journal_receive(to_backup)->tag == APPLY);
     copying = envelope_message(journal_heard)->apply.attempt;
     applied(0, attempt);
-    check(journal_hear(to_router)->tag == COMMITTED);
+    check(journal_receive(to_router)->tag == COMMITTED);
     applied(1, copying);
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));

@@ -41,8 +41,8 @@ lag(void)
     struct message message = { .tag = MESSAGE_TAGS };
     struct view page;
 
-    journal_say((struct message){ .tag = SURVEY, .survey = { .request = 1 } });
-    check(journal_hear(to_router)->tag == SURVEYED);
+    journal_send((struct message){ .tag = SURVEY, .survey = { .request = 1 } });
+    check(journal_receive(to_router)->tag == SURVEYED);
     page = body_view(envelope_body(journal_heard));
     while (message.tag != LAG)
         check(message_next(&page, &message));
@@ -66,7 +66,7 @@ await_state(const char *state)
 static void
 answer(void)
 {
-    journal_say((struct message){ .tag = REACHED, .reached = { 1, view_of("") } });
+    journal_send((struct message){ .tag = REACHED, .reached = { 1, view_of("") } });
 }
 
 static void

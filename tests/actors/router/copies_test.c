@@ -189,7 +189,7 @@ an_answer_tells_how_old_it_may_be(void)
     client_wants((struct message){ .tag = READ,
         .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100 } });
     routed.routed.request = envelope_message(scene_next(scene_journal))->route.request;
-    scene_say(routed, (struct view){ packed, message_pack(&stale, packed, sizeof packed) });
+    scene_send(routed, (struct view){ packed, message_pack(&stale, packed, sizeof packed) });
     has_none(FIRST);
     reply(asked(LAST), LAST, DONE, CAUSE_NONE, "last");
     check(client_gets("last", "last"));

@@ -19,7 +19,7 @@ begin_upload(uint64_t id)
     static const char bytes[PIECE];
     void *client = client_greeted();
 
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = id,
                 .uri = view_of(FILE_URI),
@@ -33,7 +33,7 @@ begin_upload(uint64_t id)
 static void
 end_upload(void *client, uint64_t id)
 {
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = DATA, .data = { .id = id, .offset = PIECE, .last = true } }, "end",
         3);
 }
@@ -63,11 +63,11 @@ what_is_asked_too_late_is_told_as_unheard(void)
     server_begin("");
     client = begin_upload(7);
     server_leave();
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = DELETE, .delete = { .id = 8, .uri = view_of(FILE_URI) } });
     end_upload(client, 7);
     check(client_answer(client)->id == 7);
-    message = client_hear(client);
+    message = client_receive(client);
     check(message->tag == LEAVING && message->leaving.heard == 7);
     server_end();
 }

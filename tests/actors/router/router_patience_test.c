@@ -47,7 +47,7 @@ a_client_is_not_to_blame_for_a_slow_store(void)
     is_stalled = true;
     server_begin("\"credit_bytes\": 1048576");
     client = client_greeted();
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = 1,
                 .uri = view_of("viking://resources/a.txt"),
@@ -59,8 +59,8 @@ a_client_is_not_to_blame_for_a_slow_store(void)
         check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
     }
     is_stalled = false;
-    check(client_hear(client)->tag == GO);
-    client_say_with(client,
+    check(client_receive(client)->tag == GO);
+    client_send_with(client,
         (struct message){ .tag = DATA, .data = { .id = 1, .offset = PIECE, .last = true } }, bytes,
         PIECE);
     check(client_answer(client)->outcome == DONE);

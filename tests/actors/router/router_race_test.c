@@ -17,7 +17,7 @@ static char bytes[PIECE];
 static void
 begin_write(void *client, uint64_t mode)
 {
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = WRITE_ID,
                 .uri = view_of(FILE_URI),
@@ -31,7 +31,7 @@ begin_write(void *client, uint64_t mode)
 static const struct message_answer *
 end_write(void *client)
 {
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = DATA, .data = { .id = WRITE_ID, .offset = PIECE, .last = true } },
         bytes, PIECE);
     return client_answer(client);
@@ -52,9 +52,9 @@ has_mode(void *client, uint64_t mode)
     struct message entry;
     struct view page;
 
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = STAT, .stat = { .id = 3, .uri = view_of(FILE_URI) } });
-    check(client_hear(client)->tag == PAGE);
+    check(client_receive(client)->tag == PAGE);
     page = client_body();
     check(message_next(&page, &entry) && entry.tag == ENTRY);
     return entry.entry.mode == mode;
@@ -109,7 +109,7 @@ a_hanging_sync_silences_no_other_client(void)
     other = client_greeted();
     client_writes(client, FILE_URI, "old");
     may_hang = true;
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = WRITE_ID, .uri = view_of(FILE_URI), .size = 3, .acks = UINT64_MAX } },
         "new", 3);

@@ -38,10 +38,10 @@ nothing_is_answered_before_greet(void)
     client = client_dial();
     check(client_is_refused(client, ping(1), CAUSE_INVALID_OPERATION));
     check(client_is_refused(client, reading(2, FILE_URI, 0), CAUSE_INVALID_OPERATION));
-    client_say(client, (struct message){ .tag = CANCEL, .cancel = { 3 } });
-    client_say(client, (struct message){ .tag = DATA, .data = { .id = 3 } });
-    client_say(client, greet(1, view_of(""), view_of("")));
-    check(client_hear(client)->tag == WELCOME);
+    client_send(client, (struct message){ .tag = CANCEL, .cancel = { 3 } });
+    client_send(client, (struct message){ .tag = DATA, .data = { .id = 3 } });
+    client_send(client, greet(1, view_of(""), view_of("")));
+    check(client_receive(client)->tag == WELCOME);
     check(client_asks(client, ping(4))->id == 4);
     server_end();
 }
@@ -95,8 +95,8 @@ an_account_is_a_plain_name(void)
     }
     check(client_is_refused(client, greet(1, (struct view){ longest, 256 }, view_of("")),
         CAUSE_INVALID_ARGUMENT));
-    client_say(client, greet(1, view_of("a.b@c-d_1"), view_of("u")));
-    check(client_hear(client)->tag == WELCOME);
+    client_send(client, greet(1, view_of("a.b@c-d_1"), view_of("u")));
+    check(client_receive(client)->tag == WELCOME);
     server_end();
 }
 
@@ -108,8 +108,8 @@ accounts_do_not_see_each_other(void)
     server_begin("");
     one = client_greeted();
     other = client_dial();
-    client_say(other, greet(1, view_of("acme"), view_of("")));
-    check(client_hear(other)->tag == WELCOME);
+    client_send(other, greet(1, view_of("acme"), view_of("")));
+    check(client_receive(other)->tag == WELCOME);
     client_writes(one, FILE_URI, "one's");
     check(client_is_refused(other, reading(1, FILE_URI, 0), CAUSE_NOT_FOUND));
     client_writes(other, FILE_URI, "other's");
@@ -142,7 +142,7 @@ those_that_have_gone_make_room_first(void)
     idle = client_greeted();
     for (int i = 0; i < 3 * ROOM; i++)
         client_visits();
-    client_say(idle, ping(1));
+    client_send(idle, ping(1));
     check(client_answer(idle)->outcome == DONE);
     server_end();
 }
@@ -163,11 +163,11 @@ an_id_in_use_is_refused_and_the_first_goes_on(void)
 
     server_begin("");
     client = client_greeted();
-    client_say(client, endless_write(5, FILE_URI));
+    client_send(client, endless_write(5, FILE_URI));
     check(client_is_refused(client, ping(5), CAUSE_INVALID_ARGUMENT));
-    client_say_with(client, (struct message){ .tag = DATA, .data = { .id = 5, .last = true } },
+    client_send_with(client, (struct message){ .tag = DATA, .data = { .id = 5, .last = true } },
         "abc", 3);
-    check(client_hear(client)->tag == ANSWER);
+    check(client_receive(client)->tag == ANSWER);
     check(client_reads(client, FILE_URI, "abc"));
     check(client_asks(client, ping(5))->outcome == DONE);
     server_end();
@@ -185,12 +185,12 @@ more_than_1024_requests_at_once_are_refused(void)
     server_begin("");
     client = client_greeted();
     message.write.how = 1;
-    client_say(client, message);
+    client_send(client, message);
     message.write.size = 0;
     for (message.write.id = 1; message.write.id < 1024; message.write.id++)
-        client_say(client, message);
+        client_send(client, message);
     check(client_is_refused(client, ping(5000), CAUSE_BUSY));
-    client_say(client, (struct message){ .tag = CANCEL, .cancel = { 7 } });
+    client_send(client, (struct message){ .tag = CANCEL, .cancel = { 7 } });
     check(client_asks(client, ping(5001))->outcome == DONE);
     check(client_asks(client_greeted(), ping(1))->outcome == DONE);
     server_end();
@@ -206,12 +206,12 @@ more_than_64_uploads_at_once_are_refused(void)
     client = client_greeted();
     for (uint64_t id = 0; id < 64; id++) {
         snprintf(uri, sizeof uri, "viking://resources/%u", (unsigned) id);
-        client_say(client, endless_write(id, uri));
+        client_send(client, endless_write(id, uri));
     }
     check(client_is_refused(client, endless_write(64, FILE_URI), CAUSE_BUSY));
     client_writes(client, FILE_URI, "small ones are none");
-    client_say(client, (struct message){ .tag = CANCEL, .cancel = { 7 } });
-    client_say(client, endless_write(64, FILE_URI));
+    client_send(client, (struct message){ .tag = CANCEL, .cancel = { 7 } });
+    client_send(client, endless_write(64, FILE_URI));
     check(client_asks(client, ping(100))->id == 100);
     server_end();
 }
@@ -225,9 +225,9 @@ an_upload_ends_with_its_session(void)
     server_begin("");
     client = client_greeted();
     for (int i = 0; i < 100; i++) {
-        client_say_with(client, endless_write(1, FILE_URI), "abc", 3);
-        client_say(client, greet(1, view_of(""), view_of("")));
-        while (client_hear(client)->tag != WELCOME)
+        client_send_with(client, endless_write(1, FILE_URI), "abc", 3);
+        client_send(client, greet(1, view_of(""), view_of("")));
+        while (client_receive(client)->tag != WELCOME)
             ;
     }
     client_writes(client, "viking://resources/b.txt", "after them all");
@@ -259,21 +259,21 @@ what_waits_for_an_upload_ends_with_it(void)
     create.write.how = 2;
     create.write.size = 0;
     for (int i = 0; i < 2; i++) {
-        client_say(client, append);
+        client_send(client, append);
         check(client_asks(client, ping(9))->outcome == DONE);
         for (create.write.id = 2; create.write.id < 6; create.write.id++) {
-            client_say(client, create);
-            client_say(other, create);
+            client_send(client, create);
+            client_send(other, create);
         }
         check(client_asks(client, ping(9))->outcome == DONE);
         check(client_asks(other, ping(9))->outcome == DONE);
         if (i > 0)
             break; /* end with the server instead */
-        client_say(client, greet(1, view_of(""), view_of("")));
-        while (client_hear(client)->tag != WELCOME)
+        client_send(client, greet(1, view_of(""), view_of("")));
+        while (client_receive(client)->tag != WELCOME)
             ;
         for (int answers = 0; answers < 4; answers++)
-            check(client_hear(other)->answer.cause == CAUSE_ALREADY_EXISTS);
+            check(client_receive(other)->answer.cause == CAUSE_ALREADY_EXISTS);
     }
     server_end();
 }
@@ -289,10 +289,10 @@ a_client_that_reads_late_loses_no_answer(void)
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
     for (uint64_t id = 0; id < REQUESTS; id++)
-        client_say(client, id % 2 ? reading(id, FILE_URI, 0) : ping(id));
+        client_send(client, id % 2 ? reading(id, FILE_URI, 0) : ping(id));
     check(client_asks(client_greeted(), ping(1))->outcome == DONE);
     for (int i = 0; i < REQUESTS; i++) {
-        const struct message *m = client_hear(client);
+        const struct message *m = client_receive(client);
         uint64_t id = m->tag == CONTENT ? m->content.id : m->answer.id;
 
         check(id < REQUESTS && !heard[id]);
@@ -311,13 +311,13 @@ cancelled_lookups_are_not_answered_and_their_ids_are_free(void)
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
     for (uint64_t id = 0; id < 500; id++) {
-        client_say(client,
+        client_send(client,
             (struct message){ .tag = LIST,
                 .list = { .id = 1, .uri = view_of("viking://"), .limit = 10, .depth = 1 } });
-        client_say(client, (struct message){ .tag = CANCEL, .cancel = { 1 } });
+        client_send(client, (struct message){ .tag = CANCEL, .cancel = { 1 } });
     }
-    client_say(client, ping(1));
-    while (client_hear(client)->tag == PAGE)
+    client_send(client, ping(1));
+    while (client_receive(client)->tag == PAGE)
         ; /* a page may arrive before the cancellation */
     check(client_asks(client, ping(2))->id == 2);
     server_end();
@@ -332,10 +332,10 @@ a_read_of_another_version_is_a_conflict(void)
     server_begin("");
     client = client_greeted();
     client_writes(client, FILE_URI, "one");
-    client_say(client, reading(1, FILE_URI, 0));
-    version = client_hear(client)->content.version;
-    client_say(client, reading(2, FILE_URI, version));
-    check(client_hear(client)->tag == CONTENT);
+    client_send(client, reading(1, FILE_URI, 0));
+    version = client_receive(client)->content.version;
+    client_send(client, reading(2, FILE_URI, version));
+    check(client_receive(client)->tag == CONTENT);
     client_writes(client, FILE_URI, "two");
     check(client_is_refused(client, reading(3, FILE_URI, version), CAUSE_CONFLICT));
     server_end();
@@ -351,15 +351,15 @@ a_stranger_cannot_speak_for_an_actor(void)
     server_begin("");
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = COMMITTED,
             .committed = { .request = UINT64_C(1) << 32 | 2, .is_final = true } });
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = READ_RESPONSE,
             .read_response = { .request = UINT64_C(1) << 32 | 2 } });
-    client_say(client, (struct message){ .tag = STAGED, .staged = { .request = 1 } });
-    client_say(client, (struct message){ .tag = SURVEYED, .surveyed = { .request = 1 } });
-    client_say(client, (struct message){ .tag = FATAL, .fatal = { view_of("stop") } });
+    client_send(client, (struct message){ .tag = STAGED, .staged = { .request = 1 } });
+    client_send(client, (struct message){ .tag = SURVEYED, .surveyed = { .request = 1 } });
+    client_send(client, (struct message){ .tag = FATAL, .fatal = { view_of("stop") } });
     check(client_asks(client, ping(1))->outcome == DONE);
     check(client_reads(client, FILE_URI, "x"));
     server_end();
@@ -376,17 +376,17 @@ frames_too_many_or_too_few_are_dropped(void)
 
     server_begin("");
     client = client_greeted();
-    client_say_raw(client, &empty, 1);
-    client_say_raw(client, (struct view[]){ empty, whole }, 2);
-    client_say_raw(client, (struct view[]){ whole, text, text }, 3);
-    client_say_raw(client, (struct view[]){ whole, text, text, text, text, text }, 6);
-    client_say_raw(client, (struct view[]){ text, whole }, 2);
-    client_say_raw(client, (struct view[]){ { packed, whole.length - 1 } }, 1);
+    client_send_raw(client, &empty, 1);
+    client_send_raw(client, (struct view[]){ empty, whole }, 2);
+    client_send_raw(client, (struct view[]){ whole, text, text }, 3);
+    client_send_raw(client, (struct view[]){ whole, text, text, text, text, text }, 6);
+    client_send_raw(client, (struct view[]){ text, whole }, 2);
+    client_send_raw(client, (struct view[]){ { packed, whole.length - 1 } }, 1);
     check(client_hears_nothing(client, 100));
-    client_say_raw(client, (struct view[]){ whole, text }, 2); /* an unexpected body */
-    check(client_hear(client)->answer.id == 1);
-    client_say_raw(client, (struct view[]){ whole, empty }, 2);
-    check(client_hear(client)->answer.id == 1);
+    client_send_raw(client, (struct view[]){ whole, text }, 2); /* an unexpected body */
+    check(client_receive(client)->answer.id == 1);
+    client_send_raw(client, (struct view[]){ whole, empty }, 2);
+    check(client_receive(client)->answer.id == 1);
     server_end();
 }
 
@@ -432,12 +432,12 @@ ten_thousand_frames_of_junk_change_nothing(void)
     for (int i = 0; i < 10000; i++) {
         struct view frames[3] = { { bytes, junk(bytes) }, { "body", 4 }, { "more", 4 } };
 
-        client_say_raw(client, frames, 1 + chance() % 3);
+        client_send_raw(client, frames, 1 + chance() % 3);
     }
     check(client_asks(other, ping(1))->outcome == DONE);
     check(client_reads(other, FILE_URI, "still here"));
-    client_say(client, greet(1, view_of(""), view_of("")));
-    while (client_hear(client)->tag != WELCOME)
+    client_send(client, greet(1, view_of(""), view_of("")));
+    while (client_receive(client)->tag != WELCOME)
         ;
     check(client_asks(client, ping(1))->outcome == DONE);
     server_end();

@@ -41,7 +41,7 @@ next_answer(void *client)
     const struct message *message;
 
     do
-        message = client_hear(client);
+        message = client_receive(client);
     while (message->tag == GO);
     check(message->tag == ANSWER);
     return &message->answer;
@@ -96,7 +96,7 @@ what_is_wrong_with_a_write_is_told_at_once(void)
         struct message m = writing(rows[i].how, 0, rows[i].size);
 
         m.write.mode = rows[i].mode;
-        client_say_with(client, m, bytes, rows[i].length);
+        client_send_with(client, m, bytes, rows[i].length);
         if (!ends_with(client, CAUSE_INVALID_ARGUMENT))
             fprintf(stderr, "%s\n", rows[i].why), exit(1);
     }
@@ -139,9 +139,9 @@ data_must_fit(void)
 
         if (is_unannounced && needs_size)
             continue;
-        client_say_with(client, writing(0, 0, is_unannounced ? UINT64_MAX : rows[row].size), "abc",
+        client_send_with(client, writing(0, 0, is_unannounced ? UINT64_MAX : rows[row].size), "abc",
             3);
-        client_say_with(client, data(rows[row].offset, rows[row].last), bytes, rows[row].length);
+        client_send_with(client, data(rows[row].offset, rows[row].last), bytes, rows[row].length);
         if (!ends_with(client, rows[row].cause))
             fprintf(stderr, "%s\n", rows[row].why), exit(1);
     }
@@ -173,16 +173,16 @@ a_file_is_whole_after_its_last_piece(void)
     client = client_greeted();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         client_writes(client, FILE_URI, "0123456789");
-        client_say_with(client, writing(rows[i].how, rows[i].offset, rows[i].size), "abc", 3);
-        client_say_with(client, data(3, rows[i].says_last), "def", 3);
+        client_send_with(client, writing(rows[i].how, rows[i].offset, rows[i].size), "abc", 3);
+        client_send_with(client, data(3, rows[i].says_last), "def", 3);
         check(next_answer(client)->outcome == DONE);
         if (rows[i].offset < 12)
             check(client_reads(client, FILE_URI, rows[i].whole));
     }
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = READ,
             .read = { .id = 1, .uri = view_of(FILE_URI), .length = 100 } });
-    check(client_hear(client)->tag == CONTENT);
+    check(client_receive(client)->tag == CONTENT);
     check(client_body().length == 18 && memcmp(client_body().at + 8, "89\0\0abcdef", 10) == 0);
     server_end();
 }
@@ -200,10 +200,10 @@ bytes_follow_a_large_file(void)
     client_writes(client, FILE_URI, "x");
     snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
     check(truncate(path, 8 * PIECE) == 0);
-    client_say_with(client, writing(1, 0, UINT64_MAX), "abc", 3);
+    client_send_with(client, writing(1, 0, UINT64_MAX), "abc", 3);
     for (uint64_t offset = 3; offset < 2 * PIECE; offset += PIECE / 2)
-        client_say_with(client, data(offset, false), bytes, PIECE / 2);
-    client_say_with(client, data(2 * PIECE + 3, true), "def", 3);
+        client_send_with(client, data(offset, false), bytes, PIECE / 2);
+    client_send_with(client, data(2 * PIECE + 3, true), "def", 3);
     answer = next_answer(client);
     check(answer->outcome == DONE && answer->size == 10 * PIECE + 6);
     server_end();
@@ -223,7 +223,7 @@ no_bytes_leave_a_large_file_as_it_is(void)
     snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
     check(truncate(path, 2 * PIECE) == 0);
     for (uint64_t how = 1; how <= 3; how += 2) {
-        client_say(client, writing(how, 0, 0));
+        client_send(client, writing(how, 0, 0));
         answer = next_answer(client);
         check(answer->outcome == DONE && answer->size == 2 * PIECE);
     }
@@ -242,13 +242,13 @@ two_appends_at_once_follow_each_other(void)
     one = client_greeted();
     other = client_greeted();
     client_writes(one, FILE_URI, "0");
-    client_say_with(one, writing(1, 0, 4), "1", 1);
+    client_send_with(one, writing(1, 0, 4), "1", 1);
     check(client_asks(one, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, writing(1, 0, 4), "5", 1);
-    client_say_with(other, data(1, false), "67", 2);
-    client_say_with(other, data(3, true), "8", 1);
+    client_send_with(other, writing(1, 0, 4), "5", 1);
+    client_send_with(other, data(1, false), "67", 2);
+    client_send_with(other, data(3, true), "8", 1);
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(one, data(1, true), "234", 3);
+    client_send_with(one, data(1, true), "234", 3);
     check(next_answer(one)->outcome == DONE && next_answer(other)->outcome == DONE);
     check(client_reads(one, FILE_URI, "012345678"));
     server_end();
@@ -263,14 +263,14 @@ nobody_sends_more_than_the_credit(void)
     server_begin("\"credit_bytes\": 1048576");
     one = client_greeted();
     other = client_greeted();
-    client_say_with(one, writing(1, 0, 2), "1", 1);
+    client_send_with(one, writing(1, 0, 2), "1", 1);
     check(client_asks(one, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, writing(1, 0, 2 * PIECE), "abc", 3);
-    client_say_with(other, data(3, false), bytes, PIECE - 3);
+    client_send_with(other, writing(1, 0, 2 * PIECE), "abc", 3);
+    client_send_with(other, data(3, false), bytes, PIECE - 3);
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, data(PIECE, false), "x", 1);
+    client_send_with(other, data(PIECE, false), "x", 1);
     check(ends_with(other, CAUSE_INVALID_OPERATION));
-    client_say_with(one, data(1, true), "2", 1);
+    client_send_with(one, data(1, true), "2", 1);
     check(next_answer(one)->outcome == DONE);
     check(client_reads(one, FILE_URI, "12"));
     server_end();
@@ -284,15 +284,15 @@ credit_comes_back_as_it_is_used(void)
 
     server_begin("");
     client = client_greeted();
-    client_say_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
+    client_send_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
     while (returned < PIECE) {
-        const struct message *message = client_hear(client);
+        const struct message *message = client_receive(client);
 
         check(message->tag == GO && message->go.credit > 0);
         returned += message->go.credit;
     }
     check(returned == PIECE);
-    client_say_with(client, data(PIECE, true), bytes, PIECE);
+    client_send_with(client, data(PIECE, true), bytes, PIECE);
     check(next_answer(client)->outcome == DONE);
     server_end();
 }
@@ -306,15 +306,15 @@ pieces_that_wait_are_counted(void)
     server_begin("");
     one = client_greeted();
     other = client_greeted();
-    client_say_with(one, writing(1, 0, 2), "1", 1);
+    client_send_with(one, writing(1, 0, 2), "1", 1);
     check(client_asks(one, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, writing(1, 0, UINT64_MAX), "a", 1);
+    client_send_with(other, writing(1, 0, UINT64_MAX), "a", 1);
     for (offset = 1; offset < 1024; offset++)
-        client_say_with(other, data(offset, false), "b", 1);
+        client_send_with(other, data(offset, false), "b", 1);
     for (int i = 0; i < 1000; i++)
-        client_say(other, data(offset, false)); /* empty DATA is ignored */
+        client_send(other, data(offset, false)); /* empty DATA is ignored */
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, data(offset, false), "b", 1);
+    client_send_with(other, data(offset, false), "b", 1);
     check(ends_with(other, CAUSE_BUSY));
     server_end();
 }
@@ -333,11 +333,11 @@ a_cancelled_upload_leaves_nothing(void)
                       (struct message){ .tag = DELETE,
                           .delete = { .id = 2, .uri = view_of(FILE_URI), .acks = UINT64_MAX } })
                       ->outcome == DONE);
-        client_say_with(client, writing(how, 0, UINT64_MAX), bytes, PIECE);
-        client_say_with(client, data(PIECE, false), bytes, PIECE);
-        client_say(client, (struct message){ .tag = CANCEL, .cancel = { 1 } });
-        client_say_with(client, data(2 * PIECE, true), bytes, PIECE);
-        client_say(client, (struct message){ .tag = PING, .ping = { 3 } });
+        client_send_with(client, writing(how, 0, UINT64_MAX), bytes, PIECE);
+        client_send_with(client, data(PIECE, false), bytes, PIECE);
+        client_send(client, (struct message){ .tag = CANCEL, .cancel = { 1 } });
+        client_send_with(client, data(2 * PIECE, true), bytes, PIECE);
+        client_send(client, (struct message){ .tag = PING, .ping = { 3 } });
         check(next_answer(client)->id == 3);
         check(nothing_is_left());
         if (how != 2)
@@ -368,13 +368,13 @@ what_is_refused_behind_its_stage_leaves_nothing(void)
         server_begin("");
         client = client_greeted();
         other = client_greeted();
-        client_say_with(client, writing(rows[i].how, 0, 2 * PIECE), bytes, PIECE);
+        client_send_with(client, writing(rows[i].how, 0, 2 * PIECE), bytes, PIECE);
         check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
         if (rows[i].makes_directory)
             check(client_asks(other, make)->outcome == DONE);
         else
             client_writes(other, FILE_URI, "other");
-        client_say_with(client, data(PIECE, true), bytes, PIECE);
+        client_send_with(client, data(PIECE, true), bytes, PIECE);
         check(ends_with(client, rows[i].cause));
         check(nothing_is_left());
         server_end();
@@ -390,12 +390,12 @@ a_change_that_waits_can_be_cancelled(void)
     one = client_greeted();
     other = client_greeted();
     client_writes(one, FILE_URI, "0");
-    client_say_with(one, writing(1, 0, 2), "1", 1);
+    client_send_with(one, writing(1, 0, 2), "1", 1);
     check(client_asks(one, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(other, writing(0, 0, 3), "new", 3);
-    client_say(other, (struct message){ .tag = CANCEL, .cancel = { 1 } });
+    client_send_with(other, writing(0, 0, 3), "new", 3);
+    client_send(other, (struct message){ .tag = CANCEL, .cancel = { 1 } });
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_say_with(one, data(1, true), "2", 1);
+    client_send_with(one, data(1, true), "2", 1);
     check(next_answer(one)->outcome == DONE);
     check(client_reads(other, FILE_URI, "012"));
     server_end();
@@ -408,11 +408,11 @@ data_for_no_upload_is_dropped(void)
 
     server_begin("");
     client = client_greeted();
-    client_say_with(client, data(0, true), "abc", 3);
-    client_say_with(client,
+    client_send_with(client, data(0, true), "abc", 3);
+    client_send_with(client,
         (struct message){ .tag = DATA, .data = { .id = UINT64_MAX, .offset = UINT64_MAX } }, "a",
         1);
-    client_say(client, (struct message){ .tag = CANCEL, .cancel = { 12345 } });
+    client_send(client, (struct message){ .tag = CANCEL, .cancel = { 12345 } });
     check(client_asks(client, (struct message){ .tag = PING, .ping = { 1 } })->id == 1);
     server_end();
 }
@@ -425,11 +425,11 @@ no_file_reaches_past_what_a_file_can_have(void)
     server_begin("");
     client = client_greeted();
     client_writes(client, FILE_URI, "old");
-    client_say_with(client, writing(3, UINT64_MAX, 3), "abc", 3);
+    client_send_with(client, writing(3, UINT64_MAX, 3), "abc", 3);
     check(ends_with(client, CAUSE_TOO_LARGE));
-    client_say_with(client, writing(3, INT64_MAX, 3), "abc", 3);
+    client_send_with(client, writing(3, INT64_MAX, 3), "abc", 3);
     check(ends_with(client, CAUSE_TOO_LARGE));
-    client_say_with(client, writing(1, 0, UINT64_MAX - 1), "abc", 3);
+    client_send_with(client, writing(1, 0, UINT64_MAX - 1), "abc", 3);
     check(ends_with(client, CAUSE_TOO_LARGE));
     check(client_is_refused(client,
         (struct message){ .tag = TRUNCATE,
@@ -460,8 +460,8 @@ a_stage_that_cannot_be_looked_at_is_not_promised(void)
     disk = &blind;
     server_begin("");
     client = client_greeted();
-    client_say_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
-    client_say_with(client, data(PIECE, true), bytes, PIECE);
+    client_send_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
+    client_send_with(client, data(PIECE, true), bytes, PIECE);
     check(ends_with(client, CAUSE_IO));
     check(nothing_is_left());
     server_end();

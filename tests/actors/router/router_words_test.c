@@ -356,8 +356,8 @@ encoded_names_are_other_names(void)
 
         check(client_is_refused(client, about(READ, other_names[u]), CAUSE_NOT_FOUND));
         message.write.size = 4;
-        client_say_with(client, message, "mine", 4);
-        answer = &client_hear(client)->answer;
+        client_send_with(client, message, "mine", 4);
+        answer = &client_receive(client)->answer;
         if (strchr(other_names[u], '%')) /* other programs would read an encoded name */
             check(answer->cause == CAUSE_INVALID_PATH);
         else
@@ -394,20 +394,20 @@ searches_do_not_find_internal_files(void)
     message.list.depth = 0;
     message.list.limit = 1000;
     message.list.hidden = true;
-    client_say(client, message);
-    check(client_hear(client)->tag == PAGE && body_names_nothing_internal());
+    client_send(client, message);
+    check(client_receive(client)->tag == PAGE && body_names_nothing_internal());
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
         message = about(GLOB, "viking://resources");
         message.glob.pattern = view_of(patterns[i]);
         message.glob.limit = 1000;
-        client_say(client, message);
-        check(client_hear(client)->tag == PAGE && body_names_nothing_internal());
+        client_send(client, message);
+        check(client_receive(client)->tag == PAGE && body_names_nothing_internal());
     }
     message = about(GREP, "viking://");
     message.grep.pattern = view_of("s.cret");
     message.grep.limit = 1000;
-    client_say(client, message);
-    check(client_hear(client)->tag == PAGE && client_body().length == 0);
+    client_send(client, message);
+    check(client_receive(client)->tag == PAGE && client_body().length == 0);
     server_end();
 }
 
@@ -422,8 +422,8 @@ internal_files_go_with_their_directory_only(void)
     check(client_asks(client, message)->outcome == DONE);
     check(client_is_refused(client, about(STAT, FOLDER), CAUSE_NOT_FOUND));
     client_writes(client, FOLDER "/in.txt", "new");
-    client_say(client, about(LIST, FOLDER));
-    check(client_hear(client)->page.count == 1);
+    client_send(client, about(LIST, FOLDER));
+    check(client_receive(client)->page.count == 1);
     server_end();
 }
 

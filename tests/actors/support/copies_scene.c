@@ -63,7 +63,7 @@ scene_next(struct inbox *inbox)
 }
 
 void
-scene_say(struct message message, struct view bytes)
+scene_send(struct message message, struct view bytes)
 {
     struct body body;
 
@@ -152,7 +152,7 @@ read_with(struct message_read read, struct message_routed routed)
     route = envelope_message(scene_heard)->route;
     routed.request = route.request;
     routed.copies = 7 & ~routed.refused;
-    scene_say((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
+    scene_send((struct message){ .tag = ROUTED, .routed = routed }, view_of(""));
     return route;
 }
 
@@ -172,13 +172,13 @@ asked(unsigned copy)
 void
 reply(uint64_t request, unsigned copy, enum outcome outcome, enum cause cause, const char *text)
 {
-    scene_say((struct message){ .tag = BACKUP_RESPONSE,
-                  .backup_response = { .request = request,
-                      .backup = copy,
-                      .outcome = outcome,
-                      .cause = cause,
-                      .size = strlen(text),
-                      .mtime_ns = 1 } },
+    scene_send((struct message){ .tag = BACKUP_RESPONSE,
+                   .backup_response = { .request = request,
+                       .backup = copy,
+                       .outcome = outcome,
+                       .cause = cause,
+                       .size = strlen(text),
+                       .mtime_ns = 1 } },
         view_of(text));
 }
 
@@ -226,8 +226,8 @@ counted(unsigned copy, struct message_tally *tally)
             *tally = message.tally;
         else if (view_is(message.reads.backup, conf->backups[copy].name))
             reads = message.reads;
-    scene_say((struct message){ .tag = SURVEYED,
-                  .surveyed = { .request = envelope_message(scene_heard)->survey.request } },
+    scene_send((struct message){ .tag = SURVEYED,
+                   .surveyed = { .request = envelope_message(scene_heard)->survey.request } },
         view_of(""));
     check(client_hears()->tag == PAGE);
     return reads;

@@ -29,7 +29,7 @@ extern struct envelope *scene_heard, *scene_answer; /* last received by the test
 void scene_begin(void);
 void scene_end(void);
 struct envelope *scene_next(struct inbox *);
-void scene_say(struct message, struct view body); /* to the router */
+void scene_send(struct message, struct view body); /* to the router */
 
 /*
  * The client reads the file, and the journal names the copies that may not answer. Returns the

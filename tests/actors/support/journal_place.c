@@ -27,28 +27,28 @@ hear(struct inbox *inbox, int patience_ms)
 }
 
 const struct message *
-journal_hear(struct inbox *inbox)
+journal_receive(struct inbox *inbox)
 {
     check(hear(inbox, PATIENCE_MS));
     return envelope_message(journal_heard);
 }
 
 const struct message *
-journal_hear_soon(struct inbox *inbox)
+journal_receive_soon(struct inbox *inbox)
 {
     return hear(inbox, SOON_MS);
 }
 
 void
-journal_say_with(struct message message, struct body *take_body)
+journal_send_with(struct message message, struct body *take_body)
 {
     check(message_send(zsock_resolve(mouth), view_of(""), &message, take_body));
 }
 
 void
-journal_say(struct message message)
+journal_send(struct message message)
 {
-    journal_say_with(message, NULL);
+    journal_send_with(message, NULL);
 }
 
 static void
@@ -80,7 +80,7 @@ configure(struct conf **into, const struct journal_backup *backups, unsigned cou
 void
 journal_flushed(uint64_t ticket)
 {
-    journal_say((struct message){ .tag = FLUSHED, .flushed = { .ticket = ticket } });
+    journal_send((struct message){ .tag = FLUSHED, .flushed = { .ticket = ticket } });
 }
 
 static struct journal_backup next_backups[BACKUPS_MAX];
@@ -122,13 +122,13 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
 static void
 await_serving(void)
 {
-    check(journal_hear(to_primary)->tag == FLUSH); /* the checkpoint that ends recovery */
+    check(journal_receive(to_primary)->tag == FLUSH); /* the checkpoint that ends recovery */
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_primary)->tag ==
+    check(journal_receive(to_primary)->tag ==
         APPLY); /* uncommitted stages are removed before new stages come */
-    journal_say((struct message){ .tag = APPLIED,
+    journal_send((struct message){ .tag = APPLIED,
         .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
-    check(journal_hear(to_supervisor)->tag == SERVING);
+    check(journal_receive(to_supervisor)->tag == SERVING);
 }
 
 void
@@ -154,10 +154,10 @@ journal_reload(const struct journal_backup *backups, unsigned count)
 {
     memcpy(next_backups, backups, count * sizeof *backups);
     configure(&conf->next, backups, count, JOURNAL_CONCURRENCY);
-    journal_say((struct message){ .tag = RECONFIGURE });
-    check(journal_hear(to_primary)->tag == FLUSH);
+    journal_send((struct message){ .tag = RECONFIGURE });
+    check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_hear(to_router)->tag == RECONFIGURE);
+    check(journal_receive(to_router)->tag == RECONFIGURE);
     conf_follow(&conf);
     return conf->backups[0].serial;
 }
@@ -165,8 +165,8 @@ journal_reload(const struct journal_backup *backups, unsigned count)
 void
 journal_reloaded(void)
 {
-    journal_say((struct message){ .tag = RECONFIGURED });
-    check(journal_hear(to_supervisor)->tag == RECONFIGURED);
+    journal_send((struct message){ .tag = RECONFIGURED });
+    check(journal_receive(to_supervisor)->tag == RECONFIGURED);
 }
 
 void

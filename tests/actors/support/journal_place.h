@@ -29,10 +29,10 @@ void journal_end(void);                /* also removes the directory */
 void journal_run(const char *command); /* in the journal's directory */
 
 /* Skips REACH, which can arrive at any time. */
-const struct message *journal_hear(struct inbox *);
-const struct message *journal_hear_soon(struct inbox *); /* NULL: no message */
-void journal_say(struct message);
-void journal_say_with(struct message, struct body *take_body);
+const struct message *journal_receive(struct inbox *);
+const struct message *journal_receive_soon(struct inbox *); /* NULL: no message */
+void journal_send(struct message);
+void journal_send_with(struct message, struct body *take_body);
 void journal_flushed(uint64_t ticket);
 
 #endif

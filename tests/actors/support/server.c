@@ -161,8 +161,8 @@ client_greeted(void)
 {
     void *client = client_dial();
 
-    client_say(client, (struct message){ .tag = GREET, .greet = { .protocol = 1 } });
-    check(client_hear(client)->tag == WELCOME);
+    client_send(client, (struct message){ .tag = GREET, .greet = { .protocol = 1 } });
+    check(client_receive(client)->tag == WELCOME);
     return client;
 }
 
@@ -182,7 +182,7 @@ client_visits(void)
 }
 
 void
-client_say_with(void *client, struct message message, const void *bytes, size_t length)
+client_send_with(void *client, struct message message, const void *bytes, size_t length)
 {
     struct body body;
 
@@ -193,13 +193,13 @@ client_say_with(void *client, struct message message, const void *bytes, size_t 
 }
 
 void
-client_say(void *client, struct message message)
+client_send(void *client, struct message message)
 {
-    client_say_with(client, message, NULL, 0);
+    client_send_with(client, message, NULL, 0);
 }
 
 void
-client_say_raw(void *client, const struct view *frames, size_t count)
+client_send_raw(void *client, const struct view *frames, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         check(
@@ -215,7 +215,7 @@ client_hears_nothing(void *client, int ms)
 }
 
 const struct message *
-client_hear(void *client)
+client_receive(void *client)
 {
     envelope_close(&heard);
     check(!client_hears_nothing(client, PATIENCE_MS));
@@ -232,7 +232,7 @@ client_body(void)
 const struct message_answer *
 client_answer(void *client)
 {
-    while (client_hear(client)->tag == GO)
+    while (client_receive(client)->tag == GO)
         ; /* skip the GOs of a running upload */
     check(envelope_message(heard)->tag == ANSWER);
     return &envelope_message(heard)->answer;
@@ -241,7 +241,7 @@ client_answer(void *client)
 const struct message_answer *
 client_asks(void *client, struct message message)
 {
-    client_say(client, message);
+    client_send(client, message);
     return client_answer(client);
 }
 
@@ -260,7 +260,7 @@ client_is_refused(void *client, struct message message, enum cause cause)
 void
 client_writes(void *client, const char *uri, const char *text)
 {
-    client_say_with(client,
+    client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = 99, .uri = view_of(uri), .size = strlen(text), .acks = UINT64_MAX } },
         text, strlen(text));
@@ -270,8 +270,8 @@ client_writes(void *client, const char *uri, const char *text)
 bool
 client_reads(void *client, const char *uri, const char *text)
 {
-    client_say(client,
+    client_send(client,
         (struct message){ .tag = READ,
             .read = { .id = 98, .uri = view_of(uri), .length = 65536 } });
-    return client_hear(client)->tag == CONTENT && view_is(client_body(), text);
+    return client_receive(client)->tag == CONTENT && view_is(client_body(), text);
 }

@@ -7,8 +7,8 @@
  *
  *     server_begin("\"clients_max\": 4");
  *     void *client = client_greeted();
- *     client_say(client, (struct message){ .tag = PING, .ping = { 7 } });
- *     check(client_hear(client)->tag == ANSWER);
+ *     client_send(client, (struct message){ .tag = PING, .ping = { 7 } });
+ *     check(client_receive(client)->tag == ANSWER);
  *     server_end();
  *
  * The primary is local and has no backups. Only one server can run at a time, because mailboxes
@@ -28,16 +28,16 @@ void *client_dial(void);
 /* A client that has sent GREET and received WELCOME. */
 void *client_greeted(void);
 
-void client_say(void *client, struct message);
-void client_say_with(void *client, struct message, const void *bytes, size_t length);
+void client_send(void *client, struct message);
+void client_send_with(void *client, struct message, const void *bytes, size_t length);
 /* Send `count` frames unchanged. A NULL frame is empty. */
-void client_say_raw(void *client, const struct view *frames, size_t count);
+void client_send_raw(void *client, const struct view *frames, size_t count);
 
 /* A client greets and ends. Its connection is closed when the call returns. */
 void client_visits(void);
 
 /* The next message, which must arrive. Valid until the next call. */
-const struct message *client_hear(void *client);
+const struct message *client_receive(void *client);
 struct view client_body(void);
 /* True if no message arrives within `ms`. */
 bool client_hears_nothing(void *client, int ms);

@@ -58,7 +58,7 @@ hail_as(const char *from, struct message_hail fields)
     body_copy(&parcel.peer, view_of(from));
     body_copy(&parcel.header, (struct view){ packed, message_pack(&hail, packed, sizeof packed) });
     body_init(&parcel.body);
-    session_hear(&hub, &parcel);
+    session_receive(&hub, &parcel);
     parcel_clear(&parcel);
 }
 
@@ -151,7 +151,7 @@ handle_says(struct message message)
     const struct view header = { packed, message_pack(&message, packed, sizeof packed) };
     struct envelope *envelope = envelope_open(header, view_of("handle"), NULL);
 
-    handle_hear(&hub, &envelope);
+    handle_receive(&hub, &envelope);
     envelope_close(&envelope);
 }
 

@@ -13,7 +13,7 @@ peer_of(const struct fake *self)
 }
 
 void
-fake_say(struct fake *self, const struct message *message, struct view bytes)
+fake_send(struct fake *self, const struct message *message, struct view bytes)
 {
     struct body body;
 
@@ -24,7 +24,7 @@ fake_say(struct fake *self, const struct message *message, struct view bytes)
 }
 
 void
-fake_say_frames(struct fake *self, struct view header, struct view body)
+fake_send_frames(struct fake *self, struct view header, struct view body)
 {
     zmq_send(self->socket, self->peer, self->peer_length, ZMQ_SNDMORE);
     zmq_send(self->socket, header.at, header.length, body.length > 0 ? ZMQ_SNDMORE : 0);
@@ -48,7 +48,7 @@ fake_answer(struct fake *self, uint64_t id, enum outcome outcome, enum cause cau
         },
     };
 
-    fake_say(self, &message, view_of(""));
+    fake_send(self, &message, view_of(""));
 }
 
 void
@@ -71,7 +71,7 @@ welcome(struct fake *self)
         },
     };
 
-    fake_say(self, &message, view_of(""));
+    fake_send(self, &message, view_of(""));
 }
 
 static void

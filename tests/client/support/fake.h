@@ -41,8 +41,8 @@ void fake_stop(struct fake *);
 void fake_end(struct fake *); /* stop, and remove the socket file */
 
 /* For `hear`: send to the client of the last message. */
-void fake_say(struct fake *, const struct message *, struct view body);
-void fake_say_frames(struct fake *, struct view header, struct view body);
+void fake_send(struct fake *, const struct message *, struct view body);
+void fake_send_frames(struct fake *, struct view header, struct view body);
 void fake_answer(struct fake *, uint64_t id, enum outcome, enum cause, const char *reason);
 /* Close the connection like a killed server, and receive no more messages. */
 void fake_hang_up(struct fake *);

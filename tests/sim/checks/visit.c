@@ -25,7 +25,7 @@ ask_list(void)
 {
     char *after = seen.count > 0 ? world->visit_after : "";
 
-    sim_say(view_of("op"),
+    sim_send(view_of("op"),
         &(struct message){ .tag = LIST,
             .list = { .id = VISIT_ID,
                 .uri = view_of(URI SIM_TOP),
@@ -101,7 +101,7 @@ hear_content(struct envelope *envelope)
 {
     struct found *found = &seen.at[next_file];
 
-    if (!pieces_hear(view_of("op"), found->path + strlen(PLACE), envelope, &content))
+    if (!pieces_receive(view_of("op"), found->path + strlen(PLACE), envelope, &content))
         return false;
     if (content.length != found->size)
         world_complain("I5 size", "%s is listed with %zu bytes, and has %zu", found->path,
@@ -113,7 +113,7 @@ hear_content(struct envelope *envelope)
     if (is_described) {
         char *uri = memory_print(URI "%s", found->path + strlen(PLACE));
 
-        sim_say(view_of("op"), &(struct message){ STAT, .stat = { VISIT_ID, view_of(uri), true } },
+        sim_send(view_of("op"), &(struct message){ STAT, .stat = { VISIT_ID, view_of(uri), true } },
             NULL);
         free(uri);
         return false;
@@ -144,7 +144,7 @@ hear_failure(const struct message_answer *m)
 }
 
 bool
-visit_hear(struct envelope *envelope)
+visit_receive(struct envelope *envelope)
 {
     const struct message *m = envelope_message(envelope);
     bool is_over = false;

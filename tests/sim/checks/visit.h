@@ -11,7 +11,7 @@
 
 void visit_begin(void); /* the operator's requests follow */
 /* Handle an answer. True when the visit is complete, and world->visited has the result. */
-bool visit_hear(struct envelope *);
+bool visit_receive(struct envelope *);
 void visit_again(void); /* repeats the last request after RETRY */
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Replaces the processes that inspect places (cli/knarrd/places/child.c). A world has one process, so the
- * work runs immediately.
+ * Replaces the processes that inspect places (cli/knarrd/places/child.c). A world has one process,
+ * so the work runs immediately.
  */
 
 #include "cli/knarrd/places/child.h"
@@ -35,7 +35,7 @@ child_start(struct child *self, bool (*work)(void *), void *context)
 }
 
 void
-children_hear(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
+children_receive(struct child *at, size_t count, void (*hear)(void *, const char *), void *context)
 {
     for (size_t i = 0; i < count; i++) {
         char *rest = at[i].heard, *line;

@@ -139,7 +139,7 @@ sim_is_served(void)
 }
 
 bool
-sim_say(struct view peer, const struct message *message, struct body *take_body)
+sim_send(struct view peer, const struct message *message, struct body *take_body)
 {
     return door && sim_post(door, peer, true, message, take_body);
 }
@@ -156,10 +156,10 @@ find_handler(const struct actor_kind *kind, enum message_tag tag)
 }
 
 static void
-hear(struct host *host, struct envelope *envelope, bool is_client)
+dispatch(struct host *host, struct envelope *envelope, bool is_client)
 {
     const enum message_tag tag = envelope_message(envelope)->tag;
-    const bool for_clients = strcmp(message_speaker(tag), "CLIENT") == 0;
+    const bool for_clients = strcmp(message_sender(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
     if (handler && for_clients == is_client)
@@ -175,7 +175,7 @@ drain(struct host *host, struct sim_mailbox *mailbox, uint64_t limit)
     uint64_t count = 0;
 
     while (count < limit && (envelope = sim_mail_take(mailbox))) {
-        hear(host, envelope, mailbox == host->clients);
+        dispatch(host, envelope, mailbox == host->clients);
         envelope_close(&envelope);
         count++;
     }

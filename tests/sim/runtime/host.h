@@ -5,8 +5,8 @@
  * host - the simulated loop for actors. All actors run on one thread, and a seed chooses the order.
  *
  * The host implements actors/runtime/actor.h, actors/runtime/inbox.c and actors/runtime/mailbox.h
- * without threads and sockets. The supervisor (cli/knarrd/server/serve.c) is the main flow of the program.
- * While the supervisor waits, the actors take turns:
+ * without threads and sockets. The supervisor (cli/knarrd/server/serve.c) is the main flow of the
+ * program. While the supervisor waits, the actors take turns:
  *
  *     supervisor ──inbox_wait──▶ pick a random actor with mail or a due timer
  *          ▲                               │ some messages, settled(), woken()
@@ -41,7 +41,7 @@ bool sim_pass(uint64_t until_ns);
 
 bool sim_is_served(void); /* the server listens to clients */
 /* False: the server does not listen. */
-bool sim_say(struct view peer, const struct message *, struct body *take_body);
+bool sim_send(struct view peer, const struct message *, struct body *take_body);
 /* Simulate a signal to the server. */
 void sim_signal(int signal);
 uint64_t sim_turns(void);

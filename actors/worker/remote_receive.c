@@ -247,13 +247,13 @@ answers(const struct call *call, enum message_tag tag)
 }
 
 static void
-hear(struct backend *self, struct envelope *envelope)
+receive(struct backend *self, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
     const struct view bytes = body_view(envelope_body(envelope));
     struct call *call;
 
-    if (strcmp(message_hearer(message->tag), "REMOTE") != 0 || message->tag == JOINED)
+    if (strcmp(message_receiver(message->tag), "REMOTE") != 0 || message->tag == JOINED)
         return;
     if (message->tag == LOST) {
         on_lost(self, &message->lost);
@@ -286,9 +286,9 @@ remote_turn(struct backend *self)
     while (!is_lost && (got = message_receive(zsock_resolve(self->channel), false, &envelope))) {
         if (got > 0) {
             is_lost = envelope_message(envelope)->tag == LOST;
-            hear(self, envelope);
+            receive(self, envelope);
         }
         envelope_close(&envelope);
     }
-    remote_send(self);
+    remote_send_content(self);
 }
