@@ -4,13 +4,13 @@
 /*
  * path_locks - locks on paths, first come, first served.
  *
- *     path_lock_request ──▶ granted()      at once, or after earlier locks have ended
- *         └────────▶ path_lock_release    at any time, granted or not
+ *     path_lock_request ──▶ granted()           at once, or after earlier locks have ended
+ *         └───────────────▶ path_lock_release   at any time, granted or not
  *
  * A lock covers one or two whole subtrees; the smallest subtree is a file. Two locks conflict
  * when a path of one lock equals a path of the other or is above that path. Conflicting locks are
- * granted in the order of their requests, and other locks at once. Internally, a lock has an
- * exclusive lock on each path and shared locks on the ancestors. A lock enters all queues in one
+ * granted in the order of their requests, and other locks at once. Internally, a lock is
+ * exclusive on each path and shared on the ancestors. A lock enters all queues in one
  * step, so a deadlock is impossible. The cost is the length of the path.
  *
  * granted() may call path_lock_request() and path_lock_release(). Calls of granted() are never

@@ -6,7 +6,7 @@
  *
  *     closed ──session_open──▶ open ──lost, silent or garbled──▶ closed
  *              GREET WELCOME    │
- *                               └─ say, hear, say, hear, ...
+ *                               └─ send, receive, send, ...
  *
  * Every wait for an answer is in session_receive. After two seconds without a sign of life,
  * session_receive sends a PING. Busy servers also answer PINGs, so a request may take any time.

@@ -4,14 +4,14 @@
 /*
  * queue - the queue of each backup: which paths are pending, and what to send next.
  *
- * An item is an entry of the queue: "make this path equal to version seq or a later version". Each
- * backup has at most one item per path. A newer change of a path replaces the item, so the cost of
- * a backlog depends on the number of paths, not of writes. Items are sent in the order of the
- * journal, many at a time. An item that must not overlap with other items is sent as a barrier.
+ * An item of the queue is a pending path: "make this path equal to version seq or a later version".
+ * Each backup has at most one item per path. A newer change of a path replaces the item, so the
+ * cost of a backlog depends on the number of paths, not of writes. Items are sent in the order of
+ * the journal, many at a time. An item that must not overlap with other items is sent as a barrier.
  *
- *     promise ──▶ queued ──next──▶ sent ──ended done──▶ gone
- *                   ▲                │
- *                   └── rested ── resting ◀── ended retry|refused
+ *     add ──▶ ready ──next──▶ sent ──ended done──▶ gone
+ *               ▲               │
+ *               └─due── backing off ◀── ended retry|refused
  *
  * An item that was never sent describes an action: PUT these bytes, RENAME this tree. After a
  * failure or a restart, the queue does not know whether the action arrived, or which changes
@@ -29,7 +29,7 @@
  * At most `window_items` items of a backup are in memory. The rest of the backlog is in the catalog
  * and is loaded as the queue empties.
  *
- * Failures: a failed path backs off ("rests"), longer after each failure. After each wait (growing,
+ * Failures: a failed path backs off, longer after each failure. After each wait (growing,
  * with jitter), one path per cause is tried again. If this path succeeds, all paths with the same
  * cause are due. If every path fails, the breaker of the backup opens: the queue sends only one
  * probe at a time, and blames no path.

@@ -1,12 +1,12 @@
 /*
- * Paths that back off ("rest") after a failure, until the cause of the failure is gone.
+ * Paths that back off after a failure, until the cause of the failure is gone.
  *
  * A path backs off for a long time if it fails while other paths succeed. An operator may fix
  * permissions or free disk space without notifying knarr. So after growing waits, at most
  * `breaker_max_ms`, the queue sends one path per cause again: the probe.
  *
- *     failed ──rests──▶ probe of the cause ──done──▶ all paths with this cause are due
- *                              └────────── failed ──▶ rests, after the other paths
+ *     failed ──backoff──▶ probe of the cause ──done──▶ all paths with this cause are due
+ *                                └───────── failed ──▶ backs off, after the other paths
  *
  * If no space is left, the probe is the smallest file. When a file does not fit, larger files back
  * off without an attempt. So small files never wait for large files, and a full disk costs few
@@ -152,7 +152,7 @@ note_cause(struct queues *queues, struct queue *q, struct item *item, enum cause
         q->no_space_bytes = size;
     if (queue_cause_ms(q) < UINT64_MAX)
         return;
-    if (!item->is_probe) /* a probe was the only resting item, so its waits keep growing */
+    if (!item->is_probe) /* a probe was the only failed item, so its waits keep growing */
         q->cause_probes = 0;
     q->cause_due_ms =
         clock_ms() + queue_backoff_ms(queues, q->cause_probes, queues->args.breaker_max_ms);

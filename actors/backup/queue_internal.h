@@ -2,24 +2,24 @@
 #define ACTORS_BACKUP_QUEUE_INTERNAL_H
 
 /*
- * The internals of the queue: items and queues. queue.h defines "item" and "by state".
+ * The internals of the queues. queue.h defines "item" and "by state".
  *
  *     queue.c          how a new change affects the items
- *     queue_add.c  changes from the journal, and their waiters
+ *     queue_add.c      changes from the journal, and their waiters
  *     queue_rename.c   how a RENAME affects the items
  *     queue_send.c     the next item to send, and the result of an attempt
  *     queue_breaker.c  whether a failure is the fault of the backup
- *     queue_backoff.c     paths that back off after a failure, until the cause is gone
+ *     queue_backoff.c  paths that back off after a failure, until the cause is gone
  *     queue_walk.c     the walk of a tree
  *     queue_arrive.c   the waiters of a tree, after the comparison
  *     queue_save.c     the part of a backlog that is in the catalog
- *     queue_park.c    failed paths that are parked in the catalog when memory is full
+ *     queue_park.c     failed paths that are parked in the catalog when memory is full
  *     queue_view.c     the state for operators and waiters
  *     queue_moved.c    items by state; an old copy stays until the new copy has arrived
  *     queue_fresh.c    whether a path may be stale on a backup
  *
  * A row is an item saved in the catalog. A spilled row has no item in memory. A parked row is a
- * spilled row that is parked after a failure.
+ * spilled row that backs off after a failure.
  */
 
 #include "actors/backup/queue.h"
@@ -128,7 +128,7 @@ struct queue {
     struct moved *renames; /* all renames since the oldest detached item */
     size_t rename_count, rename_room;
     uint64_t detached;            /* number of detached items */
-    bool has_held;                /* some resting items have is_held, or had it */
+    bool has_held;                /* some items that back off have is_held, or had it */
     struct wait_link *idle_links; /* waiters for rows; move to an arrival when all are loaded */
     struct arrival *arrivals;     /* compared trees, with their waiters */
 
@@ -137,7 +137,7 @@ struct queue {
     uint64_t body_bytes;             /* memory used by bodies */
     bool has_rows;                   /* the catalog may have rows that are not in memory */
     uint64_t spilled, spilled_bytes; /* rows that are not in memory, for the status */
-    uint64_t backoff_due_ms;         /* no resting item is due before this time */
+    uint64_t backoff_due_ms;         /* no backoff ends before this time */
     char *loaded_path;               /* path of the last loaded row */
     uint64_t loaded_seq;             /* seq of the last loaded row */
 
@@ -263,7 +263,7 @@ void queue_end_cause(struct queues *, struct queue *, const struct item *);
 
 /*
  * True if memory takes no more items. First tries to make room by parking items, so pointers to
- * resting items become invalid.
+ * items that back off become invalid.
  */
 bool queue_is_full(struct queues *, struct queue *);
 void queue_spill(struct queues *, struct queue *, const struct update *, unsigned kind);
@@ -282,7 +282,7 @@ struct item *queue_known(struct queues *, struct queue *, const char *path);
 void queue_see_all(struct queue *);
 /* When the next parked row is due, in clock_ms(). UINT64_MAX: never. */
 uint64_t queue_parked_due_ms(const struct queues *, const struct queue *);
-/* Wake all parked rows at and below the path now. Returns their number, as far as known. */
+/* Retry all parked rows at and below the path now. Returns their number, as far as known. */
 uint64_t queue_retry_parked(struct queues *, struct queue *, const char *path);
 /* During a scan: true if the row stays parked until due_ms. */
 bool queue_stays_parked(struct queue *, const struct catalog_pending *, uint64_t due_ms);

@@ -1,10 +1,10 @@
 /*
- * Parking. Paths with a long backoff may fill the memory. Such paths are then parked in the catalog
- * as "parked rows", and other paths can continue.
+ * Parking. Paths with a long backoff may fill the memory. Such paths are then parked in the
+ * catalog, and other paths can continue.
  *
- *     dead, quarantined ──no room──▶ asleep ──due, or an operator──▶ loaded
+ *     dead, quarantined ──no room──▶ parked ──due, or an operator──▶ loaded
  *
- * While parked rows exist, loading skips the rows that back off. To wake the due parked rows, the
+ * While parked rows exist, loading skips the rows that back off. To find the rows that are due, the
  * queue scans all rows again from the start (queue_save.c). The scan also counts the parked rows
  * again, because newer changes and removals may have replaced some.
  *
@@ -122,7 +122,7 @@ queue_retry_parked(struct queues *queues, struct queue *q, const char *path)
     if (!q->has_parked)
         return 0;
     if (!is_all)
-        queue_recall(queues, q, path); /* the caller counts this path as a resting item */
+        queue_recall(queues, q, path); /* the caller counts this path as an item that backs off */
     free(q->retried);
     q->retried = memory_copy(path, strlen(path));
     queue_see_all(q);

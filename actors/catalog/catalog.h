@@ -6,13 +6,13 @@
  *
  * The tables of one SQLite file, {workspace}/.knarr/catalog.db:
  *
- *     backup   id, name, place id, retired      the permanent identity of each backup
- *     version  path -> seq, kind, size, hash    the newest change of each path
- *     lag      (backup id, path) -> seq, ...    the pending paths of each backup
- *     held     (backup id, path) -> size        files that a backup has and the primary does not
- *     away     path -> kept, keepers, ...       redirected files; keepers: backups with the content
- *     attributes  kept -> text                  the attributes of stubs
- *     garbage   kept -> keepers                  garbage: content that is no longer needed
+ *     backup      id, name, place id, retired     the permanent identity of each backup
+ *     version     path -> seq, kind, size, hash   the newest change of each path
+ *     lag         (backup id, path) -> seq, ...   the pending paths of each backup
+ *     held        (backup id, path) -> size       files that a backup has and the primary does not
+ *     away        path -> content id, keepers     redirected files; keepers: backups with the content
+ *     attributes  content id -> text              the attributes of stubs
+ *     litter      content id -> keepers           garbage: content that is no longer needed
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
  * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
@@ -67,8 +67,8 @@ struct catalog_pending {
     uint64_t backoff_until_ms; /* end of the quarantine (wall clock); 0: none */
     bool is_dead;
     /*
-     * The reason for the last failure, or "". If the path is not resting: the path where the file
-     * must arrive before this row is applied. After a get, valid until the next get.
+     * The reason for the last failure, or "". If the path does not back off: the path where the
+     * file must arrive before this row is applied. After a get, valid until the next get.
      */
     const char *reason;
 };
@@ -94,7 +94,7 @@ struct catalog_held {
 /* A redirected file: backups keep the content, or will keep it. */
 struct catalog_redirected {
     const char *path;    /* valid until `each` returns; after a get, the caller's string */
-    uint64_t content_id; /* content id: the change that wrote it; its name on the keepers */
+    uint64_t content_id; /* the change that wrote it; its name on the keepers */
     struct view keepers; /* stable ids, 4 bytes each, little-endian; valid until the next get */
     uint64_t size, mtime_ns;
     uint32_t mode;

@@ -1,7 +1,7 @@
 /*
- * The tables of redirected files (`redirected`) and of garbage content (`garbage`).
+ * The tables of redirected files (`away`) and of garbage content (`litter`).
  *
- * When a row of `redirected` is deleted or gets other content, the old content becomes garbage. The
+ * When a row of `away` is deleted or gets other content, the old content becomes garbage. The
  * keepers may remove garbage only after the commit of that transaction. Before the commit, a crash
  * restores the row.
  */
@@ -74,7 +74,7 @@ catalog_redirected_get(struct catalog *self, const char *path,
     return found;
 }
 
-/* Sets away->path to NULL: the callers do not need the path. */
+/* Sets redirected->path to NULL: the callers do not need the path. */
 bool
 catalog_redirected_find(struct catalog *self, uint64_t content_id,
     struct catalog_redirected *redirected)
@@ -172,7 +172,7 @@ has_other_content(struct catalog *self, const struct catalog_redirected *redirec
     return catalog_end_untold(self, statement) && is_other;
 }
 
-/* away->keepers may point into the result of the last get, so do not call a get here. */
+/* redirected->keepers may point into the result of the last get, so do not call a get here. */
 enum outcome
 catalog_redirected_put(struct catalog *self, const struct catalog_redirected *redirected,
     struct report *report)

@@ -4,7 +4,7 @@
 /*
  * encryption - the actor that encrypts the content from clients before the journal logs it.
  *
- *     receives   ENCRYPT      from the router
+ *     receives   ENCRYPT     from the router
  *     sends      ENCRYPTED
  *
  * Content is encrypted once: the journal, the primary and every encrypted backup get the same

@@ -1,5 +1,5 @@
 /*
- * promises - from a COMMIT to the journal record (a "promise"), and the primary's answer.
+ * changes - from a COMMIT to the journal record, and the primary's answer.
  *
  *     COMMIT     becomes an op and a PROMISE record, in the order of arrival;
  *                a directory rename waits until all earlier changes are durable

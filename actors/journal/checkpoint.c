@@ -1,7 +1,7 @@
 /*
  * checkpoint - let the journal release old records.
  *
- *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the queue, commit the catalog,
+ *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the queues, commit the catalog,
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *

@@ -4,8 +4,8 @@
 /*
  * journal - the actor that makes changes durable and gets them applied everywhere.
  *
- *     receives  COMMIT AWAIT RETRY_PATHS SURVEY    from the router
- *               ROUTE RECALL                  from the router
+ *     receives  COMMIT AWAIT RETRY_PATHS      from the router
+ *               SURVEY ROUTE RECALL           from the router
  *               APPLIED FLUSHED               from the stores
  *               WALKED LOCATE                 from the reader
  *               RETURNED                      from the hub
@@ -20,12 +20,12 @@
  *                                                   │ APPLIED
  *                   COMMITTED (async, or at the k-th ack) ◀──┤
  *                                                   ▼
- *                                     queue ──▶ APPLY to the backups
+ *                                    queues ──▶ APPLY to the backups
  *
  * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
  * an ABORT record is made durable before the client gets the error. So recovery never repeats the
  * change. Records are needed until a checkpoint has flushed the primary and saved the backups'
- * queues (the queue) in the catalog.
+ * queues in the catalog.
  *
  * Applying a record again is harmless. A record describes a state, not an action, and its content
  * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,

@@ -4,29 +4,29 @@
 /*
  * The journal's state, shared by
  *
- *     journal.c         the actor: group commit, sending
- *     group.c           records that are made durable together
+ *     journal.c        the actor: group commit, sending
+ *     group.c          records that are made durable together
  *     changes.c        from a COMMIT to its record, and the primary's answer
- *     checkpoint.c      releasing old records
- *     rollback.c        older copies of places
- *     recovery_open.c   opening the journal's state at a start
- *     recovery.c        recovery: the cases and their actions
- *     versions.c        the newest change of each path
- *     survey.c          answers to operators and waiting clients
- *     routes.c          which backups may answer a read
- *     redirected.c            redirected files: their rows in the catalog
- *     offload.c         redirected files: moving content from the primary, and back
- *     garbage.c          redirected files: garbage content on backups
- *     maps.c            redirected files: the maps for OpenViking
- *     compare.c         findings when a backup is compared with the primary
- *     extras.c          files that only a backup has
- *     migrate.c         migration of files to match the current policies
- *     older.c           files that a backup omits, because they are older than the backup
- *     outages.c         log lines about a backup that is down
- *     silence.c         a backup whose place hangs
- *     reload.c          the change to the next configuration
- *     gate.c            the pause and the rate of a backup
- *     records.c         the records of files, for a repair
+ *     checkpoint.c     releasing old records
+ *     rollback.c       older copies of places
+ *     recovery_open.c  opening the journal's state at a start
+ *     recovery.c       recovery: the cases and their actions
+ *     versions.c       the newest change of each path
+ *     survey.c         answers to operators and waiting clients
+ *     routes.c         which backups may answer a read
+ *     redirected.c     redirected files: their rows in the catalog
+ *     offload.c        redirected files: moving content from the primary, and back
+ *     garbage.c        redirected files: garbage content on backups
+ *     maps.c           redirected files: the maps for OpenViking
+ *     compare.c        findings when a backup is compared with the primary
+ *     extras.c         files that only a backup has
+ *     migrate.c        migration of files to match the current policies
+ *     older.c          files that a backup omits, because they are older than the backup
+ *     outages.c        log lines about a backup that is down
+ *     silence.c        a backup whose place hangs
+ *     reload.c         the change to the next configuration
+ *     gate.c           the pause and the rate of a backup
+ *     records.c        the records of files, for a repair
  */
 
 #include "actors/backup/queue.h"
@@ -60,10 +60,10 @@ struct op {
     enum change_kind kind;
     char *path, *to, *stage;
     uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
-    uint64_t content_id; /* content id: for STUB, and RENAME of a stub */
+    uint64_t content_id; /* for STUB, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash, is_encrypted; /* is_encrypted: the body is encrypted */
+    bool has_hash, is_encrypted; /* is_encrypted: of the body */
     bool is_tail;                /* the stage has only the new bytes of an append */
     bool rewrites;               /* RECALL: the field `rewrite` */
     struct body body;            /* of a STUB: the keepers */

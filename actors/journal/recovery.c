@@ -2,7 +2,7 @@
  * recovery - at a start, replay the records in the journal.
  *
  * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
- * change. "Owed" in a name means pending for a backup.
+ * change. A PENDING record names a path that a backup must compare.
  *
  *     record                      on the primary                 for the backups it names
  *     ------------------------    ---------------------------    ------------------------
@@ -26,7 +26,7 @@
  *                                   the old name
  *     STUB                        repeat: remove the content     nothing: they have it
  *     any other PROMISE           repeat                         enqueue again
- *     PENDING                        nothing                        compare
+ *     PENDING                     nothing                        compare
  *     NOTED                       nothing                        no longer pending
  *     any, and no catalog         as above                       compare the whole tree
  *
@@ -56,7 +56,7 @@ struct again {         /* a change found in the journal */
     size_t compared_ids_length;
     bool is_aborted, is_enqueued;
     bool is_void;              /* an append to a file that has left the path */
-    struct again *prev, *next; /* in redo->owed */
+    struct again *prev, *next; /* in redo->pending */
 };
 
 struct noted {
@@ -117,7 +117,7 @@ forget(struct redo *redo, struct again *again)
     again_free(again);
 }
 
-/* An PENDING record has no seq of its own, but the seq of the last PROMISE before it. */
+/* A PENDING record has no seq of its own, but the seq of the last PROMISE before it. */
 static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
@@ -235,7 +235,7 @@ believe_noted(struct journal *self, const struct noted *noted)
 /*
  * The resync gets its own seq. A change with the same seq would count as part of the resync,
  * although the resync may have read the path earlier. At a reload, the seq must be below the
- * changes in progress instead. One checkpoint saves both the item (the queue entry) and the catalog
+ * changes in progress instead. One checkpoint saves both the item of the queue and the catalog
  * number, and fails if either cannot be saved.
  */
 static void

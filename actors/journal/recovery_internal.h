@@ -4,10 +4,10 @@
 /*
  * The state of a recovery, shared by
  *
- *     recovery_open.c   opens the catalog, the queue and the journal
- *     recovery.c        replays the journal
- *     takeover.c           takes over OpenViking's state
- *     takeover_map.c       takes over OpenViking's redirected files
+ *     recovery_open.c  opens the catalog, the queues and the journal
+ *     recovery.c       replays the journal
+ *     takeover.c       takes over OpenViking's state
+ *     takeover_map.c   takes over OpenViking's redirected files
  */
 
 #include "actors/journal/journal_internal.h"

@@ -1,6 +1,6 @@
 /*
  * Before recovery, a start opens the catalog and the journal's directory, and takes a new epoch.
- * Then the start opens the queue (the queues of the backups) and the journal. Opening the journal
+ * Then the start opens the queues of the backups and the journal. Opening the journal
  * reads the records.
  */
 

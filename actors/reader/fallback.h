@@ -6,9 +6,9 @@
  *
  *     a read ──LOCATE──▶ the journal ──LOCATED──▶ READ_KEPT to the first keeper
  *                                                  │   ▲
- *                                          KEPT_RESPONSE ◀──┘   └── failure or timeout: the next keeper
+ *                                 KEPT_RESPONSE ◀──┘   └── failure or timeout: the next keeper
  *
- * A "keeper" is a backup with the content, and a "read" is one read. The primary's handle calls the
+ * A "keeper" is a backup with the content. The primary's handle calls the
  * fallback reader (backends/tiered/tiered.h). So every read through that handle works the same way:
  * for clients, for backups that catch up, and for searches.
  */
@@ -22,14 +22,14 @@ struct fallbacks *fallbacks_new(struct host *);
 /* Reads in progress get no callback. The caller must free their readings. */
 void fallbacks_free(struct fallbacks **);
 
-/* The fallback reader for the primary's handle. Valid as long as the fallback readers. */
+/* The fallback reader for the primary's handle. Valid until fallbacks_free(). */
 struct fallback *fallback_of(struct fallbacks *);
 
 void fallback_located(struct fallbacks *, const struct message_located *);
 void fallback_answered(struct fallbacks *, const struct message_kept_response *, struct view bytes);
 /* The actors that were asked may be gone: restart every read. */
 void fallbacks_renew(struct fallbacks *);
-/* Handle timeouts. Call from woken(); the fallback readers set the timer. */
+/* Handle timeouts. Call from woken(); the reads set the timer. */
 void fallbacks_woken(struct fallbacks *);
 
 #endif

@@ -4,12 +4,12 @@
 /*
  * reader - the actor that serves slow read requests from the primary.
  *
- *     receives  READ_REQUEST     from the router: READ, LIST, GLOB, GREP of clients
- *               FETCH    from stores that catch up: bytes of one file
- *               WALK     from the journal: the entries of a tree, to copy them again
- *               RECONFIGURE from the journal: a reload may replace the replicas to ask
+ *     receives  READ_REQUEST  from the router: READ, LIST, GLOB, GREP of clients
+ *               FETCH         from stores that catch up: bytes of one file
+ *               WALK          from the journal: the entries of a tree, to copy them again
+ *               RECONFIGURE   from the journal: a reload may replace the replicas to ask
  *     sends     READ_RESPONSE, CHUNK, WALKED
- *               LOCATE, READ_KEPT for content that is on backups instead: see actors/reader/fallback.h
+ *               LOCATE, READ_KEPT for content that is on backups instead; see fallback.h
  *
  * The reader has its own handle of the primary's place and changes no file.
  */

@@ -4,13 +4,13 @@
 /*
  * replica - the actor that reads from one backup, for clients.
  *
- *     receives  OPENED      from the backup's store
- *               READ_BACKUP     from the router
- *               BROWSE      from the router
- *               READ_KEPT        from the reader
+ *     receives  OPENED            from the backup's store
+ *               READ_BACKUP       from the router
+ *               BROWSE            from the router
+ *               READ_KEPT         from the reader
  *     sends     BACKUP_RESPONSE   to the router
- *               BROWSED     to the router
- *               KEPT_RESPONSE        to the reader
+ *               BROWSED           to the router
+ *               KEPT_RESPONSE     to the reader
  *
  * The replica has its own handle of the backup's place, so a read waits for no flush. With its own
  * thread, a hanging backup delays no other actor. The replica opens the place only while the store

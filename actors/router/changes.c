@@ -1,5 +1,5 @@
 /*
- * changes - a client's change, from the request to the lock (the path lock).
+ * changes - a client's change, from the request to the path lock.
  */
 
 #include "actors/router/router_internal.h"

@@ -1,5 +1,5 @@
 /*
- * locked - check and commit a change after its lock (the path lock) is granted.
+ * locked - check and commit a change after its path lock is granted.
  *
  * A resulting file of up to journal_body_bytes goes into the journal with its content, even after
  * an append, a truncate or a rename. A larger file is staged. If the change needs no old content,

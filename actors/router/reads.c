@@ -77,7 +77,7 @@ is_version(const struct request *r, const struct found *found)
         was_mended(r->router, r->version, found->mtime_ns);
 }
 
-/* The lender may be a backup that a reload has removed. */
+/* A reload may have removed the backup that served the read. */
 static const char *
 source_of(const struct router *self, const struct found *found)
 {

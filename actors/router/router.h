@@ -4,27 +4,27 @@
 /*
  * router - the actor that communicates with clients.
  *
- *     receives  GREET, changes, reads, STATUS ...    from clients
- *               COMMITTED SURVEYED ROUTED            from the journal
- *               OFFLOAD RECALLED RECONFIGURE         from the journal
- *               STAGED STAGE_ROOM                    from the primary's store
- *               READ_RESPONSE                               from the reader
- *               BACKUP_RESPONSE                            from the replicas
- *               CONFIGURED                           from the supervisor
- *     sends     WELCOME GO ANSWER CONTENT PAGE       to clients
- *               COMMIT AWAIT RETRY_PATHS SURVEY ROUTE     to the journal
- *               RECALL RECONFIGURED                  to the journal
- *               STAGE STAGE_DATA                     to the primary's store
- *               READ_REQUEST                                 to the reader
- *               READ_BACKUP                              to the replicas
- *               CONFIGURE TAKE_PLACE                 to the supervisor
+ *     receives  GREET, changes, reads, STATUS ...       from clients
+ *               COMMITTED SURVEYED ROUTED               from the journal
+ *               OFFLOAD RECALLED RECONFIGURE            from the journal
+ *               STAGED STAGE_ROOM                       from the primary's store
+ *               READ_RESPONSE                           from the reader
+ *               BACKUP_RESPONSE                         from the replicas
+ *               CONFIGURED                              from the supervisor
+ *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
+ *               COMMIT AWAIT RETRY_PATHS SURVEY ROUTE   to the journal
+ *               RECALL RECONFIGURED                     to the journal
+ *               STAGE STAGE_DATA                        to the primary's store
+ *               READ_REQUEST                            to the reader
+ *               READ_BACKUP                             to the replicas
+ *               CONFIGURE TAKE_PLACE                    to the supervisor
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER
- *                              large: STAGE before or after the lock
+ *                             large: STAGE before or after the lock
  *     a read     small: from the page cache, in the router; else READ_REQUEST
  *                if backups serve reads: ROUTE, then READ_BACKUP
  *
- * A lock is a lock on paths. A change holds its lock from the validation until the primary has
+ * A change holds the lock on its paths from the validation until the primary has
  * applied the change. The validation therefore still holds when the journal records the change, and
  * the journal never contains a change that cannot be applied.
  */

@@ -4,22 +4,22 @@
 /*
  * The router's state, shared by
  *
- *     router.c     the actor; the life of a request
- *     sessions.c   the connections of clients
- *     answers.c    delivers answers to clients that may be slow
- *     client_errors.c    error messages for clients
- *     changes.c    requests for changes
- *     locked.c     a change after its lock (the lock on its paths) is granted
- *     commits.c    sends a change to the journal, and answers the client
- *     uploads.c    bodies that arrive in many pieces
- *     validate.c   checks a change against the primary
- *     conditions.c checks the attributes and the expected version of a change
- *     lookups.c    searches and queries of clients
- *     reads.c      the content of files, from the primary or from a backup
- *     copies.c     selects the next backup for a read
- *     tiers.c      redirected files: content that leaves the primary, or comes back
- *     explain.c    the effect of the policies on a path
- *     reload.c     a reload of the configuration
+ *     router.c         the actor; the life of a request
+ *     sessions.c       the connections of clients
+ *     answers.c        delivers answers to clients that may be slow
+ *     client_errors.c  error messages for clients
+ *     changes.c        requests for changes
+ *     locked.c         a change after its path lock is granted
+ *     commits.c        sends a change to the journal, and answers the client
+ *     uploads.c        bodies that arrive in many pieces
+ *     validate.c       checks a change against the primary
+ *     conditions.c     checks the attributes and the expected version of a change
+ *     lookups.c        searches and queries of clients
+ *     reads.c          the content of files, from the primary or from a backup
+ *     copies.c         selects the next backup for a read
+ *     tiers.c          redirected files: content that leaves the primary, or comes back
+ *     explain.c        the effect of the policies on a path
+ *     reload.c         a reload of the configuration
  */
 
 #include "actors/reader/entry.h"
@@ -160,7 +160,7 @@ struct copy {
     const char *name;
     bool is_own;         /* receives no changes: the operator manages its files */
     bool is_cache;       /* loses its files at a restart */
-    uint64_t unanswered; /* number of CONSULTs */
+    uint64_t unanswered; /* number of READ_BACKUP requests */
     bool is_stuck;       /* was too slow, and still has not answered */
     uint64_t backoff_ms, backoff_until_ms;
     uint64_t hits, misses, failures, stale, rested; /* a READ at its turn adds to one counter */

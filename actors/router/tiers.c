@@ -1,11 +1,11 @@
 /*
  * tiers - redirected files whose content leaves the primary, or comes back. A stub is the entry
- * that stays on the primary. A lock is a lock on a path.
+ * that stays on the primary.
  *
  *     OFFLOAD ──▶ lock ──granted──▶ COMMIT of a STUB, refused if the file has changed
  *     a change that builds on a stub ──RECALL──▶ RECALLED ──▶ as if granted now
- *     OFFLOAD with kept 0 ──▶ lock ──RECALL──▶ RECALLED    the content is elsewhere, not
- *                                                           encrypted as it should be, or damaged
+ *     OFFLOAD with id 0 ──▶ lock ──RECALL──▶ RECALLED    the content is elsewhere, not
+ *                                                        encrypted as it should be, or damaged
  *
  * Both directions hold the lock on the path, so no client sees a partial file.
  */

@@ -1,7 +1,7 @@
 /*
  * actor - the turn of every actor, its start and its end. The threads are in team.c.
  *
- * The socket for clients ("clients") is a ROUTER with every available limit set.
+ * The socket for clients is a ROUTER with every available limit set.
  */
 
 #include "actors/runtime/actor.h"

@@ -19,7 +19,7 @@
  *
  * One batch is a turn. An actor has its own thread, or shares the threads of a team (team.h).
  *
- * A "client" is a client that is connected to the actor's listening socket.
+ * A client is a peer that is connected to the actor's listening socket.
  */
 
 #include "backends/backend.h"

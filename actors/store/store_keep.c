@@ -153,8 +153,8 @@ sweep_name(struct apply *apply, const char *name, struct report *report)
 /*
  * The journal removes kept content that it knows to be unused. A crash may lose this knowledge, so
  * at every start the journal sends the ids that are still needed, in ascending order. The sweep
- * removes all other content that existed at that moment: up to a seq, or, for made-up ids, up to a
- * time.
+ * removes all other content that existed at that moment: up to a seq, or, for generated ids, up to
+ * a time.
  */
 enum outcome
 sweep_job(struct apply *apply, struct report *report)

@@ -163,7 +163,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
         &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
 }
 
-/* Connected, and heard recently.  A frozen worker passes for up to SILENT_MS. */
+/* Connected, with a recent message.  A frozen worker passes for up to SILENT_MS. */
 static bool
 is_there(struct hub *self, struct session *session)
 {

@@ -4,9 +4,9 @@
 /*
  * remote_internal - shared declarations of the remote backend.
  *
- *     remote.c        the handle, and the start of calls
- *     remote_change.c changes and their content
- *     remote_receive.c   the end of calls
+ *     remote.c          the handle, and the start of calls
+ *     remote_change.c   changes and their content
+ *     remote_receive.c  the end of calls
  */
 
 #include "actors/worker/remote.h"

@@ -2,8 +2,8 @@
 #define BACKENDS_ENCRYPTED_ENCRYPTED_H
 
 /*
- * encrypted - wraps a place that stores encrypted ("encrypted") files (base/crypto/cipher.h), and
- * presents the files as plain. To "open" a file means to decrypt the file.
+ * encrypted - wraps a place that stores encrypted files (base/crypto/cipher.h), and
+ * presents the files as plain.
  *
  *     lookup, list    the size is the size of the plain content
  *     read            plain bytes, or the stored bytes if the caller accepts them

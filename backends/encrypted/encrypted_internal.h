@@ -2,7 +2,7 @@
 #define BACKENDS_ENCRYPTED_ENCRYPTED_INTERNAL_H
 
 /*
- * encrypted_internal - shared by the files of the encrypted (encrypting) backend.
+ * encrypted_internal - shared by the files of the encrypting backend.
  *
  *     encrypted.c        the table; sizes; attributes
  *     encrypted_put.c    PUT: encrypts or decrypts the arriving bytes

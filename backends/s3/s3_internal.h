@@ -33,7 +33,6 @@
  *
  *     ask      a request, including the retries
  *     task     a change in progress
- *     lock    a lock on the paths of a change
  *     folder   the cached state of a directory
  *     marker   the object "a/", which represents the directory "a"
  *     doubt    a period in which a request without a response may still change a key

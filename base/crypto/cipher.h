@@ -7,9 +7,9 @@
  *     LAYOUT_WHOLE      the layout of OpenViking: a single authentication tag
  *     LAYOUT_SEGMENTS   a tag for each 64 KiB, so that parts can be read separately
  *
- *     encryptor_new ──▶ encryptor_add* ──▶ encryptor_end      encrypt a stream
- *     decryptor_new ──▶ decryptor_add* ──▶ decryptor_end      decrypt a stream
- *     file_key_unwrap ──▶ cipher_decrypt_part*                 decrypt some segments
+ *     encryptor_new ──▶ encryptor_add* ──▶ encryptor_end   encrypt a stream
+ *     decryptor_new ──▶ decryptor_add* ──▶ decryptor_end   decrypt a stream
+ *     file_key_unwrap ──▶ cipher_decrypt_part*             decrypt some segments
  *
  * Every file has a random key and random nonces. The key of the file's account wraps the file key
  * (base/crypto/keys.h).

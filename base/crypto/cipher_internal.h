@@ -2,11 +2,11 @@
 #define BASE_CRYPTO_CIPHER_INTERNAL_H
 
 /*
- * seal_internal - shared functions of
+ * cipher_internal - shared functions of
  *
- *     cipher.c        headers, sizes, keys
- *     cipher_encrypt.c   encryption
- *     cipher_decrypt.c   decryption
+ *     cipher.c          headers, sizes, keys
+ *     cipher_encrypt.c  encryption
+ *     cipher_decrypt.c  decryption
  */
 
 #include "base/crypto/cipher.h"

@@ -6,7 +6,7 @@
  *
  * A command is a row in a table; cli/knarr/main.c lists the tables.  A name may have several words,
  * the options are popt's, and the help text comes from the row.  A command checks its arguments
- * before it connects, so the user hears of a mistake even without a server.
+ * before it connects, so the user learns of a mistake even without a server.
  *
  * The placeholders in `arguments` have a meaning: see cli/knarr/line/usage.h.
  */

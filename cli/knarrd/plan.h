@@ -8,7 +8,7 @@
  * policies of both configurations: files that the backup gets in addition (copy), no longer gets
  * (drop), or keeps at another place (move).
  *
- * The plan reads only the names on the primary, with or without a running server.  It does not
+ * The command reads only the names on the primary, with or without a running server.  It does not
  * say when the server copies a file.  Only a backup that begins to serve reads gets all files at
  * once.  Other files stay where they are until the next write.
  */

@@ -57,7 +57,7 @@ struct webdav_body {
 /* An absent body counts as empty.  False: the XML is wrong, and 400 is the answer. */
 bool webdav_body_read(struct request *, struct webdav_body *);
 void webdav_body_fini(struct webdav_body *);
-/* The problem with the document, which may come from a stranger, or NULL. */
+/* The problem with the document, which may come from a hostile client, or NULL. */
 const char *webdav_body_parse(struct webdav_body *, struct view document);
 
 void xml_add_text(struct bytes *, const char *text); /* escaped; any bytes */

@@ -1,5 +1,5 @@
 /*
- * garbage - garbage collection: content that a backup keeps, but no file needs any more.
+ * garbage - content that a backup keeps, but no file needs any more.
  *
  * A keeper is a backup that keeps the content of a redirected file (offload.c). When the file is
  * changed or removed, the catalog lists the content as garbage until every keeper has deleted it. A

@@ -2,13 +2,13 @@
 #define ACTORS_JOURNAL_REDIRECT_OFFLOAD_INTERNAL_H
 
 /*
- * Tasks: the journal's unanswered requests to stores for redirected files. `content_id` is the id
- * of the content of such a file. offload.c describes the steps.
+ * Tasks: the journal's unanswered requests to stores for redirected files. offload.c describes the
+ * steps.
  *
- *     tasks.c   the table of tasks
- *     offload.c   content that leaves the primary, or comes back
- *     garbage.c    content that is no longer needed
- *     migrate.c   which version of a file a backup has
+ *     tasks.c    the table of tasks
+ *     offload.c  content that leaves the primary, or comes back
+ *     garbage.c  content that is no longer needed
+ *     migrate.c  which version of a file a backup has
  */
 
 #include "actors/journal/journal_internal.h"

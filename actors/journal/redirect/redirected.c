@@ -1,7 +1,7 @@
 /*
  * redirected - the journal's records of redirected files.
  *
- * A redirected file has a row in the catalog's table `redirected`. Backups (the "keepers") store
+ * A redirected file has a row in the catalog's table `away`. Backups (the "keepers") store
  * the content, and the primary has only a stub.
  *
  *     change of the path               effect on the row
@@ -12,7 +12,7 @@
  *     RENAME of a stub or directory    the row moves; the content stays in place
  *     any other change                 the row is deleted
  *
- * The content id (`content_id`) is the seq of the change that wrote the content. So the location of
+ * The content id is the seq of the change that wrote the content. So the location of
  * the content does not depend on the file name, and ids are unique.
  */
 

@@ -6,7 +6,7 @@
  *
  *     parent ──child_start──▶ child: opens the place, prints lines
  *        ▲                      │
- *        └───children_receive──────┘ a pipe
+ *        └───children_receive───┘ a pipe
  *
  * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal
  * ends the process.  So a command opens places in child processes only.  A child that takes too
