@@ -25,7 +25,7 @@ difference(const struct apply *apply, const struct entry *here)
     const struct change *there = &apply->change;
 
     if (here->is_odd && !here->is_directory)
-        return "sealed otherwise";
+        return "encrypted in another way";
     return entry_difference(here,
         &(struct entry){ .is_directory = there->kind == MKDIR,
             .size = there->size,

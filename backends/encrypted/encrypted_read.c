@@ -45,7 +45,7 @@ static enum outcome
 not_encrypted(const struct backend *self, const struct reading *reading, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is not sealed, and all that is stored there should be", self->name,
+        "%s: %s is not encrypted, but all files in this place must be", self->name,
         path_excerpt(reading->path).text);
 }
 
@@ -310,8 +310,9 @@ open_content(struct content *c, struct report *report)
         file_key_unwrap(c->place->how.keys, owner, c->scratch.at, &c->key, report) != DONE)
         return damaged(c, report);
     if (c->key.segment == 0 && reading->entry.size > LAYOUT_WHOLE_MAX)
-        return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: %s is larger than one seal can be",
-            c->place->name, path_excerpt(reading->path).text);
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "%s: %s is too large for its encryption format", c->place->name,
+            path_excerpt(reading->path).text);
     if (c->stored == CIPHER_OVERHEAD && got == c->stored && reading->offset == 0)
         return open_whole(c, report); /* even an empty file may be damaged */
     if (reading->offset >= reading->entry.size || reading->length == 0)

@@ -139,7 +139,7 @@ size_in_segments(uint64_t segment, uint64_t encrypted, uint64_t *plain)
 static enum outcome
 is_damaged(struct report *report, const char *what)
 {
-    return report_set(report, REFUSED, CAUSE_DAMAGED, "the sealed file is damaged: %s", what);
+    return report_set(report, REFUSED, CAUSE_DAMAGED, "the encrypted file is damaged: %s", what);
 }
 
 /* The header may be incomplete: compare only the available bytes. */
@@ -161,7 +161,7 @@ read_layout(struct view header, enum cipher_layout *layout, uint64_t *segment,
 
     *segment = 0;
     if (!cipher_is_encrypted(header))
-        return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not sealed");
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (header.length < KEY_ID)
         return is_damaged(report, "it ends in its header");
     *layout = (enum cipher_layout) at[VERSION];
@@ -169,7 +169,7 @@ read_layout(struct view header, enum cipher_layout *layout, uint64_t *segment,
         *segment = UINT64_C(1) << at[SEGMENT_LOG2];
     else if (*layout != LAYOUT_WHOLE || !has_our_lengths(header))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "the file is sealed in a way that this program does not know (version %u)",
+            "the file is encrypted in a way that this program does not know (version %u)",
             at[VERSION]);
     return DONE;
 }
@@ -276,7 +276,8 @@ find_root(struct keys *keys, const uint8_t *at, unsigned *root, struct report *r
     }
     write_id(ours, keys_id(keys, 0));
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "the file is sealed with another root key (%02x%02x%02x%02x..., not %02x%02x%02x%02x...)",
+        "the file is encrypted with another root key (%02x%02x%02x%02x..., not "
+        "%02x%02x%02x%02x...)",
         at[0], at[1], at[2], at[3], ours[0], ours[1], ours[2], ours[3]);
 }
 
@@ -331,8 +332,8 @@ file_key_unwrap(struct keys *keys, const char *path, const void *header, struct 
                          : open_whole_key(keys, account, at, key))
         return DONE;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "the key of account '%.*s' does not open the file: it was sealed for another account, with "
-        "another root key, or its header is damaged",
+        "the key of account '%.*s' does not open the file: it was encrypted for another account, "
+        "with another root key, or its header is damaged",
         VIEW(account));
 }
 
@@ -364,7 +365,7 @@ cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, v
     OPENSSL_cleanse(bytes, length);
     if (key->segment > 0)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "the sealed file is damaged: its bytes from %ju on are not what was written",
+            "the encrypted file is damaged: its bytes from %ju on are not what was written",
             (uintmax_t) (number * key->segment));
     return is_damaged(report, "its bytes are not what was written");
 }

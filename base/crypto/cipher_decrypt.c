@@ -130,8 +130,9 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
     if (!decryptor->has_key || decryptor->held.length < CIPHER_TAG)
         return cipher_is_encrypted((struct view){ decryptor->held.at, decryptor->held.length }) ||
                 decryptor->has_key
-            ? report_set(report, REFUSED, CAUSE_DAMAGED, "the sealed file is damaged: it was cut")
-            : report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not sealed");
+            ? report_set(report, REFUSED, CAUSE_DAMAGED,
+                  "the encrypted file is damaged: it was cut")
+            : report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (decryptor->key.segment > 0)
         return open_segment(decryptor, decryptor->held.at, decryptor->held.length, true, out,
             report);
@@ -140,7 +141,7 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
         EVP_CipherFinal_ex(decryptor->cipher, none, &length) == 1)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "the sealed file is damaged: its bytes are not what was written");
+        "the encrypted file is damaged: its bytes are not what was written");
 }
 
 /* GCM encrypts in counter mode, and the content starts at counter 2. */

@@ -294,8 +294,8 @@ what_is_wrong_is_said(void)
     segments = encrypt_it(LAYOUT_SEGMENTS, seen(&plain), 1 << 20);
     refuses("/other/a", seen(&whole), "the key of account 'other' does not open");
     refuses("/other/a", seen(&segments), "the key of account 'other' does not open");
-    refuses("/default/a", seen(&plain), "not sealed");
-    refuses("/default/a", view_of(""), "not sealed");
+    refuses("/default/a", seen(&plain), "not encrypted");
+    refuses("/default/a", view_of(""), "not encrypted");
     refuses("/default/a", (struct view){ whole.at, 50 }, "it was cut");
     refuses("/default/a", (struct view){ whole.at, whole.length - 1 }, "not what was written");
     segments.at[CIPHER_HEADER + ENCRYPTED_SEGMENT] ^= 1;

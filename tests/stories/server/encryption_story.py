@@ -132,7 +132,7 @@ def planted(place):
     with open(os.path.join(root, "c"), "r+b") as file:
         file.seek(-1, os.SEEK_END)
         file.write(b"!")
-    has(place.refused("read", ROOT + "a"), "not sealed")
+    has(place.refused("read", ROOT + "a"), "not encrypted")
     has(place.refused("read", ROOT + "b"), "the key of account 'default' does not open the file")
     has(place.refused("read", ROOT + "c"), "damaged")
 
