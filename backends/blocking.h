@@ -51,12 +51,10 @@ enum outcome blocking_list(struct blocking, const struct listing *, struct names
 void names_add(struct names *, const char *name, const struct entry *);
 void names_free(struct names *); /* leaves an empty page */
 
-/* True if the request failed because the path or a parent does not exist. */
 static inline bool
 is_absent(enum outcome outcome, const struct report *report)
 {
-    return outcome != DONE &&
-        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
+    return outcome != DONE && cause_is_absent(report->cause);
 }
 
 #endif

@@ -37,6 +37,13 @@ const char *cause_code(enum cause);              /* "NOT_FOUND" */
 int cause_status(enum cause);                    /* 404 */
 bool cause_find(const char *name, enum cause *); /* by the name from cause_name() */
 
+/* True if a request failed because the path or a parent does not exist. */
+static inline bool
+cause_is_absent(enum cause cause)
+{
+    return cause == CAUSE_NOT_FOUND || cause == CAUSE_NOT_A_DIRECTORY;
+}
+
 /* Write the report and return `outcome`, so that a failure needs only one statement. */
 enum outcome report_set(struct report *, enum outcome, enum cause, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

@@ -208,8 +208,7 @@ queue_back_off_tree(struct queue *q)
 static bool
 says_nothing_is_there(enum outcome outcome, enum cause cause)
 {
-    return outcome == REFUSED &&
-        (cause == CAUSE_NOT_FOUND || cause == CAUSE_NOT_A_DIRECTORY || cause == CAUSE_INVALID_PATH);
+    return outcome == REFUSED && (cause_is_absent(cause) || cause == CAUSE_INVALID_PATH);
 }
 
 void

@@ -78,8 +78,7 @@ look(const struct backend_kind *kind, struct backend *backend, const char *path)
     looking.outcome =
         backend_describe(kind, backend, path, &looking.entry, &looking.attributes, &report);
     if (looking.outcome != DONE)
-        looking.is_missing =
-            report.cause == CAUSE_NOT_FOUND || report.cause == CAUSE_NOT_A_DIRECTORY;
+        looking.is_missing = cause_is_absent(report.cause);
     if (looking.outcome == DONE && looking.entry.is_directory) {
         looking.outcome = REFUSED;
         looking.is_missing = true;

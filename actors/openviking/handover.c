@@ -45,12 +45,6 @@ is_late(const struct handover *self)
     return clock_ms() >= self->args->until_ms;
 }
 
-static bool
-is_missing(const struct report *report)
-{
-    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY;
-}
-
 static enum outcome
 sync_logs(const struct metafile_home *primary, bool is_careless, struct report *report)
 {
@@ -237,7 +231,7 @@ on_row(void *context, const struct catalog_pending *pending_row)
     } else if (outcome == RETRY) {
         self->outcome = outcome;
         self->report = report;
-    } else if (is_missing(&report)) { /* after another refusal, the file may exist */
+    } else if (cause_is_absent(report.cause)) { /* after another refusal, the file may exist */
         write_entry(self, pending_row->path, NULL, &pending);
     }
 }
@@ -313,7 +307,7 @@ write_log(struct handover *self, const char *directory)
             self->outcome = place_log(self);
         metafile_drop(&self->draft);
     }
-    return self->outcome == DONE || is_missing(&self->report) ? DONE : self->outcome;
+    return self->outcome == DONE || cause_is_absent(self->report.cause) ? DONE : self->outcome;
 }
 
 /* ---- all logs -------------------------------------------------------------------------------- */

@@ -33,12 +33,6 @@ metafile_close(struct metafile_home *home)
 
 /* ---- existing files --------------------------------------------------------------------- */
 
-static bool
-is_missing(const struct report *report)
-{
-    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY;
-}
-
 static enum outcome
 read_all(const struct metafile *self, const char *path, size_t size, char **text, size_t *length,
     struct report *report)
@@ -77,7 +71,7 @@ stored_read(const struct metafile *self, size_t bytes_max, char **text, size_t *
             (uintmax_t) entry.size, bytes_max);
     else if (outcome == DONE && entry.size > 0)
         outcome = read_all(self, path, (size_t) entry.size, text, length, report);
-    else if (outcome != DONE && is_missing(report))
+    else if (outcome != DONE && cause_is_absent(report->cause))
         outcome = DONE;
     if (outcome == RETRY &&
         report->cause == CAUSE_DAMAGED) /* damaged in transit, not in the bucket */
@@ -113,7 +107,7 @@ stored_remove(const struct metafile *self, struct report *report)
 {
     enum outcome outcome = change(self, REMOVE, NULL, report);
 
-    return outcome != DONE && is_missing(report) ? DONE : outcome;
+    return outcome != DONE && cause_is_absent(report->cause) ? DONE : outcome;
 }
 
 /* ---- writing ---------------------------------------------------------------------------- */

@@ -116,8 +116,7 @@ walk_relative(const struct walk *self)
 static bool
 has_vanished(const struct report *report)
 {
-    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY ||
-        report->cause == CAUSE_INVALID_PATH;
+    return cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH;
 }
 
 /* Read the next page of the deepest level. False: the directory may not be listed, and is skipped. */

@@ -335,8 +335,7 @@ copy_of(struct router *self, uint64_t serial)
 static bool
 is_missing(enum cause cause)
 {
-    return cause == CAUSE_NOT_FOUND || cause == CAUSE_NOT_A_DIRECTORY ||
-        cause == CAUSE_IS_A_DIRECTORY;
+    return cause_is_absent(cause) || cause == CAUSE_IS_A_DIRECTORY;
 }
 
 /* After a reload, the copy may be gone. */

@@ -162,7 +162,7 @@ parents_fit(struct request *r, const char *path, struct report *report)
             remember(self, above);
         if (outcome == DONE)
             return DONE;
-        if (report->cause != CAUSE_NOT_FOUND && report->cause != CAUSE_NOT_A_DIRECTORY) {
+        if (!cause_is_absent(report->cause)) {
             client_error_of_path(report, report->cause, above);
             return outcome;
         }

@@ -96,7 +96,7 @@ void
 compare_on_chunk(struct apply *apply, const struct message_chunk *m, const struct report *report)
 {
     const bool is_directory = m->cause == CAUSE_IS_A_DIRECTORY;
-    const bool is_gone = m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY;
+    const bool is_gone = cause_is_absent(m->cause);
 
     if ((m->outcome == DONE && apply_is_excluded(apply, apply->path, m->size)) || is_gone) {
         apply_end(apply, DONE, report);

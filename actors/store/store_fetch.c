@@ -273,7 +273,7 @@ fetch_failed(struct apply *apply, const struct message_chunk *m, const struct re
 {
     if (m->cause == CAUSE_CONFLICT || (m->outcome == REFUSED && apply->is_begun)) {
         fetch_again(apply, report);
-    } else if (m->cause == CAUSE_NOT_FOUND || m->cause == CAUSE_NOT_A_DIRECTORY) {
+    } else if (cause_is_absent(m->cause)) {
         apply_run(apply, prune_job);
     } else if (m->cause == CAUSE_IS_A_DIRECTORY) {
         begin_directory(apply, (uint32_t) m->mode);

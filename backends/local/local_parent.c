@@ -197,7 +197,7 @@ walk(struct backend *self, const char *path, bool make, struct parent **found,
 static bool
 is_disturbed(const struct report *report)
 {
-    return report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY;
+    return cause_is_absent(report->cause);
 }
 
 enum outcome

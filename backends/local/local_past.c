@@ -218,8 +218,7 @@ on_listed(struct listing *listing, enum outcome outcome, const struct report *re
     struct candidates *all = (struct candidates *) listing;
 
     all->has_more |= listing->has_more;
-    if (outcome == DONE || report->cause == CAUSE_NOT_FOUND ||
-        report->cause == CAUSE_NOT_A_DIRECTORY)
+    if (outcome == DONE || cause_is_absent(report->cause))
         return;
     all->outcome = outcome;
     *all->report = *report;

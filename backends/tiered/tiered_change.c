@@ -244,8 +244,7 @@ static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
     struct task *task = task_of(lookup);
-    bool is_missing = outcome != DONE &&
-        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY);
+    bool is_missing = outcome != DONE && cause_is_absent(report->cause);
 
     if (is_missing || (outcome == DONE && !lookup->entry.is_directory))
         add_step(task, (struct change){ .kind = MKDIR, .path = task->above, .mode = 0755 });

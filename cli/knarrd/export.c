@@ -128,8 +128,7 @@ remove_durably(struct exporting *self, const char *path, struct report *report)
     struct entry entry;
     enum outcome outcome = backend_look(self->out.kind, self->out.backend, path, &entry, report);
 
-    if (outcome != DONE &&
-        (report->cause == CAUSE_NOT_FOUND || report->cause == CAUSE_NOT_A_DIRECTORY))
+    if (outcome != DONE && cause_is_absent(report->cause))
         return DONE;
     outcome = backend_do(self->out.kind, self->out.backend, &change, NULL, report);
     return outcome == DONE ? backend_flush(self->out.kind, self->out.backend, report) : outcome;

@@ -97,7 +97,7 @@ is_on_primary(const struct pruning *self, const char *path)
 
     return restore_is_redirected(self->places, self->places->backup, path, &entry) ||
         backend_look(self->primary.kind, self->primary.backend, path, &entry, &report) == DONE ||
-        (report.cause != CAUSE_NOT_FOUND && report.cause != CAUSE_NOT_A_DIRECTORY);
+        !cause_is_absent(report.cause);
 }
 
 static void

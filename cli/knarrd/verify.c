@@ -328,8 +328,7 @@ static void
 on_looked(struct lookup *lookup, enum outcome outcome, const struct report *report)
 {
     struct look *look = (struct look *) lookup;
-    const bool is_absent = report->cause == CAUSE_NOT_FOUND ||
-        report->cause == CAUSE_NOT_A_DIRECTORY || report->cause == CAUSE_INVALID_PATH;
+    const bool is_absent = cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH;
 
     look->side->asked--;
     look->is_there = outcome == DONE;

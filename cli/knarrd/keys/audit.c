@@ -79,7 +79,7 @@ count(struct audit *self, const char *path, struct view owners)
 
     if (backend_read(self->kind, self->handle, &beginning, &report) == DONE)
         self->files[beginning.got < sizeof header ? NOTHING : need_of(self, owners, header)]++;
-    else if (report.cause != CAUSE_NOT_FOUND && report.cause != CAUSE_NOT_A_DIRECTORY)
+    else if (!cause_is_absent(report.cause))
         count_unread(self, &report); /* else it went meanwhile */
 }
 
