@@ -86,11 +86,27 @@ wire_post(struct wire *wire, int end, struct packet *packet)
     DL_APPEND(wire->to[end], packet);
 }
 
+/* A worker that is not admitted connects again and again, and each turn visits all wires. */
+static void
+forget_ended_wires(void)
+{
+    struct wire *wire, *next;
+
+    DL_FOREACH_SAFE(wires, wire, next)
+    {
+        if (wire->site == 0 || wire->end[0] || wire->to[1] || sim_now_ns() <= wire->ends_ns)
+            continue;
+        DL_DELETE(wires, wire);
+        free(wire);
+    }
+}
+
 struct wire *
 wire_new(struct sim_socket *from, unsigned site, struct sim_socket *to, const char *endpoint)
 {
     struct wire *wire = memory_new(sizeof *wire);
 
+    forget_ended_wires();
     wire->end[0] = from;
     wire->end[1] = to;
     wire->peer = ++peers;
