@@ -3,11 +3,12 @@
 import json
 import os
 import resource
+import socket
 import subprocess
 import sys
 import time
 
-from suite.pairs import interleave, number, row
+from suite.pairs import Row, interleave, number, row
 from suite.server import Server
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))),
@@ -42,6 +43,7 @@ def s3(bench):
         for at_once in 1, 16, 64:
             yield primary(bench, store, place, at_once)
         yield far_away(bench, store, place)
+    yield start_beside_dead_bucket(bench, place)
 
 
 def cpu_seconds():
@@ -232,7 +234,23 @@ def far_away(bench, store, place):
         results = interleave(bench.rounds(3), bench.image.settle, write(16), write(1))
         slow.judge = lambda method, path: None
         return row('S3', 'the same, a service that takes 100 ms for each request, 16 clients ÷ one', results,
-                   number('rate'), 12)
+                   number('rate'), 14)
+
+
+def start_beside_dead_bucket(bench, place):
+    """The service of a backup accepts connections, and never answers."""
+    with socket.create_server(('127.0.0.1', 0)) as silent:
+        dead = {'name': 'dead', 'backend': 's3', 's3': {
+            'bucket': 'knarr', 'endpoint': 'http://127.0.0.1:%d' % silent.getsockname()[1],
+            'access_key': 'key', 'secret_key': 'secret'}}
+        seconds = []
+        for i in range(bench.rounds(3) + 1):
+            bench.image.settle()
+            with Server(bench.programs, os.path.join(place, 'dead'), backups=0, items=[dead]) as server:
+                seconds.append(server.start_seconds)
+                server.load('write', 'new', size=KIB, tag=i, count=100)  # a backlog for the next start
+    return Row('S3', 'a start, while the bucket of a backup does not answer', seconds[1:], 0.5, at_most=True,
+               unit=' s')
 
 
 def primary(bench, store, place, at_once):

@@ -37,7 +37,7 @@ def w1(bench):
 
 
 def w2(bench):
-    for backups, target in (1, 1.4), (2, 1.0), (8, 0.45):
+    for backups, target in (1, 1.2), (2, 1.0), (8, 0.5):
         results = against_classic(bench, backups, threads=32, base_threads=16)
         if backups == 1:
             yield row('W2', '32 clients, N = 1, acknowledged/s ÷ D16', results, rate, 1.7)
