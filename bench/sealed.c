@@ -1,7 +1,7 @@
 /*
- * encrypted - counts the bytes that a program encrypts.
+ * sealed - counts the bytes that a program encrypts.
  *
- *     LD_PRELOAD=libsealed.so KNARR_ENCRYPTED=FILE knarrd ...
+ *     LD_PRELOAD=libsealed.so KNARR_SEALED=FILE knarrd ...
  *
  * Replaces the one libcrypto function that does all encryption. FILE has the count after the
  * program ends.

@@ -1,5 +1,5 @@
 /*
- * encrypting [--option value]... - repeatedly encrypts a file of --size bytes in memory, as fast as
+ * sealing [--option value]... - repeatedly encrypts a file of --size bytes in memory, as fast as
  * possible. Prints one JSON object.
  */
 

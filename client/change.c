@@ -80,7 +80,7 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive, const struct k
         .delete = {
             .uri = view_of(uri),
             .recursive = recursive,
-.version = wish.version,
+            .version = wish.version,
             .acks = wish.acks,
             .wait = wish.wait,
             .timeout_ms = wish.timeout_ms,

@@ -125,7 +125,7 @@ void queues_free(struct queues **);
 unsigned queues_add(struct queues *, uint32_t id, const char *name);
 
 /*
- * Like queues_add(), but move the queue of a backup out of the queue `old`, with its attempts and
+ * Like queues_add(), but move the queue of a backup out of the queues `old`, with its attempts and
  * waiters. The caller renumbers the waiters (wait.h).
  */
 void queues_take(struct queues *, struct queues *old, unsigned old_backup);

@@ -232,7 +232,7 @@ queue_load(struct queues *queues, struct queue *q)
         room < LOAD_ROWS ? room : LOAD_ROWS, load_row, &loading);
     q->promised -= queue_unspill(q, loading.loaded, loading.bytes); /* already counted as rows */
     if (loading.seen > 0) {
-        if (!q->ready && room_of(queues, q) == 0) /* all items rest; later rows may be ready */
+        if (!q->ready && room_of(queues, q) == 0) /* all items back off; later rows may be ready */
             queue_make_room(queues, q);
         return;
     }

@@ -187,7 +187,7 @@ queue_walk_paged(struct queues *queues, unsigned backup, bool has_more, struct v
 }
 
 static void
-rest(struct queue *q, struct item *tree)
+back_off(struct queue *q, struct item *tree)
 {
     tree->state = BACKING_OFF;
     tree->due_ms =
@@ -202,7 +202,7 @@ queue_back_off_tree(struct queue *q)
     struct item *tree = q->walking;
 
     end_walk(q);
-    rest(q, tree);
+    back_off(q, tree);
 }
 
 static bool
@@ -275,7 +275,7 @@ enqueue_directory(struct queues *queues, struct queue *q, const char *path, cons
     free(item->reason);
     item->reason = view_dup(reason);
     queue_unlist(q, item);
-    rest(q, item);
+    back_off(q, item);
     item->tries++;
 }
 

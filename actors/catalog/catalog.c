@@ -59,7 +59,7 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
 
 /*
- * Likewise. A replaced row of `redirected` does not fire the trigger, so every open also cleans up.
+ * Likewise. A replaced row of `away` does not fire the trigger, so every open also cleans up.
  */
 static const char attributes[] =
     "CREATE TABLE IF NOT EXISTS attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"

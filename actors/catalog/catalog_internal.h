@@ -144,7 +144,7 @@ struct catalog {
     uint64_t commits; /* since catalog_open; the first commit is number 1 */
     struct pending_sum *sums;
     char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_pending_get */
-    char *keepers;                   /* returned by the last lookup in `redirected` */
+    char *keepers;                   /* returned by the last lookup in `away` */
 
     /*
      * A change failed without a report, or SQLite abandoned the transaction. The transaction must

@@ -1,4 +1,4 @@
-/* The table `pending_row`: the pending paths of each backup, and their totals. */
+/* The table `lag`: the pending paths of each backup, and their totals. */
 
 #include "actors/catalog/catalog_internal.h"
 

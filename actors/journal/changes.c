@@ -156,8 +156,8 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .targets = { ids, journal_ids(self, op->targets, ids) },
             .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
             .content_id = op->content_id,
-.attributes = op_attributes(op),
-.was_ns = op->was_ns,
+            .attributes = op_attributes(op),
+            .was_ns = op->was_ns,
         },
     };
     size_t length = message_pack(&message, header, sizeof header);

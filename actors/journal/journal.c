@@ -102,8 +102,8 @@ journal_apply(struct journal *self, const struct op *op, uint64_t attempt)
             .mtime_ns = op->mtime_ns,
             .inlined = !publishes,
             .content_id = op->content_id,
-.attributes = op_attributes(op),
-.was_ns = op->was_ns,
+            .attributes = op_attributes(op),
+            .was_ns = op->was_ns,
         },
     };
     struct attributes plain;
@@ -256,8 +256,8 @@ send_apply(struct journal *self, unsigned backup, const struct order *order)
             .removes = order->removes,
             .compares = order->compares,
             .sets_aside = order->sets_aside,
-.attributes = order->attributes,
-.was_ns = order->was_ns,
+            .attributes = order->attributes,
+            .was_ns = order->was_ns,
         },
     };
     struct body body;

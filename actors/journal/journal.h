@@ -18,9 +18,9 @@
  *
  *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
  *                                                   │ APPLIED
- *                   COMMITTED (async, or at the k-th ack) ◀──┤
+ *          COMMITTED (async, or at the k-th ack) ◀──┤
  *                                                   ▼
- *                                    queues ──▶ APPLY to the backups
+ *                                                queues ──▶ APPLY to the backups
  *
  * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
  * an ABORT record is made durable before the client gets the error. So recovery never repeats the

@@ -54,7 +54,7 @@ struct again {         /* a change found in the journal */
     size_t ids_length;
     char *compared_ids;
     size_t compared_ids_length;
-    bool is_aborted, is_enqueued;
+    bool is_aborted, is_pending_record;
     bool is_void;              /* an append to a file that has left the path */
     struct again *prev, *next; /* in redo->pending */
 };
@@ -122,7 +122,7 @@ static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
 {
-    const bool is_enqueued = record->type == RECORD_PENDING;
+    const bool is_pending_record = record->type == RECORD_PENDING;
     struct redo *redo = self->redo;
     struct again *again;
 
@@ -131,7 +131,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
             record->segment);
-    if (record->seq <= self->checkpoint_seq && !is_enqueued)
+    if (record->seq <= self->checkpoint_seq && !is_pending_record)
         return DONE;
     again = memory_new(sizeof *again);
     again->op = op_of_promise(&m->promise, record->seq, body);
@@ -140,8 +140,8 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     again->ids = memory_copy(m->promise.targets.at, again->ids_length);
     again->compared_ids_length = m->promise.compared.length;
     again->compared_ids = memory_copy(m->promise.compared.at, again->compared_ids_length);
-    again->is_enqueued = is_enqueued;
-    if (is_enqueued) {
+    again->is_pending_record = is_pending_record;
+    if (is_pending_record) {
         DL_APPEND(redo->pending, again);
         return DONE;
     }
@@ -204,7 +204,7 @@ enqueue_again(struct journal *self, const struct again *again)
         .size = op->size,
         .mtime_ns = op->mtime_ns,
         .is_directory = op->inode != 0,
-        .is_applied = !again->is_aborted && !again->is_enqueued,
+        .is_applied = !again->is_aborted && !again->is_pending_record,
     };
 
     for (unsigned b = 0; b < self->backup_count; b++) {

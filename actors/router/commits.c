@@ -131,7 +131,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
             .hash = { (const char *) r->hash, r->has_hash && !keys_of(r) ? sizeof r->hash : 0 },
             .inode = inode,
             .content_id = kind == STUB ? r->content_id : kind == RENAME ? r->old.content_id : 0,
-.was_ns = r->was_ns,
+            .was_ns = r->was_ns,
         },
     };
     struct body body;

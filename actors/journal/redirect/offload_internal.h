@@ -8,7 +8,7 @@
  *     tasks.c    the table of tasks
  *     offload.c  content that leaves the primary, or comes back
  *     garbage.c  content that is no longer needed
- *     migrate.c  which version of a file a backup has
+ *     migrate.c  migration of files to match the policies
  */
 
 #include "actors/journal/journal_internal.h"

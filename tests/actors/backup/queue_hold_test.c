@@ -249,7 +249,7 @@ a_change_that_failed_is_lacking_though_a_newer_one_took_its_place(void)
 
 /* The backup may have moved no files. The file would then disappear with the old name. */
 static void
-a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
+a_change_in_a_tree_that_is_pending_as_a_whole_is_lacking(void)
 {
     begin_catalog();
     begin_queues(100);
@@ -268,7 +268,7 @@ a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking(void)
 
 /* A cache that has lost its content also lacks old changes. */
 static void
-a_change_from_before_everything_is_owed_is_lacking(void)
+a_change_from_before_everything_is_pending_is_lacking(void)
 {
     begin_catalog();
     begin_queues(100);
@@ -285,7 +285,7 @@ a_change_from_before_everything_is_owed_is_lacking(void)
  * directory is removed; then both fail.
  */
 static void
-a_tree_that_was_owed_beyond_the_window_stays_owed(void)
+a_tree_that_was_pending_beyond_the_window_stays_pending(void)
 {
     struct report report;
     struct order orders[3], order;
@@ -315,16 +315,16 @@ a_tree_that_was_owed_beyond_the_window_stays_owed(void)
 }
 
 static const struct test tests[] = {
-    { "a tree that was owed beyond the window stays owed",
-        a_tree_that_was_owed_beyond_the_window_stays_owed },
+    { "a tree that was pending beyond the window stays pending",
+        a_tree_that_was_pending_beyond_the_window_stays_pending },
     { "who waits for what memory had no room for hears of it under any load",
         who_waits_for_what_memory_had_no_room_for_hears_of_it_under_any_load },
     { "a change that failed is lacking, though a newer one took its place",
         a_change_that_failed_is_lacking_though_a_newer_one_took_its_place },
-    { "a change in a tree that is owed as a whole is lacking",
-        a_change_in_a_tree_that_is_owed_as_a_whole_is_lacking },
-    { "a change from before everything is owed is lacking",
-        a_change_from_before_everything_is_owed_is_lacking },
+    { "a change in a tree that is pending as a whole is lacking",
+        a_change_in_a_tree_that_is_pending_as_a_whole_is_lacking },
+    { "a change from before everything is pending is lacking",
+        a_change_from_before_everything_is_pending_is_lacking },
     { "the next queue holds whom the last one held, for the same paths",
         the_next_ledger_holds_whom_the_last_one_held },
     { "who waits for a rename waits for both its ends",

@@ -30,12 +30,12 @@ enum { SEEDS = 60 };
 #else
 enum { SEEDS = 400 };
 #endif
-enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, OWED_MAX = 4096, IDLE_STEPS = 20000 };
+enum { STEPS = 400, SENT_MAX = 64, PROMISES_MAX = STEPS + 1, FOUND_MAX = 4096, IDLE_STEPS = 20000 };
 
 /* ---- the world ------------------------------------------------------------------- */
 
 struct promised { /* the content of a journal record */
-    struct update enqueue;
+    struct update update;
     char *path, *to;
     struct body body;
     struct model_gone *gone; /* of a REMOVE_TREE */
@@ -61,10 +61,10 @@ struct world {
     size_t promised_count, answered; /* the queue knows only the answered changes */
     struct order_copy sent[SENT_MAX];
     size_t sent_count;
-    unsigned failing;               /* percent of applies that fail */
-    unsigned refusing;              /* percent of failures that are permanent */
-    struct promised owed[OWED_MAX]; /* found by comparisons since the last checkpoint */
-    size_t owed_count;
+    unsigned failing;                     /* percent of applies that fail */
+    unsigned refusing;                    /* percent of failures that are permanent */
+    struct promised differing[FOUND_MAX]; /* found by comparisons since the last checkpoint */
+    size_t differing_count;
     struct wait *wait; /* of one RENAME or REMOVE_TREE, or NULL */
     const struct promised *waited;
 };
@@ -117,10 +117,10 @@ close_queues(struct world *w)
 }
 
 static void
-forget_owed(struct world *w)
+forget_differing(struct world *w)
 {
-    while (w->owed_count > 0)
-        free(w->owed[--w->owed_count].path);
+    while (w->differing_count > 0)
+        free(w->differing[--w->differing_count].path);
 }
 
 static void answer(struct world *);
@@ -136,7 +136,7 @@ checkpoint(struct world *w)
     check(queues_save(w->queues, SIZE_MAX, &report) == DONE);
     check(catalog_checkpoint(w->catalog, w->next_seq - 1, &report) == DONE);
     w->checkpoint_seq = w->next_seq - 1;
-    forget_owed(w);
+    forget_differing(w);
 }
 
 static enum outcome carry_out(struct world *, const struct order_copy *, enum cause *);
@@ -165,18 +165,18 @@ restart(struct world *w)
     open_queues(w);
     w->answered = w->promised_count;
     for (size_t i = 0; i < w->promised_count; i++) {
-        if (w->promised[i].enqueue.seq <= w->checkpoint_seq)
+        if (w->promised[i].update.seq <= w->checkpoint_seq)
             continue;
         if (w->promised[i].is_refused || w->promised[i].is_compared)
-            queue_compare(w->queues, 0, &w->promised[i].enqueue, NULL);
+            queue_compare(w->queues, 0, &w->promised[i].update, NULL);
         else
-            queue_add_again(w->queues, 0, &w->promised[i].enqueue);
+            queue_add_again(w->queues, 0, &w->promised[i].update);
     }
     for (size_t i = 0; i < w->promised_count; i++)
-        if (w->promised[i].enqueue.seq > w->checkpoint_seq && w->promised[i].was_noted)
-            queue_was_applied(w->queues, 0, w->promised[i].path, w->promised[i].enqueue.seq);
-    for (size_t i = 0; i < w->owed_count; i++)
-        queue_compare(w->queues, 0, &w->owed[i].enqueue, NULL);
+        if (w->promised[i].update.seq > w->checkpoint_seq && w->promised[i].was_noted)
+            queue_was_applied(w->queues, 0, w->promised[i].path, w->promised[i].update.seq);
+    for (size_t i = 0; i < w->differing_count; i++)
+        queue_compare(w->queues, 0, &w->differing[i].update, NULL);
     if (model_draw(4) == 0)
         queue_resync(w->queues, 0, "/", w->next_seq++);
 }
@@ -187,7 +187,7 @@ restart(struct world *w)
 static bool
 plan(struct world *w, struct promised *p, const struct entry *old, bool *gets_it)
 {
-    const struct update *m = &p->enqueue;
+    const struct update *m = &p->update;
     struct subject subject = { .kind = m->kind,
         .path = m->path,
         .to = m->to,
@@ -207,7 +207,7 @@ plan(struct world *w, struct promised *p, const struct entry *old, bool *gets_it
 static struct wait *
 wait_for(struct world *w, const struct promised *promised)
 {
-    const struct update *p = &promised->enqueue;
+    const struct update *p = &promised->update;
 
     if (w->wait || (p->kind != RENAME && p->kind != REMOVE_TREE) || !promised->gets_it)
         return NULL;
@@ -222,16 +222,16 @@ answer(struct world *w)
 {
     struct promised *p = &w->promised[w->answered++];
 
-    if (p->enqueue.seq == 0)
+    if (p->update.seq == 0)
         return;
     if (p->is_refused || p->is_compared) {
-        queue_compare(w->queues, 0, &p->enqueue, p->is_refused ? NULL : wait_for(w, p));
+        queue_compare(w->queues, 0, &p->update, p->is_refused ? NULL : wait_for(w, p));
         return;
     }
-    if (p->enqueue.kind == PUT && model_draw(2))
-        p->enqueue.body = &p->body;
-    queue_add(w->queues, 0, &p->enqueue, wait_for(w, p));
-    p->enqueue.body = NULL;
+    if (p->update.kind == PUT && model_draw(2))
+        p->update.body = &p->body;
+    queue_add(w->queues, 0, &p->update, wait_for(w, p));
+    p->update.body = NULL;
 }
 
 /*
@@ -264,7 +264,7 @@ change_something(struct world *w)
         answer(w);
     p->path = memory_copy(path, strlen(path));
     p->to = change.to ? memory_copy(to, strlen(to)) : NULL;
-    p->enqueue = (struct update){
+    p->update = (struct update){
         .seq = w->next_seq++,
         .kind = change.kind,
         .path = p->path,
@@ -276,8 +276,8 @@ change_something(struct world *w)
     };
     body_copy(&p->body, (struct view){ bytes, (size_t) change.size });
     if (!plan(w, p, &entry, &p->gets_it))
-        p->enqueue.seq = 0; /* no record names this backup */
-    p->enqueue.is_applied = p->is_compared;
+        p->update.seq = 0; /* no record names this backup */
+    p->update.is_applied = p->is_compared;
     p->is_refused = model_draw(12) == 0;
     if (change.kind == REMOVE_TREE)
         p->gone = model_gone_note(w->primary, path);
@@ -421,7 +421,7 @@ check_acknowledged(struct world *w)
     w->wait = NULL;
     if (w->waited->gone)
         model_gone_check(w->waited->gone, w->backup);
-    else if (w->waited->enqueue.seq == w->next_seq - 1) /* later changes may alter the path */
+    else if (w->waited->update.seq == w->next_seq - 1) /* later changes may alter the path */
         model_check_all_there(w->primary, w->backup, w->waited->to);
 }
 
@@ -429,7 +429,7 @@ check_acknowledged(struct world *w)
 static bool
 owes_copy(struct world *w, const struct order_copy *copy)
 {
-    struct promised *owed = &w->owed[w->owed_count];
+    struct promised *differing = &w->differing[w->differing_count];
     const char *path;
     uint64_t size;
 
@@ -437,13 +437,13 @@ owes_copy(struct world *w, const struct order_copy *copy)
         return false;
     if (!path)
         return true;
-    check(w->owed_count < OWED_MAX);
-    owed->path = memory_copy(path, strlen(path));
-    owed->enqueue = (struct update){ .seq = w->promised_count > 0 ? w->next_seq - 1 : 0,
+    check(w->differing_count < FOUND_MAX);
+    differing->path = memory_copy(path, strlen(path));
+    differing->update = (struct update){ .seq = w->promised_count > 0 ? w->next_seq - 1 : 0,
         .kind = PUT,
-        .path = owed->path,
+        .path = differing->path,
         .size = size };
-    w->owed_count++;
+    w->differing_count++;
     return true;
 }
 
@@ -474,7 +474,7 @@ end_order(struct world *w)
     seq = queue_ended(w->queues, 0, copy->order.attempt, outcome, cause,
         view_of("as the test wants"));
     for (size_t p = 0; seq > 0 && p < w->promised_count; p++)
-        if (w->promised[p].enqueue.seq == seq)
+        if (w->promised[p].update.seq == seq)
             w->promised[p].was_noted = true;
     drop_sent(w, i);
     check_acknowledged(w);
@@ -571,7 +571,7 @@ run_seed(uint64_t seed)
         take_step(w, step);
     check_converges(w);
     close_queues(w);
-    forget_owed(w);
+    forget_differing(w);
     model_close(&w->primary);
     model_close(&w->backup);
     for (size_t i = 0; i < w->promised_count; i++) {

@@ -169,7 +169,7 @@ compares_tree(const char *path)
 }
 
 static void
-a_rename_that_was_not_sent_is_owed_as_two_trees_whatever_came_since(void)
+a_rename_that_was_not_sent_is_pending_as_two_trees_whatever_came_since(void)
 {
     static const char *const names[] = { "/from", "/to" };
     static const enum change_kind kinds[] = { MKDIR, CHMOD };
@@ -194,7 +194,7 @@ a_rename_that_was_not_sent_is_owed_as_two_trees_whatever_came_since(void)
  * the removal. If the server is killed at any later moment, the renamed tree stays pending.
  */
 static void
-a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first(void)
+a_rename_is_pending_though_the_removal_of_what_stood_there_ends_first(void)
 {
     for (int ends = 0; ends < 2; ends++) {
         struct order removal;
@@ -217,7 +217,7 @@ a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first(void)
 
 /* A path that is renamed out of a tree is not removed with the tree. */
 static void
-what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed(void)
+what_was_renamed_out_of_a_tree_is_pending_though_that_is_removed(void)
 {
     for (int sent = 0; sent < 2; sent++) {
         struct order order;
@@ -238,7 +238,7 @@ what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed(void)
  * The old directory may still exist at the target, and no other queue entry covers the directory.
  */
 static void
-a_tree_is_owed_where_a_renamed_file_goes(void)
+a_tree_is_pending_where_a_renamed_file_goes(void)
 {
     for (int fails = 0; fails < 2; fails++) {
         struct order order;
@@ -355,10 +355,10 @@ who_waits_for_a_tree_waits_on_when_a_file_of_its_name_is_renamed(void)
 
 /* Otherwise, the end of a change between the rename and the write would drop the pending write. */
 static void
-what_came_since_where_a_failed_rename_goes_is_owed_though_memory_has_no_room(void)
+what_came_since_where_a_failed_rename_goes_is_pending_though_memory_has_no_room(void)
 {
     char path[32];
-    uint64_t owed_seq = 0;
+    uint64_t pending_seq = 0;
     struct order order;
 
     begin();
@@ -372,10 +372,10 @@ what_came_since_where_a_failed_rename_goes_is_owed_though_memory_has_no_room(voi
     queue_ended(queues, 0, order.attempt, REFUSED, CAUSE_NOT_FOUND, view_of("no"));
     while (queue_next(queues, 0, &order)) {
         if (strcmp(order.path, "/b") == 0)
-            owed_seq = order.seq;
+            pending_seq = order.seq;
         queue_ended(queues, 0, order.attempt, DONE, CAUSE_NONE, view_of(""));
     }
-    check(owed_seq == 1000);
+    check(pending_seq == 1000);
     end();
 }
 
@@ -389,12 +389,12 @@ static const struct test tests[] = {
         what_was_compared_while_the_answer_was_on_its_way_is_not },
     { "what was compared before it was promised is moved",
         what_was_compared_before_it_was_promised_is_moved },
-    { "a rename that was not sent is owed as two trees, whatever came since",
-        a_rename_that_was_not_sent_is_owed_as_two_trees_whatever_came_since },
-    { "a rename is owed, though the removal of what stood there ends first",
-        a_rename_is_owed_though_the_removal_of_what_stood_there_ends_first },
-    { "what was renamed out of a tree is owed, though that is removed",
-        what_was_renamed_out_of_a_tree_is_owed_though_that_is_removed },
+    { "a rename that was not sent is pending as two trees, whatever came since",
+        a_rename_that_was_not_sent_is_pending_as_two_trees_whatever_came_since },
+    { "a rename is pending, though the removal of what stood there ends first",
+        a_rename_is_pending_though_the_removal_of_what_stood_there_ends_first },
+    { "what was renamed out of a tree is pending, though that is removed",
+        what_was_renamed_out_of_a_tree_is_pending_though_that_is_removed },
     { "what a rename brings is moved on when it is there",
         what_a_rename_brings_is_moved_on_when_it_is_there },
     { "what is made again in a removed tree is not moved",
@@ -402,9 +402,9 @@ static const struct test tests[] = {
     { "renames that make room for each other go together",
         renames_that_make_room_for_each_other_go_together },
     { "a backlog of renames does not grow for ever", a_backlog_of_renames_does_not_grow_for_ever },
-    { "a tree is owed where a renamed file goes", a_tree_is_owed_where_a_renamed_file_goes },
-    { "what came since where a failed rename goes is owed, though memory has no room",
-        what_came_since_where_a_failed_rename_goes_is_owed_though_memory_has_no_room },
+    { "a tree is pending where a renamed file goes", a_tree_is_pending_where_a_renamed_file_goes },
+    { "what came since where a failed rename goes is pending, though memory has no room",
+        what_came_since_where_a_failed_rename_goes_is_pending_though_memory_has_no_room },
 };
 
 TEST_MAIN(tests)

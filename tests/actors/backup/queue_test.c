@@ -155,7 +155,7 @@ a_walk_brings_the_content_of_a_file_that_only_gets_a_mode(void)
 
 /* Also, the queue does not ask the primary repeatedly while the backup's part is in progress. */
 static void
-a_tree_that_cannot_be_read_stays_owed(void)
+a_tree_that_cannot_be_read_stays_pending(void)
 {
     const char *path, *after;
     struct queue_state state;
@@ -560,7 +560,7 @@ static const struct test tests[] = {
     { "a walk brings the content of a file that only gets a mode",
         a_walk_brings_the_content_of_a_file_that_only_gets_a_mode },
     { "only what may not be listed is tried again", only_what_may_not_be_listed_is_tried_again },
-    { "a tree that cannot be read stays owed", a_tree_that_cannot_be_read_stays_owed },
+    { "a tree that cannot be read stays pending", a_tree_that_cannot_be_read_stays_pending },
     { "a tree that cannot be read is tried ever more seldom",
         a_tree_that_cannot_be_read_is_tried_ever_more_seldom },
     { "a directory that is compared is there under any load",

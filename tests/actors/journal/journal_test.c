@@ -244,7 +244,7 @@ backup_is_to_copy(const char *path)
  * damage.
  */
 static void
-what_was_found_wrong_is_owed_for_sure_before_it_is_copied(void)
+what_was_found_wrong_is_pending_for_sure_before_it_is_copied(void)
 {
     journal_begin();
     journal_send((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
@@ -438,8 +438,8 @@ static const struct test tests[] = {
     { "a backup is down by its own place only", a_backup_is_down_by_its_own_place_only },
     { "no more than write_concurrency is under way to a backup",
         no_more_than_write_concurrency_is_under_way },
-    { "what was found wrong is owed for sure before it is copied",
-        what_was_found_wrong_is_owed_for_sure_before_it_is_copied },
+    { "what was found wrong is pending for sure before it is copied",
+        what_was_found_wrong_is_pending_for_sure_before_it_is_copied },
     { "a last checkpoint covers all", a_last_checkpoint_covers_all },
     { "one checkpoint ends before the next begins", one_checkpoint_ends_before_the_next_begins },
     { "a checkpoint whose flush failed is none", a_checkpoint_whose_flush_failed_is_none },

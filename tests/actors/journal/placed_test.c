@@ -27,7 +27,7 @@ say_placed(const char *id)
 }
 
 static bool
-is_owed_all(void)
+is_all_pending(void)
 {
     return journal_receive(to_backup)->tag == APPLY &&
         envelope_message(journal_heard)->apply.kind == APPLY_PRUNE &&
@@ -50,7 +50,7 @@ a_place_that_had_another_name_gets_all(void)
     journal_stop();
     journal_start_with(called("new"), 1, JOURNAL_CONCURRENCY);
     say_placed(PLACE);
-    check(is_owed_all());
+    check(is_all_pending());
     journal_end();
 }
 
