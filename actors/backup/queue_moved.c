@@ -22,6 +22,8 @@ item_state(struct queues *queues, struct queue *q, struct update *u, unsigned ki
 
     /* An item by state also covers every change of the existing item. */
     if (item && item->seq >= u->seq) {
+        if (kind == SYNC_PRUNE && item->kind != SYNC_PRUNE)
+            kind = SYNC_TREE; /* a prune alone would not bring the newer change */
         u->seq = item->seq;
         item->seq--;
         item->is_exact = false; /* the lower seq may belong to another path */

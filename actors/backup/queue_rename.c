@@ -155,8 +155,8 @@ rename_below(struct queues *queues, struct queue *q, struct item *item, const st
     enqueue_moved(list, item, u, is_tree);
     queue_unlist(q, item);
     queue_drop_body(q, item);
-    /* Only the attributes of the directory are pending, or the removal of an empty directory. */
-    if (is_itself || (item->kind == SYNC_PRUNE && !item->removes)) {
+    /* Only the attributes of the directory are pending, or a tree that may lose no file. */
+    if (is_itself || (is_tree && !item->removes)) {
         queue_forget(queues, q, item);
         q->superseded++;
         return;

@@ -309,6 +309,49 @@ a_directory_arrives_although_its_removal_was_refused(void)
     end_queues();
 }
 
+/* A checkpoint may save a row that is newer than the first change that recovery repeats. */
+static void
+a_repeated_removal_keeps_the_newer_directory_pending(void)
+{
+    const struct update made = { .seq = 2, .kind = MKDIR, .path = "/d" };
+    const char *path, *after;
+
+    begin_queues();
+    queue_add_again(queues, 0, &made);
+    queue_compare(queues, 0,
+        &(struct update){ .seq = 1,
+            .kind = REMOVE_TREE,
+            .path = "/d",
+            .is_directory = true,
+            .is_applied = true },
+        NULL);
+    queue_add_again(queues, 0, &made);
+    check(queue_next(queues, 0, &order) && order.kind == SYNC_PRUNE && !order.removes);
+    end_well(order.attempt);
+    check(queue_walk(queues, 0, &path, &after) && strcmp(path, "/d") == 0);
+    end_queues();
+}
+
+static void
+a_refused_removal_removes_nothing_when_the_parent_moves(void)
+{
+    begin_queues();
+    queue_compare(queues, 0,
+        &(struct update){ .seq = 1, .kind = REMOVE_TREE, .path = "/p/d", .is_directory = true },
+        NULL);
+    queue_add(queues, 0,
+        &(struct update){ .seq = 2,
+            .kind = RENAME,
+            .path = "/p",
+            .to = "/q",
+            .is_directory = true },
+        NULL);
+    check(queue_next(queues, 0, &order) && order.kind == RENAME);
+    end_well(order.attempt);
+    check(queue_next(queues, 0, &order) && strcmp(order.path, "/q/d") == 0 && !order.removes);
+    end_queues();
+}
+
 static void
 a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced(void)
 {
@@ -553,6 +596,10 @@ static const struct test tests[] = {
         an_empty_directory_waits_only_for_older_removals },
     { "a directory arrives although its removal was refused",
         a_directory_arrives_although_its_removal_was_refused },
+    { "a repeated removal keeps the newer directory pending",
+        a_repeated_removal_keeps_the_newer_directory_pending },
+    { "a refused removal removes nothing when the parent moves",
+        a_refused_removal_removes_nothing_when_the_parent_moves },
     { "a tree is not gone before what was kept of it is replaced",
         a_tree_is_not_gone_before_what_was_kept_of_it_is_replaced },
     { "a tree is gone when nothing of it can have been kept",
