@@ -184,7 +184,15 @@ put(struct journal *self, const struct catalog_redirected *redirected)
     offload_soon(self);
 }
 
-/* A target's file may be old, so copy again before the primary releases the content. */
+/* A target's old copy may be damaged, so copy again before another place releases the content. */
+static void
+copy_again(struct journal *self, uint64_t targets, const char *path, uint64_t size)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (targets >> b & 1)
+            journal_enqueue(self, b, PUT, path, size);
+}
+
 void
 migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
@@ -193,9 +201,7 @@ migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t
 
     if (!plan_redirect(self->conf, path, size, &targets))
         return;
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (targets->set >> b & 1)
-            journal_enqueue(self, b, PUT, path, size);
+    copy_again(self, targets->set, path, size);
     put(self,
         &(struct catalog_redirected){ .path = path,
             .content_id = content_id_generate(self),
@@ -246,6 +252,8 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
 
     if (wanted & ~keepers) {
         note_wrong(self);
+        if (!redirected->is_open)
+            copy_again(self, wanted & ~keepers, redirected->path, redirected->size);
         redirected->is_open = true;
         put(self, redirected);
     } else if (keepers & ~wanted) {

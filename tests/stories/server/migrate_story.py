@@ -86,17 +86,36 @@ def killed(place):
     kept_by_both(place, 2)
 
 
+def rot(path):
+    found = os.stat(path)
+    with open(path, "r+b") as file:
+        file.write(b"y")
+    os.utime(path, ns=(found.st_atime_ns, found.st_mtime_ns))
+
+
 def damaged_long_ago(place):
     """What a target has is of the right size and time, and rotten: the primary's content counts."""
     begin(place)
-    rotten = place.path("one/default/resources/a.zip")
-    found = os.stat(rotten)
-    with open(rotten, "r+b") as file:
-        file.write(b"y")
-    os.utime(rotten, ns=(found.st_atime_ns, found.st_mtime_ns))
+    rot(place.path("one/default/resources/a.zip"))
     follow(place, rule(extensions("zip"), "one"))
     same(apply(place, "--wait")["status"], "done")
     are(place, primary="c.txt e.tmp", one=" ".join(FILES), two="c.txt e.tmp", rest="c.txt e.tmp")
+
+
+def damaged_on_the_next_target(place):
+    """The backup "two" misses the first migration, and so still has its old copy for the second."""
+    begin(place)
+    rot(place.path("two/default/resources/a.zip"))
+    place.knarr("sync", "pause", "two")
+    follow(place, rule(extensions("zip"), "one"))
+    apply(place)
+    has_only(place, "primary", "c.txt", "e.tmp")
+    follow(place, rule(extensions("zip"), "two"))
+    place.knarr("sync", "resume", "two")
+    same(apply(place, "--wait")["status"], "done")
+    are(place, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
+    until(lambda: kept(place, "one") == 0, "the first target has let go")
+    same(place.knarr("read", "viking://resources/a.zip"), "xxx")
 
 
 def new_backup(place):
@@ -150,6 +169,7 @@ stories = [
     ("a new backup gets all that is there", new_backup),
     ("files go to where new policies have them, and back", there_and_back),
     ("a target gets a fresh copy before the primary lets go", damaged_long_ago),
+    ("so does the next target, before the first one lets go", damaged_on_the_next_target),
     ("a kill does not end that, nor a target that is down", killed),
 ]
 
