@@ -121,7 +121,7 @@ garbage_work(struct journal *self)
 struct wanted {
     const struct journal *journal;
     unsigned backup;
-    uint64_t *content_id;
+    uint64_t *ids;
     size_t count, room;
 };
 
@@ -146,10 +146,9 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
         return;
     if (wanted->count == wanted->room) {
         wanted->room = wanted->room ? 2 * wanted->room : 1024;
-        wanted->content_id =
-            memory_resize(wanted->content_id, wanted->room * sizeof *wanted->content_id);
+        wanted->ids = memory_resize(wanted->ids, wanted->room * sizeof *wanted->ids);
     }
-    wanted->content_id[wanted->count++] = redirected->content_id;
+    wanted->ids[wanted->count++] = redirected->content_id;
 }
 
 static void
@@ -161,7 +160,7 @@ sweep(struct journal *self, unsigned backup)
     catalog_kept(self->catalog, add_wanted, &wanted); /* includes garbage, which is removed later */
     body_init(&body);
     if (wanted.count > 0)
-        body_wrap(&body, wanted.content_id, wanted.count * sizeof *wanted.content_id);
+        body_wrap(&body, wanted.ids, wanted.count * sizeof *wanted.ids);
     self->offload.swept |= UINT64_C(1) << backup;
     offload_task_send(self, SWEEPING, backup + 1, "/",
         &(struct message_apply){ .kind = APPLY_SWEEP,

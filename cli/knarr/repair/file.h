@@ -80,8 +80,7 @@ void judge_file(struct file *);
 enum knarr_outcome inspect_records(struct knarr *, const char *path, uint64_t size, bool redirected,
     bool (*found)(void *context, const char *path, const struct record *), void *context,
     struct knarr_result *);
-bool inspect_keep_record(void *content_id, const char *path,
-    const struct record *);                               /* as `found` */
+bool inspect_keep_record(void *into, const char *path, const struct record *); /* as `found` */
 bool inspect_is_open(struct knarr *, const char *backup); /* the server can read the place */
 /*
  * Reads the whole copy.  `backup`: the name, or "" for the primary.  `content_id`: as in

@@ -62,10 +62,10 @@ inspect_records(struct knarr *knarr, const char *path, uint64_t size, bool redir
 }
 
 bool
-inspect_keep_record(void *content_id, const char *path, const struct record *record)
+inspect_keep_record(void *into, const char *path, const struct record *record)
 {
     (void) path;
-    *(struct record *) content_id = *record;
+    *(struct record *) into = *record;
     return true;
 }
 
