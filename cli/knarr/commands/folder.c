@@ -298,10 +298,7 @@ get_batch(struct folder *self)
     bool is_stored[KNARR_BATCH_FILES];
 
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, self->need);
-    for (struct knarr_file *file = batch->files; file < batch->files + batch->count; file++)
-        if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
-            !checked_is_recorded(self->plan.knarr, file->uri, file->bytes, file->result.size))
-            file->result.outcome = KNARR_RETRY; /* get_alone() looks closer */
+    checked_batch(self->plan.knarr, batch->files, batch->count); /* get_alone() looks closer */
     target_store_batch(batch->files, batch->paths, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];

@@ -6,6 +6,7 @@
 #include "cli/knarr/options.h"
 #include "cli/knarr/repair/file.h"
 #include "client/result.h"
+#include "client/session.h"
 
 #include <stdlib.h>
 
@@ -64,14 +65,69 @@ checked_hash(struct knarr *knarr, const char *uri, uint64_t *size, uint8_t hash[
     return is_found;
 }
 
-bool
-checked_is_recorded(struct knarr *knarr, const char *uri, const void *bytes, size_t length)
-{
-    uint8_t hash[CONTENT_HASH_BYTES], recorded[CONTENT_HASH_BYTES];
-    uint64_t size;
+/* ---- a batch ----------------------------------------------------------------------------- */
 
-    content_hash_write(hash, XXH3_128bits(bytes, length));
-    return !checked_hash(knarr, uri, &size, recorded) || memcmp(hash, recorded, sizeof hash) == 0;
+/* False if the body has no record, or a record of other content. */
+static bool
+fits_record(const struct knarr_file *file, struct view body)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+    struct message m;
+
+    if (!message_next(&body, &m) || m.tag != RECORD)
+        return false;
+    content_hash_write(hash, XXH3_128bits(file->bytes, (size_t) file->result.size));
+    return m.record.changing || m.record.hash.length != sizeof hash ||
+        memcmp(hash, m.record.hash.at, sizeof hash) == 0;
+}
+
+/* `asked` has the file of each request in the span. */
+static enum outcome
+receive_record(struct knarr *knarr, struct span span, struct knarr_file *const *asked,
+    struct report *report)
+{
+    struct envelope *envelope = NULL;
+    enum outcome outcome = session_receive(knarr, span, &envelope, report);
+
+    if (outcome == DONE && envelope_message(envelope)->tag == PAGE) {
+        struct knarr_file *file = asked[envelope_message(envelope)->page.id - span.first];
+
+        if (fits_record(file, body_view(envelope_body(envelope))))
+            file->result.outcome = KNARR_DONE;
+    }
+    envelope_close(&envelope);
+    return outcome;
+}
+
+void
+checked_batch(struct knarr *knarr, struct knarr_file *files, size_t count)
+{
+    struct knarr_file *asked[KNARR_BATCH_FILES];
+    char path[PATH_BYTES_MAX + 1];
+    struct span span = { 0, 0 };
+    struct report report;
+    enum outcome outcome = DONE;
+    size_t asked_count = 0;
+
+    for (struct knarr_file *file = files; file < files + count; file++)
+        if (file->result.outcome == KNARR_DONE && file->result.size <= file->length) {
+            file->result.outcome = KNARR_RETRY; /* until the record arrives */
+            asked[asked_count++] = file;
+        }
+    if (asked_count > 0)
+        outcome = session_open(knarr, &report);
+    for (size_t i = 0; i < asked_count && outcome == DONE; i++) {
+        span.last = session_id(knarr);
+        span.first = span.last - i;
+        outcome = call_path(asked[i]->uri, path, &report);
+        if (outcome == DONE)
+            outcome = session_send(knarr,
+                &(struct message){ .tag = LIST_RECORDS,
+                    .list_records = { .id = span.last, .path = view_of(path) } },
+                NULL, &report);
+    }
+    for (size_t i = 0; i < asked_count && outcome == DONE; i++)
+        outcome = receive_record(knarr, span, asked, &report);
 }
 
 /* ---- the verdict ------------------------------------------------------------------------- */

@@ -25,8 +25,11 @@ char **checked_backups(struct knarr *);
 bool checked_hash(struct knarr *, const char *uri, uint64_t *size,
     uint8_t hash[CONTENT_HASH_BYTES]);
 
-/* False if the server has recorded other content. */
-bool checked_is_recorded(struct knarr *, const char *uri, const void *bytes, size_t length);
+/*
+ * Call after knarr_read_batch(). A file gets KNARR_RETRY if the server has recorded other content,
+ * or does not answer. The requests overlap, so the check costs one round trip for the whole batch.
+ */
+void checked_batch(struct knarr *, struct knarr_file *, size_t count);
 
 /*
  * Call after a successful read of the whole file. `hash` has seen the bytes. True: the bytes are
