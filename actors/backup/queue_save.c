@@ -82,6 +82,8 @@ queue_spill(struct queues *queues, struct queue *q, const struct update *u, unsi
         q->superseded += queue_unspill(q, 1, old.size);
         if (old.kind != SYNC_PATH && row.kind != SYNC_PRUNE)
             row.kind = SYNC_TREE;
+        if (old.seq > u->seq && old.kind != SYNC_PRUNE && row.kind == SYNC_PRUNE)
+            row.kind = SYNC_TREE; /* a prune alone would not bring the newer change */
         row.removes = row.removes || (old.removes && (old.kind != SYNC_PATH || kind != PUT));
         row.compares = row.compares && old.compares;
         if (kind == CHMOD || old.seq > u->seq)

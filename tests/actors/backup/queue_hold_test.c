@@ -71,7 +71,7 @@ apply(const char *path)
 }
 
 static void
-the_next_ledger_holds_whom_the_last_one_held(void)
+the_next_queue_holds_whom_the_last_one_held(void)
 {
     static const uint64_t windows[] = { 100, 2 };
 
@@ -314,7 +314,30 @@ a_tree_that_was_pending_beyond_the_window_stays_pending(void)
     end_catalog();
 }
 
+static void
+a_repeated_removal_keeps_a_newer_row_pending(void)
+{
+    struct catalog_pending row;
+
+    begin_catalog();
+    begin_queues(1);
+    enqueue(1, PUT, "/fills the memory", NULL, NULL);
+    enqueue(3, MKDIR, "/d", NULL, NULL);
+    queue_compare(queues, 0,
+        &(struct update){ .seq = 2,
+            .kind = REMOVE_TREE,
+            .path = "/d",
+            .is_directory = true,
+            .is_applied = true },
+        NULL);
+    check(catalog_pending_get(catalog, 7, "/d", &row) && row.kind == SYNC_TREE && row.seq == 3);
+    end_queues();
+    end_catalog();
+}
+
 static const struct test tests[] = {
+    { "a repeated removal keeps a newer row pending",
+        a_repeated_removal_keeps_a_newer_row_pending },
     { "a tree that was pending beyond the window stays pending",
         a_tree_that_was_pending_beyond_the_window_stays_pending },
     { "who waits for what memory had no room for hears of it under any load",
@@ -326,7 +349,7 @@ static const struct test tests[] = {
     { "a change from before everything is pending is lacking",
         a_change_from_before_everything_is_pending_is_lacking },
     { "the next queue holds whom the last one held, for the same paths",
-        the_next_ledger_holds_whom_the_last_one_held },
+        the_next_queue_holds_whom_the_last_one_held },
     { "who waits for a rename waits for both its ends",
         who_waits_for_a_rename_waits_for_both_ends },
     { "who waits for a row in the catalog waits on", who_waits_for_a_row_waits_on },
