@@ -252,7 +252,7 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
 
     if (wanted & ~keepers) {
         note_wrong(self);
-        if (!redirected->is_open)
+        if (!redirected->is_open && keepers) /* without a keeper, an old copy is the only copy */
             copy_again(self, wanted & ~keepers, redirected->path, redirected->size);
         redirected->is_open = true;
         put(self, redirected);

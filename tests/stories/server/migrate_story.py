@@ -118,6 +118,22 @@ def damaged_on_the_next_target(place):
     same(place.knarr("read", "viking://resources/a.zip"), "xxx")
 
 
+def old_copy_replaces_a_lost_target(place):
+    """No fresh copy can come from a target that is gone."""
+    begin(place)
+    place.knarr("sync", "pause", "two")
+    follow(place, rule(extensions("zip"), "one"))
+    apply(place)
+    has_only(place, "primary", "c.txt", "e.tmp")
+    same(place.stop(), 0)
+    place.configure([flaky("two", place.path("two"), place.say("two.control", ""))],
+                    agfs={"redirects": [rule(extensions("zip"), "two")]})
+    place.start()
+    place.knarr("sync", "resume", "two")
+    same(apply(place, "--wait")["status"], "done")
+    are(place, primary="c.txt e.tmp", two=" ".join(FILES))
+
+
 def new_backup(place):
     """Without a command: also a directory without a file."""
     old, new = backup("old", place.path("old")), backup("new", place.path("new"))
@@ -170,6 +186,7 @@ stories = [
     ("files go to where new policies have them, and back", there_and_back),
     ("a target gets a fresh copy before the primary lets go", damaged_long_ago),
     ("so does the next target, before the first one lets go", damaged_on_the_next_target),
+    ("an old copy is used if the first target is gone", old_copy_replaces_a_lost_target),
     ("a kill does not end that, nor a target that is down", killed),
 ]
 
