@@ -564,7 +564,7 @@ run_seed(uint64_t seed)
     w->next_seq = 1;
     w->failing = model_draw(3) ? model_draw(40) : 0;
     w->refusing = model_draw(3) ? model_draw(30) : 80;
-    snprintf(w->directory, sizeof w->directory, "/tmp/knarr-ledger-XXXXXX");
+    snprintf(w->directory, sizeof w->directory, "/tmp/knarr-queues-XXXXXX");
     check(mkdtemp(w->directory));
     open_queues(w);
     for (unsigned step = 0; step < STEPS; step++)

@@ -35,7 +35,7 @@ open_queues(void)
 static void
 begin(void)
 {
-    strcpy(directory, "/tmp/knarr-ledger-XXXXXX");
+    strcpy(directory, "/tmp/knarr-queues-XXXXXX");
     check(mkdtemp(directory));
     open_queues();
 }
