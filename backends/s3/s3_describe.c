@@ -156,6 +156,15 @@ object_mode(const struct ask *ask, uint32_t usual)
     return bits ? bits : usual;
 }
 
+bool
+object_has_mode_and_time(const struct change *change, const struct ask *head)
+{
+    const bool has_times = change->mtime_ns > 0 && http_header(&head->http, METADATA "mtime");
+
+    return object_mode(head, change->mode) == change->mode &&
+        (!has_times || time_of(head) == change->mtime_ns);
+}
+
 void
 object_entry(const struct ask *ask, struct entry *entry)
 {

@@ -28,6 +28,8 @@ void object_describe(const struct task *, uint64_t part_bytes, struct ask *);
  */
 bool object_is_made(const struct task *, struct view body, const struct ask *head);
 bool object_in_parts_is_made(const struct task *, const struct ask *head, bool has_tag);
+/* False if the object's metadata has another mode or time than the change. */
+bool object_has_mode_and_time(const struct change *, const struct ask *head);
 /*
  * Was the object uploaded shortly before this handle was opened? Then the PUT repeats the work of a
  * killed process. An older object may be damaged by now, and a PUT must repair the damage.

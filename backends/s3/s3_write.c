@@ -63,8 +63,9 @@ write_beside(const struct task *task, const char *tag)
 }
 
 /*
- * When no older request can arrive any more, check that the object still exists. The parent
- * directory may have lost the marker, and would then disappear with the last object.
+ * When no older request can arrive any more, check that the object still exists. An older PUT of
+ * the same bytes has the same ETag, so the metadata counts, too. The parent directory may have lost
+ * the marker, and would then disappear with the last object.
  */
 static enum outcome
 outlast_doubt(struct task *task, uint64_t version)
@@ -83,7 +84,8 @@ outlast_doubt(struct task *task, uint64_t version)
         return outcome;
     tag_note(job->place, task->key, ask_tag(&job->ask));
     folder_forget_above(job->place, task->key);
-    if (version_of(ask_tag(&job->ask)) == version)
+    if (version_of(ask_tag(&job->ask)) == version &&
+        object_has_mode_and_time(task->change, &job->ask))
         return DONE;
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,
         "%s: an older change of %s came behind a newer one", job->place->name,
