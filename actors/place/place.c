@@ -312,8 +312,13 @@ write_marks(const struct backend_kind *kind, struct backend *backend,
     if (outcome != DONE)
         return outcome;
     outcome = put_guard(kind, backend, args, place, report);
-    /* A lost guard that cannot be written again is not an error. */
-    return outcome == DONE || !is_first ? backend_flush(kind, backend, report) : outcome;
+    /*
+     * A lost guard that cannot be written again is not an error. But the guard must be there before
+     * the first file: without a guard, a file that a power cut has torn would count as plain.
+     */
+    if (outcome != DONE && (is_first || place->is_empty))
+        return outcome;
+    return backend_flush(kind, backend, report);
 }
 
 /*
