@@ -16,6 +16,8 @@ add_link_options(-Wl,-z,relro,-z,now)
 
 option(KNARR_TESTS "Build the tests and the fault points" ON)
 option(KNARR_FUZZ "Build the fuzzers (clang)" OFF)
+# Only the preset `dev` sets this option: a newer compiler's warning must not stop a user's build.
+option(KNARR_WERROR "Treat warnings as errors" OFF)
 set(KNARR_SANITIZE "" CACHE STRING "address,undefined | thread | empty")
 
 add_compile_definitions(_GNU_SOURCE KNARR_VERSION="${PROJECT_VERSION}")
@@ -24,9 +26,7 @@ include_directories(${CMAKE_SOURCE_DIR})
 if(KNARR_TESTS)
   add_compile_definitions(KNARR_FAULT_POINTS)
 endif()
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-  # Elsewhere gcc warns of what cannot be: it reasons with the branches that
-  # sanitizers add, or without what it knows when it optimises.
+if(KNARR_WERROR)
   add_compile_options(-Werror)
 endif()
 if(KNARR_SANITIZE)

@@ -1,7 +1,7 @@
 # tests/fuzz/x_fuzz.c is a libFuzzer program; its corpus is tests/fuzz/corpus/x/.
 # With KNARR_FUZZ they search; with KNARR_TESTS any compiler replays the corpus.
 set(KNARR_FUZZ_SECONDS 40 CACHE STRING "How long each fuzzer searches when ctest runs it")
-set(KNARR_FUZZ_SEED 1 CACHE STRING "Where each fuzzer begins to search")
+set(KNARR_FUZZ_SEED 0 CACHE STRING "Where each fuzzer begins to search; 0: a fresh seed, which the fuzzer prints")
 enable_testing()
 
 function(fuzzer source)
@@ -14,7 +14,6 @@ function(fuzzer source)
     set(found ${CMAKE_BINARY_DIR}/found/${subject})
     file(MAKE_DIRECTORY ${found})
     add_test(NAME fuzz/${subject}
-      # The same search each time: a slow machine only gets less far.
       COMMAND ${name} -seed=${KNARR_FUZZ_SEED} -max_total_time=${KNARR_FUZZ_SECONDS} -timeout=60
               -malloc_limit_mb=1024 -rss_limit_mb=4096 -print_final_stats=1 ${found} ${corpus})
     math(EXPR patience "4 * ${KNARR_FUZZ_SECONDS} + 300")

@@ -4,7 +4,8 @@
 #     packages_install $packages_build $packages_test
 #
 # Only what is missing is installed, so a machine that has everything needs no
-# network and no root.
+# network and no root.  Tests start their own servers, so the services of new
+# packages are neither started nor left enabled.
 
 packages_build="
     gcc libc6-dev cmake ninja-build pkg-config
@@ -27,12 +28,15 @@ packages_test="
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
 # to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, shells.
 packages_long="
-    g++ clang llvm libclang-rt-14-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
+    g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
     s3cmd awscli python3-boto3 restic s3fs
     zsh fish
 "
+
+# cmake/tsan-libraries.sh builds libzmq and czmq from Debian's sources.
+packages_tsan="g++ dpkg-dev libsodium-dev"
 
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
@@ -68,27 +72,50 @@ as_root()
     fi
 }
 
+packages_present()
+{
+    dpkg-query -W -f='${db:Status-Status} ${binary:Package}\n' |
+        awk '$1 != "not-installed" && $1 != "config-files" { print $2 }'
+}
+
+# Debian enables the services of a new package.  Static and masked units cannot be disabled.
+services_disable()
+{
+    for package in "$@"; do
+        for file in $(dpkg-query -L "$package" | grep -E '^(/etc/init.d|.*/systemd/system)/[^/@]+$'); do
+            case $file in
+                /etc/*) as_root update-rc.d "${file##*/}" disable || true ;;
+                *) as_root systemctl disable "${file##*/}" || true ;;
+            esac
+        done
+    done
+}
+
 packages_install()
 {
-    missing=$(packages_missing "$@")
+    missing=$(packages_missing "$@" | sort -u)
     [ -n "$missing" ] || return 0
     if ! command -v apt-get >/dev/null 2>&1; then
         echo "No apt-get here. Please install what Debian calls:" $missing >&2
         return 1
     fi
-    echo "Installing:" $missing
+    echo "These Debian packages will be installed, with their dependencies:"
+    echo $missing | fold -s -w 96 | sed 's/^/    /'
+    echo "No service of these packages will be started or stay enabled."
     # Ask for the password where there is somebody to ask.
     if [ "$(id -u)" -ne 0 ] && [ -t 0 ] && command -v sudo >/dev/null 2>&1; then
         sudo -v
     fi
-    apt="env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0 -o Acquire::Retries=3"
+    # With the last two variables, systemd and System V's init ignore a package's wish to start.
+    apt="env DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 RUNLEVEL=1"
+    apt="$apt apt-get -qq -o Dpkg::Use-Pty=0 -o Acquire::Retries=3"
     log=$(mktemp)
-    if as_root $apt update >"$log" 2>&1 </dev/null &&
-        as_root $apt install -y --no-install-recommends $missing >>"$log" 2>&1 </dev/null; then
-        rm -f "$log"
-        return 0
-    fi
-    tail -n 30 "$log" >&2
+    before=$(packages_present)
+    apt_status=0
+    { as_root $apt update && as_root $apt install -y --no-install-recommends $missing; } \
+        >"$log" 2>&1 </dev/null || apt_status=1
+    services_disable $(packages_present | grep -vxF "$before") >/dev/null 2>&1 </dev/null
+    [ $apt_status -eq 0 ] || tail -n 30 "$log" >&2
     rm -f "$log"
-    return 1
+    return $apt_status
 }

@@ -1,23 +1,23 @@
-# The programs, and the names OpenViking's users know them by, if they do.
-function(program name alias)
+# The programs, and the names OpenViking's users know them by, if they do.  All of a program but
+# its main() is the library `parts`, which tests link, too.
+function(program name alias parts)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS cli/${name}/*.c)
-  if(NOT sources)
-    return()
-  endif()
-  add_executable(${name} ${sources})
-  target_link_libraries(${name} PRIVATE ${ARGN})
+  list(FILTER sources EXCLUDE REGEX /main\\.c$)
+  add_library(${parts} STATIC ${sources})
+  target_link_libraries(${parts} PUBLIC ${ARGN})
+  add_executable(${name} cli/${name}/main.c)
+  target_link_libraries(${name} PRIVATE ${parts})
   if(alias)
     add_custom_command(TARGET ${name} POST_BUILD
       COMMAND ${CMAKE_COMMAND} -E create_symlink ${name} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${alias})
   endif()
 endfunction()
 
-program(knarrd openviking-server knarr_actors PkgConfig::POPT)
-program(knarr-worker "" knarr_actors PkgConfig::POPT)
-set(printing cli/knarr/output/extras.c cli/knarr/output/json.c
-    cli/knarr/output/progress.c cli/knarr/output/text.c) # of `doctor`, `restore` and `prune`
-target_sources(knarrd PRIVATE ${printing})
-program(knarr openviking knarr_client knarr_conf PkgConfig::POPT)
+program(knarrd openviking-server knarr_server knarr_actors PkgConfig::POPT)
+program(knarr-worker "" knarr_worker knarr_actors PkgConfig::POPT)
+program(knarr openviking knarr_commands knarr_client knarr_conf PkgConfig::POPT)
+target_sources(knarr_server PRIVATE cli/knarr/output/extras.c cli/knarr/output/json.c
+               cli/knarr/output/progress.c cli/knarr/output/text.c) # of `doctor`, `restore`, `prune`
 
 add_executable(knarr-gateway gateway/main.c)
 target_link_libraries(knarr-gateway PRIVATE knarr_gateway PkgConfig::POPT)

@@ -1,13 +1,11 @@
 # knarr-sim: the whole server in simulated worlds (tests/sim/, docs/SIMULATION.md).
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS tests/sim/*.c)
-file(GLOB_RECURSE server CONFIGURE_DEPENDS cli/knarrd/*.c)
-# Its main() is ours, and so are the thread and the processes that it starts.
-list(FILTER server EXCLUDE REGEX "/(main|patience|child)\\.c$")
-add_executable(knarr-sim ${sources} ${server} tests/stories/workload/plan.c)
-target_link_libraries(knarr-sim PRIVATE knarr_history knarr_actors PkgConfig::POPT)
+# The simulator defines the threads and processes that the server starts, so the linker leaves
+# out patience.c and child.c.
+add_executable(knarr-sim ${sources} tests/stories/workload/plan.c)
+target_link_libraries(knarr-sim PRIVATE knarr_history knarr_server)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load,--wrap=link_resumes) # tests/sim/bucket/parts.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=remote_reach) # tests/sim/command.c
-target_sources(knarr-sim PRIVATE ${printing})
 
 function(simulation name tier)
   set(test ${KNARR_TEST_PREFIX}sim/${name})
@@ -29,8 +27,9 @@ endif()
 simulation(logs long knarr-sim --scenario logs --seeds 150 --from 1)
 simulation(known_seeds long knarr-sim --file ${tests}/seeds.txt)
 if(KNARR_SANITIZE)
-  simulation(new_seeds long ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 0 60)
+  simulation(fixed_seeds quick knarr-sim --seeds 20 --from 1)
+  simulation(fresh_seeds long ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 60)
 else()
-  simulation(new_seeds quick ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 0 1000)
-  simulation(more_new_seeds long ${tests}/new_seeds.sh $<TARGET_FILE:knarr-sim> 500000 2000)
+  simulation(fixed_seeds quick knarr-sim --seeds 500 --from 1)
+  simulation(fresh_seeds long ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 2500)
 endif()

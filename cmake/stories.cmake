@@ -12,14 +12,9 @@ file(GLOB sources CONFIGURE_DEPENDS tests/services/links/*.c) # for tests/servic
 add_executable(links ${sources})
 target_link_libraries(links PRIVATE knarr_base m)
 
-if(NOT TARGET knarrd OR NOT TARGET knarr)
-  return()
-endif()
-
 # knarrd, and beside it a thread that sees what is in memory.
-get_target_property(sources knarrd SOURCES)
-add_executable(knarrd_watched ${sources} tests/stories/watch/watch.c)
-target_link_libraries(knarrd_watched PRIVATE knarr_actors knarr_history PkgConfig::POPT)
+add_executable(knarrd_watched cli/knarrd/main.c tests/stories/watch/watch.c)
+target_link_libraries(knarrd_watched PRIVATE knarr_server knarr_history)
 
 set(stories ${CMAKE_SOURCE_DIR}/tests/stories)
 set(programs ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
@@ -119,7 +114,7 @@ set_tests_properties(${KNARR_TEST_PREFIX}stories/service PROPERTIES RESOURCE_LOC
 
 set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
 busy_story(crash_sweep quick ${sweep} --kills 150)
-busy_story(crash_sweep_more long ${sweep} --kills 600 --seed 2)
+busy_story(crash_sweep_more long ${sweep} --kills 600)
 busy_story(call_sweep long ${sweep} --kills 300 --modes calls)
 busy_story(crash_sweep_ceph long ${sweep} --kills 100 --store ceph)
 busy_story(crash_sweep_swift long ${sweep} --kills 100 --store swift)

@@ -1,8 +1,9 @@
 # Every test belongs to one of two tiers, which are labels: ./check runs the quick tests, and
 # ./check --long then runs the long ones, too.  Unit tests are quick.  A story names its tier:
-# cmake/stories.cmake.  In a build with sanitizers every test is long.
+# cmake/stories.cmake.  In a build with sanitizers a test is long, unless KNARR_QUICK_NAMES
+# matches its name.
 function(test_in_tier test kind tier)
-  if(KNARR_TEST_PREFIX)
+  if(KNARR_TEST_PREFIX AND NOT test MATCHES "${KNARR_QUICK_NAMES}")
     set(tier long)
   endif()
   set(seconds_quick 900)
@@ -12,6 +13,7 @@ endfunction()
 
 set(KNARR_TEST_PREFIX "" CACHE STRING "In front of every test's name: which build it speaks for")
 set(KNARR_TEST_NAMES "_test$" CACHE STRING "Only those unit tests whose names match this")
+set(KNARR_QUICK_NAMES "^$" CACHE STRING "With a prefix, only tests whose names match this are quick")
 option(KNARR_STORIES "Also the tests that run whole programs, beside the soak and the commands" ON)
 
 # These tests read files of the source tree, and a compiler cache may shorten __FILE__.

@@ -37,7 +37,7 @@ def run(*words, **more):
 def must(*words, **more):
     done = run(*words, **more)
     if done.returncode != 0:
-        raise Unable("%s:\n%s" % (" ".join(words), done.stdout[-4000:]))
+        raise RuntimeError("%s:\n%s" % (" ".join(words), done.stdout[-4000:]))
     return done.stdout
 
 

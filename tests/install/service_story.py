@@ -220,7 +220,7 @@ def main():
             with Machine(kept, package) as machine:
                 tell(machine)
     except Unable as why:
-        print("skipped:", why)
+        print("left out:", why)
         sys.exit(77)
 
 

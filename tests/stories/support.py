@@ -23,6 +23,7 @@ import time
 
 # How long one step may take.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
+SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
 END_SECONDS = 20
 DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")
 LOG_BYTES = 6000  # of its end, told with a failure

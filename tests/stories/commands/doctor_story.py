@@ -504,6 +504,6 @@ stories = [
 
 if __name__ == "__main__":
     if os.geteuid() != 0:
-        print("only root can mount what is full, read-only or bound to two names")
+        print("left out: only root can mount what is full, read-only or bound to two names")
         sys.exit(77)
     main(stories)

@@ -190,6 +190,6 @@ stories = [
 
 if __name__ == "__main__":
     if not LIBRARIES:
-        print("no clock can be turned here: libfaketime is missing")
+        print("left out: no clock can be turned here: libfaketime is missing")
         sys.exit(77 if os.environ.get("KNARR_ALLOW_SKIP") == "1" else 1)
     main(stories)

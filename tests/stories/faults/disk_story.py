@@ -260,6 +260,6 @@ stories = [
 
 if __name__ == "__main__":
     if os.geteuid() != 0:
-        print("only root can mount a small disk")
+        print("left out: only root can mount a small disk")
         sys.exit(77)
     main(stories)

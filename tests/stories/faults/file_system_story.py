@@ -174,6 +174,6 @@ stories = [
 
 if __name__ == "__main__":
     if os.geteuid() != 0:
-        print("only root can mount a disk, and be another user")
+        print("left out: only root can mount a disk, and be another user")
         sys.exit(77)
     main(stories)

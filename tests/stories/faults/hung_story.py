@@ -148,6 +148,6 @@ stories = [
 
 if __name__ == "__main__":
     if os.geteuid() != 0 or not shutil.which("bindfs"):
-        print("only root can mount a file system that hangs, and bindfs is needed")
+        print("left out: only root can mount a file system that hangs, and bindfs is needed")
         sys.exit(77)
     main(stories)

@@ -6,7 +6,7 @@ much to do at once.  All the time a backup fails, or the server is killed; polic
 files to some backups, instead of the primary or not at all.  In the end every place has
 just what the policies say.
 
-KNARR_MODEL_OPERATIONS is how many (100,000); KNARR_STORY_SEED where chance begins.
+KNARR_MODEL_OPERATIONS is how many (100,000); KNARR_SEED where chance begins.
 """
 
 import json
@@ -18,12 +18,11 @@ import msgpack
 
 import paths  # noqa: F401
 from reference import Tree
-from support import backup, flaky, main, same, tree, until
+from support import SEED, backup, flaky, main, same, tree, until
 
 from knarr.connection import Connection, Error
 
 OPERATIONS = int(os.environ.get("KNARR_MODEL_OPERATIONS", 100000))
-SEED = int(os.environ.get("KNARR_STORY_SEED", 1))
 LANES = 32
 MIB = 1 << 20
 NAMES = ["a.zip", "b.txt", "c.tmp", "d", "E.ZIP"]

@@ -20,7 +20,7 @@ from encryption_story import configure, damage, key_of, put
 from envelope import unseal
 from proxy import FAULTS, Proxy
 from services import Ceph, Swift, free_ports
-from support import backup, content_of, flaky, has, main, same, tree, until
+from support import SEED, backup, content_of, flaky, has, main, same, tree, until
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -521,7 +521,7 @@ def same_as(place, service, prefix="openviking/"):
 
 def faults(place, service):
     """Whatever the network does to a request or its answer, in the end both have the same."""
-    chance = random.Random(int(os.environ.get("KNARR_STORY_SEED", 1)))
+    chance = random.Random(SEED)
     with Proxy(service) as proxy:
         place.configure([store(proxy, operations=READS, s3={"stall_ms": 2000, "part_bytes": 5 * MIB}),
                          backup("b1", place.path("b1"))])

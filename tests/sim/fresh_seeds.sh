@@ -1,0 +1,7 @@
+#!/bin/sh
+# COUNT worlds that no earlier run has seen.  KNARR_SEED chooses the worlds; ./check --long sets the variable.
+#
+#     fresh_seeds.sh knarr-sim COUNT
+set -eu
+
+exec nice "$1" --seeds "$2" --from "$((${KNARR_SEED:-$(date +%s)} * 1000000))"
