@@ -65,3 +65,9 @@ text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size)
 {
     snprintf(text, TEXT_BYTES, "\"%" PRIx64 "-%" PRIx64 "\"", mtime_ns, size);
 }
+
+bool
+text_ends_with_slash(const char *text)
+{
+    return *text && text[strlen(text) - 1] == '/';
+}

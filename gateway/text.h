@@ -20,4 +20,6 @@ void text_date(char text[TEXT_BYTES], uint64_t mtime_ns);
 /* The ETag of a file, with quotes. */
 void text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size);
 
+bool text_ends_with_slash(const char *); /* the text may be empty */
+
 #endif

@@ -48,9 +48,6 @@ is_base64(const char *text, size_t length)
 static bool
 decode(struct operation *operation, const char *text, size_t length)
 {
-    const size_t padding =
-        length == 0 ? 0 : (size_t) (text[length - 1] == '=') + (text[length - 2] == '=');
-
     if (length == 0) {
         operation->bytes = "";
         return true;
@@ -61,7 +58,7 @@ decode(struct operation *operation, const char *text, size_t length)
     EVP_DecodeBlock((unsigned char *) operation->decoded, (const unsigned char *) text,
         (int) length);
     operation->bytes = operation->decoded;
-    operation->length = length / 4 * 3 - padding;
+    operation->length = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
     return true;
 }
 
@@ -148,7 +145,7 @@ is_below(struct request *request, const char *root, const char *uri)
     char *above = request_canonical(request, root), *below = request_canonical(request, uri);
     const size_t length = strlen(above);
     const bool is_so =
-        strncmp(below, above, length) == 0 && (above[length - 1] == '/' || below[length] == '/');
+        strncmp(below, above, length) == 0 && (text_ends_with_slash(above) || below[length] == '/');
 
     free(above);
     free(below);

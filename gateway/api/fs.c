@@ -20,9 +20,7 @@ enum { NODES_MAX = 100000, LEVELS_OF_LS = 3, COUNTED_MAX = 10000 };
 static size_t
 length_of_base(const char *uri)
 {
-    const size_t length = strlen(uri);
-
-    return uri[length - 1] == '/' ? length : length + 1; /* only "viking://" ends with a slash */
+    return strlen(uri) + !text_ends_with_slash(uri); /* only "viking://" ends with a slash */
 }
 
 /* Reads the requested part of the list: `offset`, and `limit` or `node_limit`. */
@@ -246,7 +244,8 @@ count_below(struct request *request, const char *uri)
     knarr_result_clear(&result);
     if (counted == 0)
         return 0;
-    knarr_list(request->knarr, uri, 0, true, count, &counted, &result); /* a file: no entries */
+    /* A file has no entries. */
+    access_list(request, request->knarr, uri, 0, true, count, &counted, &result);
     knarr_result_clear(&result);
     return counted;
 }
@@ -351,14 +350,15 @@ is_below(const char *uri, const char *directory)
     const size_t length = strlen(directory);
 
     return strncmp(uri, directory, length) == 0 &&
-        (uri[length] == '/' || !uri[length] || directory[length - 1] == '/'); /* "viking://" */
+        (uri[length] == '/' || !uri[length] || text_ends_with_slash(directory)); /* "viking://" */
 }
 
 /* A copy needs an existing parent and a new target.  False: the error is answered. */
 static bool
 may_copy(struct request *request, const char *from, const char *to, bool is_recursive)
 {
-    char *parent = memory_print("%.*s", (int) (strrchr(to, '/') - to), to);
+    const char *slash = strrchr(to, '/');
+    char *parent = memory_copy(to, slash ? (size_t) (slash - to) : 0);
     struct knarr_result result = { 0 };
     bool is_directory, is_fine = false;
 
