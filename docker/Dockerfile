@@ -14,8 +14,7 @@ RUN . cmake/packages.sh && packages_install $packages_build ca-certificates
 
 FROM packages AS build
 COPY . .
-ARG FLAGS=
-RUN cmake --preset release $FLAGS && cmake --build --preset release && \
+RUN cmake --preset release && cmake --build --preset release && \
     docker/collect build/release/bin /image
 
 FROM scratch AS program

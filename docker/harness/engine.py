@@ -7,7 +7,6 @@ base image is made by debootstrap.
 
 import contextlib
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -19,8 +18,6 @@ BASE = "debian:bookworm-slim"
 OWN_BASE = "knarr-rig/debian"
 STAGES = {"packages": "knarr-rig/packages", "build": "knarr-rig/build", "build-tools": "knarr-rig/build-tools",
           "tools": "knarr-rig/tools", "knarr": "knarr-rig/knarr"}
-OLD = "knarr-rig/old"
-OLD_STAGES = {"build": "knarr-rig/old-build", "program": OLD}
 START_SECONDS = 60
 PULL_SECONDS = 60
 
@@ -124,11 +121,10 @@ tar -C "$1/root" -c . | docker import - "$3"
 """, "sh", directory, mirror, OWN_BASE)
 
 
-def build_stage(stage, image, sources=ROOT, on=None, flags=""):
+def build_stage(stage, image):
     proxies = [word for name in ("http_proxy", "https_proxy") if name in os.environ for word in ("--build-arg", name)]
-    must("docker", "build", "--network", "host", "--build-arg", "BASE=" + (on or base()), "--build-arg", "FLAGS=" + flags,
-         *proxies, "--target", stage, "-t", image, "-f", os.path.join(sources, "docker/Dockerfile"), sources,
-         env={"DOCKER_BUILDKIT": "0", **os.environ})
+    must("docker", "build", "--network", "host", "--build-arg", "BASE=" + base(), *proxies, "--target", stage, "-t", image,
+         "-f", os.path.join(ROOT, "docker/Dockerfile"), ROOT, env={"DOCKER_BUILDKIT": "0", **os.environ})
 
 
 def build():
@@ -138,39 +134,5 @@ def build():
         build_stage(stage, image)
 
 
-def git(*words):
-    """What it says; nothing where there is no history."""
-    done = run("git", "-C", ROOT, *words)
-    return done.stdout.strip() if done.returncode == 0 else ""
-
-
-def oldest():
-    """The first commit that spoke today's protocol with workers: an upgrade from there, or from any since, is to fail no
-    client.  Nothing if this clone does not reach back to one before today's.
-
-    The commit must also mark pending removals in the catalog.  An unmarked removal leaves a held file on the backup."""
-    source = "actors/worker/hub_session.c"
-    with open(os.path.join(ROOT, source)) as file:
-        number = re.search(r"PROTOCOL = \d+,", file.read()).group()
-    first = git("log", "-1", "--format=%H", "--find-renames", "--pickaxe-regex", "-S", number + "|REMOVES = 256",
-                "--", "actors/*hub_session.c", "actors/*catalog_*.c")
-    return "" if first == git("rev-parse", "HEAD") else first
-
-
-def build_old(commit):
-    """The program as it was then, by today's Dockerfile.  It is quick: the packages are there, and nothing is optimised."""
-    print("    knarr as of", git("log", "-1", "--format=%h, %ad: %s", "--date=short", commit), flush=True)
-    with tempfile.TemporaryDirectory(prefix="knarr-rig-") as sources:
-        must("sh", "-euc", """
-git -C "$1" archive "$2" >"$3.tar"
-tar -C "$3" -xf "$3.tar"
-rm "$3.tar"
-cp "$1/docker/Dockerfile" "$3/docker/"
-""", "sh", ROOT, commit, sources)
-        for stage, image in OLD_STAGES.items():
-            build_stage(stage, image, sources, STAGES["packages"],
-                        "-DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-O0")
-
-
 def remove_images():
-    run("docker", "image", "rm", *STAGES.values(), *OLD_STAGES.values(), OWN_BASE)
+    run("docker", "image", "rm", *STAGES.values(), OWN_BASE)

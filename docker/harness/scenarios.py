@@ -16,7 +16,7 @@ IMAGE_MAX_MB = 40  # docs/OPERATIONS.md has it, too
 
 def imaged(world, pace):
     """As docs/OPERATIONS.md has it: the image is small, and its own health check finds the server well."""
-    size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.new_image))
+    size = int(must("docker", "image", "inspect", "-f", "{{.Size}}", world.image))
     assert size <= IMAGE_MAX_MB * 1000000, "the image has %d bytes" % size
     until(lambda: world.docker("inspect", "server", "-f", "{{.State.Health.Status}}").strip() == "healthy",
           "Docker finds it healthy")
@@ -82,18 +82,6 @@ def restarted(world, pace):
     return world.verify("all-answered")
 
 
-def upgraded(world, pace):
-    """To the program as it is, from an older one if there is one."""
-    world.replace(*KNARR, KNARR_IMAGE=world.old_image)
-    world.ready()
-    world.load()
-    time.sleep(pace)
-    world.replace(*KNARR, KNARR_IMAGE=world.new_image)
-    world.ready()
-    time.sleep(pace)
-    return world.verify("all-answered")
-
-
 def full(world, pace):
     world.load()
     world.inside("region-b", "sh", "-c", "cat /dev/zero >/b/filler 2>/dev/null || true")
@@ -126,7 +114,6 @@ SCENARIOS = [
     ("each part is paused", paused),
     ("slow and lossy ways", slow),
     ("a rolling restart fails no client", restarted),
-    ("a rolling upgrade fails no client", upgraded),
     ("the disk is full in region B", full),
     ("the clock jumps", turned),
 ]

@@ -71,6 +71,6 @@ def composed(image):
 
 
 def single(world, pace):
-    one_command(world.new_image)
-    composed(world.new_image)
+    one_command(world.image)
+    composed(world.image)
     return "the files stay in the volume, and HTTP needs the key"

@@ -34,11 +34,10 @@ def has_containers():
 
 
 class World:
-    def __init__(self, old_image=None, stays=False):
-        self.new_image = STAGES["knarr"]
-        self.old_image = old_image or self.new_image
+    def __init__(self, stays=False):
+        self.image = STAGES["knarr"]
         self.stays = stays
-        self.environment = {"KNARR_IMAGE": self.new_image, "KNARR_TOOLS_IMAGE": STAGES["tools"]}
+        self.environment = {"KNARR_IMAGE": self.image, "KNARR_TOOLS_IMAGE": STAGES["tools"]}
         self.runs = 0
         self.clients = None
 
@@ -95,7 +94,7 @@ class World:
                     "import time; print('m', time.monotonic_ns(), '%s', file=open('/history/all', 'a'))" % what)
 
     def replace(self, *parts, **environment):
-        """By containers with other images or settings, one after the other."""
+        """By containers with other settings, one after the other."""
         self.environment.update(environment)
         for part in parts:
             self.compose("up", "-d", "--no-build", "--no-deps", "--force-recreate", "--timeout", "20", part)
