@@ -16,22 +16,14 @@ wish_of(const struct knarr_wish *wish)
 
 enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
 
-/* Use the oldest message that can express the wish, because the server may be older. */
 struct message
 write_message(uint64_t id, const char *uri, uint64_t size, const struct knarr_wish *wish)
 {
     const struct view attributes = view_of(wish->attributes ? wish->attributes : "");
 
-    if (wish->mtime_ns == 0 || wish->version != 0 || attributes.length > 0)
-        return (struct message){ .tag = WRITE,
-            .write = { id, view_of(uri), wish->how, wish->offset, size, wish->mode, wish->acks,
-                wish->wait, wish->timeout_ms, wish->mtime_ns, wish->version, attributes } };
-    if (wish->acks == KNARR_ACKS_CONFIGURED && !wish->wait && wish->timeout_ms == 0)
-        return (struct message){ .tag = PUT_BACK,
-            .put_back = { id, view_of(uri), wish->how, size, wish->mode, wish->mtime_ns } };
-    return (struct message){ .tag = PUT_DATED,
-        .put_dated = { id, view_of(uri), wish->how, size, wish->mode, wish->mtime_ns, wish->acks,
-            wish->wait, wish->timeout_ms } };
+    return (struct message){ .tag = WRITE,
+        .write = { id, view_of(uri), wish->how, wish->offset, size, wish->mode, wish->acks,
+            wish->wait, wish->timeout_ms, wish->mtime_ns, wish->version, attributes } };
 }
 
 enum outcome
@@ -154,14 +146,10 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode, const struct kna
             .acks = wish.acks,
             .wait = wish.wait,
             .timeout_ms = wish.timeout_ms,
+            .mtime_ns = wish.mtime_ns,
         },
     };
 
-    if (wish.mtime_ns == 0)
-        return pages_ask(self, &message, result);
-    message = (struct message){ .tag = MODE_DATED,
-        .mode_dated = { 0, view_of(uri), mode, wish.mtime_ns, wish.acks, wish.wait,
-            wish.timeout_ms } };
     return pages_ask(self, &message, result);
 }
 

@@ -30,7 +30,7 @@ extern "C" {
 
 enum knarr_outcome { KNARR_DONE, KNARR_RETRY, KNARR_REFUSED };
 
-/* KNARR_REPAIR needs `mtime_ns` in the wish; see PUT_BACK in docs/PROTOCOL.md. */
+/* KNARR_REPAIR needs `mtime_ns` in the wish; see WRITE in docs/PROTOCOL.md. */
 enum knarr_how { KNARR_REPLACE, KNARR_APPEND, KNARR_CREATE, KNARR_AT_OFFSET, KNARR_REPAIR };
 
 enum knarr_consistency {

@@ -69,11 +69,10 @@ static bool
 send_head(const struct link *link, void *socket, const struct body *peer, uint64_t number,
     uint64_t channel, bool has_more)
 {
-    uint8_t head[HEAD_BYTES];
+    uint8_t head[HEAD_BYTES] = { 0 };
 
     write_number(head, link->session);
     write_number(head + 8, number);
-    write_number(head + 16, link->heard);
     write_number(head + 24, channel);
     return (!peer || send_shared(socket, peer, true)) &&
         send_bytes(socket, (struct view){ (char *) head, sizeof head }, has_more);

@@ -7,7 +7,7 @@
  * A session lives on one connection, and no message is repeated. After a broken connection, the
  * server asks again for all unfinished changes in a new session. The numbers only reveal a gap.
  *
- *     frame 0   session, number, heard, channel    8 bytes each, little-endian
+ *     frame 0   session, number, 0, channel        8 bytes each, little-endian
  *     frame 1   header                             as in message.h; missing: a heartbeat
  *     frame 2   body                               optional
  *
@@ -15,10 +15,14 @@
  * be compressed: earlier messages help to compress frames 1 and 2.
  *
  * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
+ * The server refuses a worker with a different LINK_PROTOCOL. Both sides can report the refusal,
+ * because frame 0, the first fields of HAIL, and ADMIT are the same in every version.
  */
 
 #include "transport/message.h"
 #include "transport/squeeze.h"
+
+enum { LINK_PROTOCOL = 4 };
 
 /*
  * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and
@@ -49,9 +53,8 @@ void parcel_clear(struct parcel *);
 struct envelope *parcel_open(struct parcel *);
 
 struct link {
-    uint64_t session; /* 0: none */
-    uint64_t sent;
-    uint64_t heard;          /* an older peer keeps each message until it learns this number */
+    uint64_t session;        /* 0: none */
+    uint64_t sent, heard;    /* numbers of the last messages */
     struct waiting *waiting; /* messages that exceed the rate */
     uint64_t rate;           /* bytes a second; 0: unlimited */
     uint64_t free_ns;        /* when all sent bytes have passed at this rate */

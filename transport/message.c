@@ -228,11 +228,11 @@ message_pack(const struct message *message, void *into, size_t size)
     return room.used;
 }
 
-/* Later protocol versions may add fields here, and must still get a useful answer. */
+/* A peer with a different protocol version may have more fields, and must get a refusal. */
 static bool
 may_have_more(enum message_tag tag)
 {
-    return tag == HAIL || tag == ADMIT;
+    return tag == GREET || tag == HAIL || tag == ADMIT;
 }
 
 /* Find the tag for a name and a number of fields, or MESSAGE_TAGS. */

@@ -11,7 +11,7 @@
  * fails with the first report. Reopening returns to the last checkpoint, and the journal redoes the
  * rest.
  *
- * A foreign or newer format is refused. An older format is upgraded, each step in one transaction.
+ * A file with another format is refused (catalog_check.c).
  */
 
 #include "actors/catalog/catalog_internal.h"
@@ -25,11 +25,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-enum {
-    APPLICATION_ID = 0x6b6e7272, /* "knrr" */
-    FORMAT = 4,
-    FILE_MODE = 0600,
-};
+enum { FILE_MODE = 0600 };
 
 #define CHECKPOINT "checkpoint" /* name of the number: the catalog is complete up to this seq */
 
@@ -43,29 +39,6 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA trusted_schema = OFF;";
 
 #define SYNC_LOG_ROW "CREATE TABLE sheet (directory BLOB PRIMARY KEY) WITHOUT ROWID;"
-#define REDIRECTED                                                                            \
-    "CREATE TABLE away (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL," \
-    " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"               \
-    " is_away INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"                     \
-    "CREATE INDEX away_by_kept ON away (kept);"                                               \
-    "CREATE INDEX away_open ON away (kept) WHERE is_open;"                                    \
-    "CREATE TABLE litter (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"                   \
-    " commits INTEGER NOT NULL);"
-
-/* The previous release ignores this table, and so can still use the file. */
-#define HELD                                                                                      \
-    "CREATE TABLE IF NOT EXISTS held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER " \
-    "NOT NULL,"                                                                                   \
-    " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-
-/*
- * Likewise. A replaced row of `away` does not fire the trigger, so every open also cleans up.
- */
-static const char attributes[] =
-    "CREATE TABLE IF NOT EXISTS attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"
-    "CREATE TRIGGER IF NOT EXISTS away_gone AFTER DELETE ON away"
-    " BEGIN DELETE FROM attributes WHERE kept = old.kept; END;"
-    "DELETE FROM attributes WHERE kept NOT IN (SELECT kept FROM away);";
 
 static const char schema[] =
     "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
@@ -74,19 +47,28 @@ static const char schema[] =
     "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
     "CREATE TABLE version (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, kind INTEGER NOT NULL,"
     " size INTEGER NOT NULL, hash BLOB) WITHOUT ROWID;"
-    "CREATE TABLE lag (backup INTEGER NOT NULL, path BLOB NOT NULL, seq INTEGER NOT NULL,"
+    "CREATE TABLE pending (backup INTEGER NOT NULL, path BLOB NOT NULL, seq INTEGER NOT NULL,"
     " kind INTEGER NOT NULL, mode INTEGER NOT NULL,"
     " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
     " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
     " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX lag_by_seq ON lag (backup, seq);" SYNC_LOG_ROW REDIRECTED;
+    "CREATE INDEX pending_by_seq ON pending (backup, seq);" SYNC_LOG_ROW
+    "CREATE TABLE held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
+    " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
+    "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
+    " size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, mode INTEGER NOT NULL,"
+    " is_stub INTEGER NOT NULL, is_open INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE INDEX redirected_by_kept ON redirected (kept);"
+    "CREATE INDEX redirected_open ON redirected (kept) WHERE is_open;"
+    "CREATE TABLE attributes (kept INTEGER PRIMARY KEY, text BLOB NOT NULL);"
+    "CREATE TRIGGER redirected_gone AFTER DELETE ON redirected"
+    " BEGIN DELETE FROM attributes WHERE kept = old.kept; END;"
+    "CREATE TABLE garbage (kept INTEGER PRIMARY KEY, keepers BLOB NOT NULL,"
+    " commits INTEGER NOT NULL);";
 
-/* upgrades[n] converts format n to format n + 1. */
-static const char *const upgrades[FORMAT] = {
-    [1] = "ALTER TABLE lag DROP COLUMN clear;", /* never used */
-    [2] = SYNC_LOG_ROW,
-    [3] = REDIRECTED,
-};
+/* A replaced row of `redirected` does not fire the trigger, so every open cleans up. */
+static const char tidying[] =
+    "DELETE FROM attributes WHERE kept NOT IN (SELECT kept FROM redirected);";
 
 /* ---- failures ----------------------------------------------------------------- */
 
@@ -273,57 +255,27 @@ execute(struct catalog *self, const char *sql, struct report *report)
 }
 
 static enum outcome
-ask_number(struct catalog *self, const char *sql, int *number, struct report *report)
-{
-    sqlite3_stmt *statement;
-    int error = sqlite3_prepare_v2(self->db, sql, -1, &statement, NULL);
-
-    if (error != SQLITE_OK)
-        return describe(self, error, report);
-    *number = catalog_row(statement) ? sqlite3_column_int(statement, 0) : 0;
-    error = sqlite3_finalize(statement);
-    return error == SQLITE_OK ? DONE : describe(self, error, report);
-}
-
-/* Run the SQL `how` and set the format, in one transaction. */
-static enum outcome
-become(struct catalog *self, int format, const char *how, struct report *report)
+create(struct catalog *self, struct report *report)
 {
     char *sql = memory_print("BEGIN IMMEDIATE; PRAGMA application_id = %d;"
                              "PRAGMA user_version = %d; %s COMMIT;",
-        APPLICATION_ID, format, how);
+        CATALOG_APPLICATION_ID, CATALOG_FORMAT, schema);
     enum outcome outcome = execute(self, sql, report);
 
     free(sql);
     return outcome;
 }
 
-/* Check the type and format of the file. An empty file becomes a catalog. */
+/* An empty file becomes a catalog. */
 static enum outcome
 identify(struct catalog *self, struct report *report)
 {
-    int application = 0, format = 0, tables = 0;
-    enum outcome outcome = ask_number(self, "SELECT COUNT(*) FROM sqlite_schema", &tables, report);
+    struct catalog_stamp stamp;
+    const int error = catalog_stamp_read(self->db, &stamp);
 
-    if (outcome == DONE)
-        outcome = ask_number(self, "PRAGMA application_id", &application, report);
-    if (outcome == DONE)
-        outcome = ask_number(self, "PRAGMA user_version", &format, report);
-    if (outcome != DONE)
-        return outcome;
-    if (tables > 0 && application != APPLICATION_ID)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s is some other program's database, not a catalog", self->file);
-    if (format > FORMAT)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s has format %d, and this program knows formats up to %d: it was written by a "
-            "newer version, which has to be used",
-            self->file, format, FORMAT);
-    if (tables == 0)
-        return become(self, FORMAT, schema, report);
-    for (; format > 0 && format < FORMAT && outcome == DONE; format++)
-        outcome = become(self, format + 1, upgrades[format], report);
-    return outcome;
+    if (error != SQLITE_OK)
+        return describe(self, error, report);
+    return stamp.is_empty ? create(self, report) : catalog_stamp_judge(&stamp, self->file, report);
 }
 
 static enum outcome
@@ -371,9 +323,7 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE)
         outcome = identify(self, report);
     if (outcome == DONE)
-        outcome = execute(self, HELD, report);
-    if (outcome == DONE)
-        outcome = execute(self, attributes, report);
+        outcome = execute(self, tidying, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)

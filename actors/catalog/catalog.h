@@ -8,11 +8,11 @@
  *
  *     backup      id, name, place id, retired     the permanent identity of each backup
  *     version     path -> seq, kind, size, hash   the newest change of each path
- *     lag         (backup id, path) -> seq, ...   the pending paths of each backup
+ *     pending     (backup id, path) -> seq, ...   the pending paths of each backup
  *     held        (backup id, path) -> size       files that a backup has and the primary does not
- *     away        path -> content id, keepers     redirected files; keepers: backups with the content
+ *     redirected  path -> content id, keepers     keepers: the backups with the content
  *     attributes  content id -> text              the attributes of stubs
- *     litter      content id -> keepers           garbage: content that is no longer needed
+ *     garbage     content id -> keepers           content that is no longer needed
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
  * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
@@ -112,6 +112,11 @@ void catalog_close(struct catalog **); /* rolls back to the last commit */
  */
 enum outcome catalog_check(const char *directory, bool *is_there,
     void (*each)(void *context, const struct catalog_backup *), void *context, struct report *);
+/*
+ * Refuse a catalog of another build or program, with the cause CONFIG. Changes nothing. A file that
+ * cannot be read passes: catalog_open() reports the reason.
+ */
+enum outcome catalog_check_format(const char *directory, struct report *);
 
 uint64_t catalog_checkpoint_seq(const struct catalog *); /* of the last checkpoint; 0: none */
 enum outcome catalog_checkpoint(struct catalog *, uint64_t seq, struct report *);

@@ -7,13 +7,12 @@
  * not move the pages into the database when it closes.
  */
 
-#include "actors/catalog/catalog.h"
+#include "actors/catalog/catalog_internal.h"
 
 #include "base/disk.h"
 #include "base/memory.h"
 
 #include <fcntl.h>
-#include <sqlite3.h>
 #include <stdio.h>
 
 /* Build a URI, and escape '?', '#' and '%' in the path. */
@@ -78,6 +77,62 @@ failed(const char *file, sqlite3 *db, struct report *report)
         "%.200s cannot be read: %.200s", file, sqlite3_errmsg(db));
 }
 
+int
+catalog_stamp_read(sqlite3 *db, struct catalog_stamp *stamp)
+{
+    static const char sql[] = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema), *"
+                              " FROM pragma_application_id, pragma_user_version";
+    sqlite3_stmt *statement;
+    const int error = sqlite3_prepare_v2(db, sql, -1, &statement, NULL);
+
+    *stamp = (struct catalog_stamp){ .is_empty = false };
+    if (error != SQLITE_OK)
+        return error;
+    if (sqlite3_step(statement) == SQLITE_ROW)
+        *stamp = (struct catalog_stamp){ sqlite3_column_int(statement, 0) != 0,
+            sqlite3_column_int(statement, 1), sqlite3_column_int(statement, 2) };
+    return sqlite3_finalize(statement);
+}
+
+enum outcome
+catalog_stamp_judge(const struct catalog_stamp *stamp, const char *file, struct report *report)
+{
+    const int directory_length = (int) (strrchr(file, '/') - file);
+
+    if (stamp->is_empty)
+        return DONE;
+    if (stamp->application != CATALOG_APPLICATION_ID)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s is some other program's database, not a catalog", file);
+    if (stamp->format > CATALOG_FORMAT)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s has format %d, and this program knows format %d: start the newer version that "
+            "wrote the file",
+            file, stamp->format, CATALOG_FORMAT);
+    if (stamp->format < CATALOG_FORMAT)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.*s is from an earlier build of knarr: remove this directory after a clean stop of "
+            "that build, and the next start takes the files over",
+            directory_length, file);
+    return DONE;
+}
+
+enum outcome
+catalog_check_format(const char *directory, struct report *report)
+{
+    char *file = memory_print("%s/catalog.db", directory);
+    struct catalog_stamp stamp;
+    sqlite3 *db = NULL;
+    enum outcome outcome = DONE;
+
+    if (size_of(file) > 0 && open_quietly(file, &db) == SQLITE_OK &&
+        catalog_stamp_read(db, &stamp) == SQLITE_OK)
+        outcome = catalog_stamp_judge(&stamp, file, report);
+    sqlite3_close(db);
+    free(file);
+    return outcome;
+}
+
 static enum outcome
 check_pages(const char *file, sqlite3 *db, struct report *report)
 {
@@ -126,10 +181,10 @@ catalog_check(const char *directory, bool *is_there,
 {
     char *file = memory_print("%s/catalog.db", directory);
     sqlite3 *db = NULL;
-    enum outcome outcome = DONE;
+    enum outcome outcome = catalog_check_format(directory, report);
 
     *is_there = size_of(file) > 0;
-    if (*is_there) {
+    if (*is_there && outcome == DONE) {
         outcome = open_quietly(file, &db) == SQLITE_OK ? DONE : failed(file, db, report);
         if (outcome == DONE)
             outcome = check_pages(file, db, report);

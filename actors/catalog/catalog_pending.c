@@ -1,4 +1,4 @@
-/* The table `lag`: the pending paths of each backup, and their totals. */
+/* The table `pending`: the pending paths of each backup, and their totals. */
 
 #include "actors/catalog/catalog_internal.h"
 
@@ -65,7 +65,7 @@ catalog_pending_sum(struct catalog *self, uint32_t backup, uint64_t *rows, uint6
 /* The columns in the order of the table. */
 enum { BACKUP, PATH, SEQ, KIND, MODE, SIZE, SINCE, FAILURES, BACKOFF, DEAD, REASON };
 
-/* Flags in the column `kind`. Rows of older releases have no flags, and so remove no files. */
+/* Flags in the column `kind`. */
 enum { REMOVES = 256, COMPARES = 512, KIND_MASK = 255 };
 
 static void

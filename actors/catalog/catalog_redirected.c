@@ -1,7 +1,7 @@
 /*
- * The tables of redirected files (`away`) and of garbage content (`litter`).
+ * The tables `redirected` and `garbage`.
  *
- * When a row of `away` is deleted or gets other content, the old content becomes garbage. The
+ * When a row of `redirected` is deleted or gets other content, the old content becomes garbage. The
  * keepers may remove garbage only after the commit of that transaction. Before the commit, a crash
  * restores the row.
  */

@@ -82,7 +82,6 @@ find_by_name(const struct known_places *known, const char *name)
     return NULL;
 }
 
-/* An earlier release wrote no names. */
 static const struct known_place *
 find_by_id(const struct known_places *known, const char *id)
 {
@@ -135,22 +134,21 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
         name, print_time(found->used_s, time), name, name);
 }
 
-/* The marker is from this workspace, or from an earlier release. */
+/* The marker is from this workspace. */
 static enum verdict
 judge_marked(const struct question *q, struct report *report)
 {
     const struct marker *found = q->found;
     const struct known_place *backup = q->backup, *owner;
-    const bool is_old = !found->workspace[0];
 
-    if (strcmp(found->id, q->known->primary.id) == 0 || (!is_old && !found->name[0]))
+    if (strcmp(found->id, q->known->primary.id) == 0 || !found->name[0])
         return AWAY("%.200s is the place of the primary", q->where);
     owner = find_by_id(q->known, found->id);
     if (owner && owner != backup)
         return AWAY("%.200s is the place of '%s'", q->where, owner->name);
     if (owner)
         return judge_line(q, IS_OURS, report);
-    owner = is_old ? NULL : find_by_name(q->known, found->name);
+    owner = find_by_name(q->known, found->name);
     if (owner && owner != backup)
         return AWAY("%.200s is the place of '%s'", q->where, owner->name);
     if (backup->id[0])
@@ -159,6 +157,7 @@ judge_marked(const struct question *q, struct report *report)
     return judge_line(q, IS_NEW, report);
 }
 
+/* A primary in memory has no workspace id. Then only the catalog knows the places. */
 static bool
 is_of_another_workspace(const struct question *q)
 {

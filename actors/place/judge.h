@@ -41,7 +41,7 @@ enum verdict judge_backup(const struct known_places *, unsigned backup, const ch
 /* The facts about the primary that a start knows. */
 struct known_primary {
     bool is_known;           /* a server of this workspace ran before */
-    char id[PLACE_ID_BYTES]; /* "": an earlier release, which did not save the id */
+    char id[PLACE_ID_BYTES]; /* "": the primary had no marker, as in memory */
     uint64_t life;           /* of the last run */
     uint64_t next_life;      /* of a start that may have been interrupted; else equal to life */
     uint64_t last_seq;       /* the end of the journal */

@@ -16,7 +16,7 @@
  * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
  * markers shows which place is ahead.
  *
- * An earlier release wrote only the id. A reader ignores unknown lines.
+ * A place in memory has only the id. A reader ignores unknown lines.
  */
 
 #include "backends/backend.h"
@@ -38,7 +38,7 @@ struct life {
 
 struct marker {
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
-    char workspace[PLACE_ID_BYTES]; /* "": written by an earlier release */
+    char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
     uint64_t seq;
     uint64_t used_s;                 /* seconds since 1970 */

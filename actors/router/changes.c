@@ -139,10 +139,11 @@ begin_patch(struct request *r)
     change_lock(r);
 }
 
-static void
-begin_write(struct router *self, struct envelope *envelope, const struct message_write *m)
+void
+on_write(void *arg, struct envelope *envelope)
 {
-    struct request *r = request_new(self, envelope, m->id);
+    const struct message_write *m = &envelope_message(envelope)->write;
+    struct request *r = request_new(arg, envelope, m->id);
 
     if (!r || !write_makes_sense(r, m, body_view(envelope_body(envelope)).length) ||
         !request_paths(r, m->uri, view_of("")) ||
@@ -157,7 +158,6 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
     r->mtime_ns = m->mtime_ns;
     r->repairs = m->how == HOW_REPAIR;
     r->version = m->version;
-    r->tag = WRITE;
     if (!take_attributes(r, m->attributes))
         return;
     body_move(&r->body, envelope_body(envelope));
@@ -169,44 +169,6 @@ begin_write(struct router *self, struct envelope *envelope, const struct message
         change_lock(r);
     else
         begin_large(r);
-}
-
-void
-on_write(void *arg, struct envelope *envelope)
-{
-    begin_write(arg, envelope, &envelope_message(envelope)->write);
-}
-
-void
-on_put_back(void *arg, struct envelope *envelope)
-{
-    const struct message_put_back *m = &envelope_message(envelope)->put_back;
-    const struct message_write write = { .id = m->id,
-        .uri = m->uri,
-        .how = m->how,
-        .size = m->size,
-        .mode = m->mode,
-        .acks = UINT64_MAX,
-        .mtime_ns = m->mtime_ns };
-
-    begin_write(arg, envelope, &write);
-}
-
-void
-on_put_dated(void *arg, struct envelope *envelope)
-{
-    const struct message_put_dated *m = &envelope_message(envelope)->put_dated;
-    const struct message_write write = { .id = m->id,
-        .uri = m->uri,
-        .how = m->how,
-        .size = m->size,
-        .mode = m->mode,
-        .acks = m->acks,
-        .wait = m->wait,
-        .timeout_ms = m->timeout_ms,
-        .mtime_ns = m->mtime_ns };
-
-    begin_write(arg, envelope, &write);
 }
 
 void
@@ -290,38 +252,17 @@ on_move(void *arg, struct envelope *envelope)
     change_lock(r);
 }
 
-static void
-begin_mode(struct router *self, struct envelope *envelope, const struct message_mode *m,
-    uint64_t mtime_ns)
+void
+on_mode(void *arg, struct envelope *envelope)
 {
-    struct request *r = request_new(self, envelope, m->id);
+    const struct message_mode *m = &envelope_message(envelope)->mode;
+    struct request *r = request_new(arg, envelope, m->id);
 
     if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")))
         return;
     if (!set_wishes(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->mode = (uint32_t) m->mode;
-    r->mtime_ns = mtime_ns;
-    r->tag = MODE;
+    r->mtime_ns = m->mtime_ns;
     change_lock(r);
-}
-
-void
-on_mode(void *arg, struct envelope *envelope)
-{
-    begin_mode(arg, envelope, &envelope_message(envelope)->mode, 0);
-}
-
-void
-on_mode_dated(void *arg, struct envelope *envelope)
-{
-    const struct message_mode_dated *m = &envelope_message(envelope)->mode_dated;
-    const struct message_mode mode = { .id = m->id,
-        .uri = m->uri,
-        .mode = m->mode,
-        .acks = m->acks,
-        .wait = m->wait,
-        .timeout_ms = m->timeout_ms };
-
-    begin_mode(arg, envelope, &mode, m->mtime_ns);
 }

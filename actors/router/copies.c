@@ -222,20 +222,6 @@ void
 copies_read(struct request *r, const struct message_read_copy *m)
 {
     r->version = m->version;
-    ask_named(r, m->backup,
-        &(struct message){
-            .tag = READ_BACKUP,
-            .read_backup = { .request = r->number,
-                .path = view_of(r->path),
-                .offset = m->offset,
-                .length = m->length,
-                .named = true },
-        });
-}
-
-void
-copies_read_place(struct request *r, const struct message_read_place *m)
-{
     if (m->backup.length == 0) {
         r->offset = m->offset;
         r->length = m->length;
@@ -243,7 +229,6 @@ copies_read_place(struct request *r, const struct message_read_place *m)
         read_primary(r);
         return;
     }
-    r->tag = READ_COPY;
     ask_named(r, m->backup,
         &(struct message){
             .tag = READ_BACKUP,

@@ -163,7 +163,6 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: copies_read(r, &message->read_copy); break;
-    case READ_PLACE: copies_read_place(r, &message->read_place); break;
     case LIST_RECORDS: begin_records(r, &message->list_records); break;
     case LIST_COPY: copies_list(r, &message->list_copy); break;
     case STAT: begin_stat(r, &message->stat); break;
@@ -224,7 +223,6 @@ has_path(struct request *r, enum message_tag tag, struct view name)
     switch (tag) {
     case STATUS: return optional_path(r, name);
     case LIST_RECORDS: return name.length == 0 || copy_path(r, name, false);
-    case READ_PLACE: return copy_path(r, name, false);
     case READ_COPY:
     case LIST_COPY: return copy_path(r, name, true);
     default: return request_paths(r, name, view_of(""));
@@ -348,14 +346,6 @@ on_read_copy(void *arg, struct envelope *envelope)
 }
 
 void
-on_read_place(void *arg, struct envelope *envelope)
-{
-    const struct message_read_place *m = &envelope_message(envelope)->read_place;
-
-    lookup(arg, envelope, m->id, m->path);
-}
-
-void
 on_list_records(void *arg, struct envelope *envelope)
 {
     const struct message_list_records *m = &envelope_message(envelope)->list_records;
@@ -415,7 +405,7 @@ on_read_response(void *arg, struct envelope *envelope)
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    if (r->tag == READ || r->tag == READ_PLACE)
+    if (r->tag == READ || r->tag == READ_COPY)
         read_answered(r, m, envelope_body(envelope));
     else if (m->outcome != DONE)
         request_failed(r, m->outcome, &report);

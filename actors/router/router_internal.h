@@ -90,7 +90,7 @@ struct request {
     uint64_t mtime_ns; /* from the client; else 0 */
     uint32_t mode;
     bool waits, recursive;
-    bool repairs;                  /* a PUT_BACK with HOW_REPAIR */
+    bool repairs;                  /* a WRITE with HOW_REPAIR */
     bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
     struct body body;              /* a small file's bytes; READ: the LACKs of eligible backups */
     struct attributes *attributes; /* of the file after the change; or NULL */
@@ -273,15 +273,12 @@ enum how { REPLACE, APPEND, CREATE, AT_OFFSET };
 enum { HOW_REPAIR = 4, HOW_ATTRIBUTES = 5 };
 enum { MODE_FILE = 0644, MODE_DIRECTORY = 0755, MODE_BITS = 07777 };
 void on_write(void *, struct envelope *);
-void on_put_back(void *, struct envelope *);
-void on_put_dated(void *, struct envelope *);
 void on_truncate(void *, struct envelope *);
 void on_delete(void *, struct envelope *);
 void on_delete_empty(void *, struct envelope *);
 void on_make(void *, struct envelope *);
 void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
-void on_mode_dated(void *, struct envelope *);
 
 /* tiers.c */
 void granted_offload(struct request *);
@@ -357,7 +354,6 @@ void copies_open(struct router *);
 void copies_renew(struct router *);
 /* Read from one named backup, regardless of the other backups. */
 void copies_read(struct request *, const struct message_read_copy *);
-void copies_read_place(struct request *, const struct message_read_place *);
 void copies_list(struct request *, const struct message_list_copy *);
 void copies_ask(struct request *); /* ask which backups may answer; on_routed() continues */
 void copies_forget(struct request *);
@@ -393,7 +389,6 @@ void on_extras(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_limit(void *, struct envelope *);
 void on_list_records(void *, struct envelope *);
-void on_read_place(void *, struct envelope *);
 void on_repair(void *, struct envelope *);
 void on_arrange(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);

@@ -165,11 +165,17 @@ on_greet(void *arg, struct envelope *envelope)
     struct view user = m->user.length > 0 ? m->user : view_of(self->conf->default_user);
     struct report report;
 
-    if (m->protocol != PROTOCOL || !is_account(account) || !is_account(user)) {
+    if (m->protocol != PROTOCOL) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            m->protocol != PROTOCOL
-                ? "this server speaks protocol 1"
-                : "an account or user is letters, digits and _.@-, not beginning with _");
+            "the client speaks protocol %" PRIu64 ", but this server speaks protocol %d: use a "
+            "client of knarr " KNARR_VERSION,
+            m->protocol, PROTOCOL);
+        refuse_peer(self, peer, 0, &report);
+        return;
+    }
+    if (!is_account(account) || !is_account(user)) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "an account or user is letters, digits and _.@-, not beginning with _");
         refuse_peer(self, peer, 0, &report);
         return;
     }

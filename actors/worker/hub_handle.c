@@ -51,46 +51,13 @@ send_absent(struct hub *self, struct mount *mount)
     send_lost(self, mount, reason);
 }
 
-/* An older worker gets the content without the attributes. */
-static void
-drop_attributes(struct message *message)
-{
-    if (message->tag == FAR_CHANGE) {
-        message->far_change.attributes.length = 0;
-        message->far_change.sets_attributes = false;
-    } else if (message->tag == FAR_LOOKUP) {
-        message->far_lookup.attributes = false;
-    } else if (message->tag == FAR_READ) {
-        message->far_read.attributes = false;
-    }
-}
-
-/* An older worker gets the whole file instead. */
-static void
-refuse_tail(struct hub *self, const struct mount *mount, uint64_t ticket)
-{
-    message_send(zsock_resolve(self->handles), body_view(&mount->peer),
-        &(struct message){ .tag = FAR_ENDED,
-            .far_ended = { ticket, RETRY, CAUSE_CONFLICT, view_of("the worker cannot append") } },
-        NULL);
-}
-
 static void
 forward(struct hub *self, const struct mount *mount, struct envelope *envelope)
 {
     struct session *session = mount->session;
-    struct message message = *envelope_message(envelope);
 
-    if (message.tag == FAR_CHANGE && message.far_change.whole > 0 && !session->knows_appends) {
-        refuse_tail(self, mount, message.far_change.ticket);
-        return;
-    }
-    if (message.tag == FAR_READ && !session->knows_appends) /* such a worker has no checksums */
-        message.far_read.shows_damage = false;
-    if (!session->knows_attributes)
-        drop_attributes(&message);
     link_send(&session->link, zsock_resolve(self->workers), &session->peer, mount->channel,
-        &message, envelope_body(envelope));
+        envelope_message(envelope), envelope_body(envelope));
 }
 
 static struct mount *
@@ -216,7 +183,7 @@ static bool
 is_connected(struct hub *self, const struct mount *mount)
 {
     return message_send(zsock_resolve(self->handles), body_view(&mount->peer),
-        &(struct message){ .tag = JOINED, .joined = { mount->session->instance, true } }, NULL);
+        &(struct message){ .tag = JOINED, .joined = { mount->session->instance } }, NULL);
 }
 
 /* A killed program sends no UNMOUNT, so the hub sends the UNMOUNT instead. */

@@ -27,9 +27,7 @@ struct session {
     char *backup;
     char *key; /* the worker's public key; NULL without keys */
     uint64_t instance, heard_ms, beat_ms;
-    bool knows_attributes; /* as in HAIL */
-    bool knows_appends;    /* as in HAIL; also FAR_READ.shows_damage */
-    bool has_rival;        /* a second worker was refused and logged */
+    bool has_rival; /* a second worker was refused and logged */
 };
 
 /* A request that waits for a worker. */

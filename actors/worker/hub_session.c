@@ -8,11 +8,12 @@
 #include "base/log.h"
 #include "base/memory.h"
 
+#include <inttypes.h>
 #include <openssl/rand.h>
+#include <stdio.h>
 #include <utlist.h>
 
 enum {
-    PROTOCOL = 3,
     BEAT_MS = 1000,
     SILENT_MS = 2500, /* after this silence, a second worker may take over */
     STRAYS_MAX = 100, /* answered in one tick */
@@ -124,8 +125,9 @@ answer_hail(struct hub *self, const struct parcel *parcel, const struct session 
     link_hail(zsock_resolve(self->workers), &parcel->peer,
         &(struct message){
             .tag = ADMIT,
-            .admit = { .protocol = PROTOCOL,
+            .admit = { .protocol = LINK_PROTOCOL,
                 .session = session ? session->link.session : 0,
+                .outcome = *reason ? REFUSED : DONE,
                 .reason = view_of(reason) },
         });
 }
@@ -149,8 +151,6 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->backup = view_dup(m->backup);
     session->key = key_of(parcel) ? view_dup(view_of(key_of(parcel))) : NULL;
     session->instance = m->instance;
-    session->knows_attributes = m->attributes;
-    session->knows_appends = m->appends;
     session->heard_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
     link_begin(&session->link, draw(), m->packs, m->rate);
@@ -182,15 +182,17 @@ log_rival(struct session *session, const struct parcel *parcel)
         log_quote(address_of(parcel)));
 }
 
-/* Why the server cannot use a worker of this kind; or NULL. */
-static const char *
-refusal(const struct message_hail *m)
+static void
+refuse_version(struct hub *self, const struct parcel *parcel, const char *backup, uint64_t protocol)
 {
-    if (m->protocol != PROTOCOL)
-        return "the server speaks another version of the protocol";
-    if (m->shares && !m->holds) /* an older worker with the backend "s3" */
-        return "a worker cannot have a bucket: configure the bucket at the server";
-    return NULL;
+    char reason[REASON_BYTES];
+
+    snprintf(reason, sizeof reason,
+        "the worker speaks protocol %" PRIu64 ", and the server speaks protocol %d: install the "
+        "same version of knarr on both machines",
+        protocol, LINK_PROTOCOL);
+    LOG(WARN, "worker_refused", "backup=%s reason=%s", log_quote(backup), log_quote(reason));
+    answer_hail(self, parcel, NULL, reason);
 }
 
 /* A connection has at most one session; else a single peer could open any number of sessions. */
@@ -237,7 +239,6 @@ static void
 on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail *m)
 {
     char *backup = view_dup(m->backup);
-    const char *reason = refusal(m);
     char why[REASON_BYTES];
     const bool is_allowed = keys_allow(self, key_of(parcel), backup, why);
     struct report report;
@@ -246,8 +247,8 @@ on_hail(struct hub *self, const struct parcel *parcel, const struct message_hail
         answer_hail(self, parcel, NULL, report.text);
     else if (!is_allowed)
         LOG(WARN, "worker_refused", "backup=%s reason=%s", backup, log_quote(why));
-    else if (reason)
-        answer_hail(self, parcel, NULL, reason);
+    else if (m->protocol != LINK_PROTOCOL)
+        refuse_version(self, parcel, backup, m->protocol);
     else
         admit(self, parcel, session_for(self, backup), m);
     free(backup);

@@ -19,7 +19,6 @@
 #include <openssl/crypto.h>
 
 enum {
-    PROTOCOL = 3,
     BEAT_MS = 1000,
     AGAIN_MS = 500,
     COMPLAIN_MS = 60000,
@@ -79,13 +78,10 @@ hail(struct line *self)
     link_hail(zsock_resolve(self->server), NULL,
         &(struct message){
             .tag = HAIL,
-            .hail = { .protocol = PROTOCOL,
-                .attributes = true,
-                .appends = true,
+            .hail = { .protocol = LINK_PROTOCOL,
                 .program = view_of("knarr-worker " KNARR_VERSION),
                 .backup = view_of(self->args->backup),
                 .instance = self->instance,
-                .holds = true,
                 .packs = self->args->packs,
                 .rate = self->args->rate },
         });

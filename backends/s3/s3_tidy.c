@@ -215,11 +215,10 @@ is_obsolete(struct job *job, const char *note)
     return is_so;
 }
 
-/* A key that ends in "-stage" is no note, but a temporary object of an earlier version. */
 static void
 on_note(struct job *job, const struct listed *note)
 {
-    if (is_due(job->place, note) && (ends_with(note->key, "-stage") || is_obsolete(job, note->key)))
+    if (is_due(job->place, note) && is_obsolete(job, note->key))
         ask_delete(job, note->key);
 }
 

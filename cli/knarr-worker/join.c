@@ -162,7 +162,8 @@ dial(struct enrolment *self, const char *public_key)
     else
         link_hail(zsock_resolve(self->server), NULL,
             &(struct message){ .tag = HAIL,
-                .hail = { .program = view_of(public_key),
+                .hail = { .protocol = LINK_PROTOCOL,
+                    .program = view_of(public_key),
                     .backup = view_of(invitation->backup) } });
 }
 
@@ -193,7 +194,7 @@ read_answer(struct enrolment *self, struct report *report)
     if (envelope && envelope_message(envelope)->tag == ADMIT) {
         char *reason = view_dup(envelope_message(envelope)->admit.reason);
 
-        outcome = *reason
+        outcome = envelope_message(envelope)->admit.outcome != DONE
             ? report_set(report, REFUSED, CAUSE_CONFIG, "the server refuses: %s", log_quote(reason))
             : DONE;
         free(reason);

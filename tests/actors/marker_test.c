@@ -32,7 +32,7 @@ what_is_printed_is_read_again(void)
 }
 
 static void
-an_earlier_release_wrote_the_id_only(void)
+a_marker_may_have_only_an_id(void)
 {
     struct marker found;
 
@@ -63,7 +63,7 @@ any_bytes_are_read(void)
 
 static const struct test tests[] = {
     { "what is printed is read again", what_is_printed_is_read_again },
-    { "an earlier release wrote the id only", an_earlier_release_wrote_the_id_only },
+    { "a marker may have only an id", a_marker_may_have_only_an_id },
     { "any bytes are read", any_bytes_are_read },
 };
 

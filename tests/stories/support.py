@@ -287,7 +287,7 @@ def replace(path, text):
 
 
 def without_checksums(path):
-    """Like a file from an older release, or on a disk without extended attributes."""
+    """Like a file from another program, or on a disk without extended attributes."""
     os.setxattr(path, "user.knarr.sums", b"")
     return path
 

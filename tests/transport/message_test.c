@@ -242,7 +242,7 @@ what_is_no_message_is_refused(void)
             fprintf(stderr, "taken for a message: %s\n", junk[i].why), exit(1);
 }
 
-/* A worker and a server of different versions must be able to report their versions. */
+/* Programs of different versions must be able to report their versions. */
 static void
 only_a_greeting_between_versions_may_have_fields_more(void)
 {
@@ -256,7 +256,7 @@ only_a_greeting_between_versions_may_have_fields_more(void)
             continue;
         packed[0]++;
         packed[length] = 1;
-        check(is_message(packed, length + 1) == (tag == HAIL || tag == ADMIT));
+        check(is_message(packed, length + 1) == (tag == GREET || tag == HAIL || tag == ADMIT));
     }
 }
 

@@ -84,7 +84,7 @@ bool inspect_keep_record(void *into, const char *path, const struct record *); /
 bool inspect_is_open(struct knarr *, const char *backup); /* the server can read the place */
 /*
  * Reads the whole copy.  `backup`: the name, or "" for the primary.  `content_id`: as in
- * READ_PLACE.
+ * READ_COPY.
  */
 void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t content_id,
     struct copy *);

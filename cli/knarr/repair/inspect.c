@@ -74,7 +74,7 @@ inspect_keep_record(void *into, const char *path, const struct record *record)
 /* Reads one copy, piece by piece. */
 struct stream {
     struct knarr *knarr;
-    struct message_read_place next;
+    struct message_read_copy next;
     struct message_content last;
     XXH3_state_t *state; /* of the bytes so far */
     struct knarr_result result;
@@ -129,7 +129,7 @@ stream_read(struct stream *self, void *into, uint64_t room)
     self->next.length = room < self->knarr->chunk_bytes ? room : self->knarr->chunk_bytes;
     if (outcome == DONE)
         outcome = session_send(self->knarr,
-            &(struct message){ .tag = READ_PLACE, .read_place = self->next }, NULL, &ending.report);
+            &(struct message){ .tag = READ_COPY, .read_copy = self->next }, NULL, &ending.report);
     if (outcome == DONE)
         outcome = session_receive(self->knarr, (struct span){ id, id }, &envelope, &ending.report);
     if (outcome == DONE && envelope_message(envelope)->tag == CONTENT)

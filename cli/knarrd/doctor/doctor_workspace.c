@@ -279,6 +279,10 @@ look_at_catalog(struct patient *self)
         check_pass(self->checks, "Catalog", "whole; backups that it knows: %zu", self->known_count);
     } else if (outcome == DONE) {
         check_pass(self->checks, "Catalog", "none yet");
+    } else if (report.cause == CAUSE_CONFIG) {
+        self->has_catalog = false;
+        check_fail(self->checks, "Catalog", "see 'Messages of a start' in docs/OPERATIONS.md", "%s",
+            report.text);
     } else {
         self->has_catalog = false;
         fix = memory_print("set it aside: mv '%s/catalog.db' '%s/catalog.db.damaged', the same "

@@ -83,6 +83,8 @@ visit_open(struct visit *visit, const struct conf *conf, struct report *report)
 
     *visit = (struct visit){ .workspace = { .lock = -1 } };
     is_served = conf->worker_endpoint && workspace_open(&visit->workspace, conf, report) != DONE;
+    if (is_served && report->cause == CAUSE_CONFIG)
+        return REFUSED;
     return workers_visit(&visit->workers, conf, is_served, report);
 }
 

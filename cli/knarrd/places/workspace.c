@@ -1,5 +1,6 @@
 #include "cli/knarrd/places/workspace.h"
 
+#include "actors/catalog/catalog.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -58,6 +59,9 @@ take_lock(struct workspace *workspace, struct report *report)
             report_set(report, REFUSED, CAUSE_CONFLICT, "another process (pid %s) is using %s",
                 holder[0] ? holder : "unknown", workspace->directory);
     } else {
+        outcome = catalog_check_format(workspace->directory, report);
+    }
+    if (outcome == DONE) {
         int length = snprintf(holder, sizeof holder, "%ld", (long) getpid());
 
         /* The pid is information for people.  Only the lock counts. */

@@ -19,7 +19,10 @@ struct workspace {
     uint64_t run; /* different for every call of workspace_open() */
 };
 
-/* Creates missing directories.  REFUSED: another process uses the workspace. */
+/*
+ * Creates missing directories.  The cause CONFLICT: another process uses the workspace.  The cause
+ * CONFIG: the directory is from another build of knarr.
+ */
 enum outcome workspace_open(struct workspace *, const struct conf *, struct report *);
 void workspace_close(struct workspace *);
 /* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */

@@ -125,7 +125,7 @@ execute(const char *sql)
 }
 
 static void
-a_newer_format_is_refused(void)
+another_format_is_refused(void)
 {
     begin_catalog();
     catalog_close(&catalog);
@@ -133,6 +133,9 @@ a_newer_format_is_refused(void)
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
     check(catalog_report.cause == CAUSE_CONFIG && strstr(catalog_report.text, "format 1000"));
     check(strstr(catalog_report.text, "newer version"));
+    execute("PRAGMA user_version = 4");
+    check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
+    check(catalog_report.cause == CAUSE_CONFIG && strstr(catalog_report.text, "earlier build"));
     end_catalog();
 }
 
@@ -207,61 +210,13 @@ a_failure_that_ends_the_transaction_is_final(void)
     end_catalog();
 }
 
-/* A catalog in the first format, with a row in every table. */
-static const char first_format[] =
-    "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
-    "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
-    " place_id TEXT NOT NULL, retired INTEGER NOT NULL);"
-    "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
-    "CREATE TABLE version (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, kind INTEGER NOT NULL,"
-    " size INTEGER NOT NULL, hash BLOB) WITHOUT ROWID;"
-    "CREATE TABLE lag (backup INTEGER NOT NULL, path BLOB NOT NULL, seq INTEGER NOT NULL,"
-    " kind INTEGER NOT NULL, clear INTEGER NOT NULL, mode INTEGER NOT NULL,"
-    " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
-    " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
-    " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX lag_by_seq ON lag (backup, seq);"
-    "INSERT INTO number VALUES ('checkpoint', 77);"
-    "INSERT INTO backup VALUES (3, 'b1', 'its id', 0);"
-    "INSERT INTO version VALUES (CAST('/v' AS BLOB), 5, 0, 10, NULL);"
-    "INSERT INTO lag VALUES (3, CAST('/a' AS BLOB), 12, 101, 0, 416, 99, 5, 4, 9, 1, 'why');"
-    "PRAGMA application_id = 1802400370; PRAGMA user_version = 1;";
-
-static void
-the_format_before_is_read_and_becomes_the_newest(void)
-{
-    struct catalog_backup backup;
-    struct catalog_version version;
-    struct catalog_pending pending_row;
-
-    begin_catalog();
-    catalog_close(&catalog);
-    check(unlink(catalog_file) == 0);
-    execute(first_format);
-    check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
-    for (int opened = 0; opened < 2; opened++) {
-        check(catalog_checkpoint_seq(catalog) == 77 && sums_to(3, 1, 99));
-        check(catalog_backup_find(catalog, "b1", &backup) && backup.id == 3);
-        check(catalog_version_get(catalog, "/v", &version) && version.seq == 5);
-        check(catalog_pending_get(catalog, 3, "/a", &pending_row) && pending_row.seq == 12 &&
-            pending_row.kind == SYNC_PRUNE);
-        check(pending_row.mode == 0640 && pending_row.since_ms == 5 && pending_row.failures == 4 &&
-            pending_row.is_dead);
-        check(pending_row.backoff_until_ms == 9 && strcmp(pending_row.reason, "why") == 0);
-        reopen_catalog();
-    }
-    end_catalog();
-}
-
 static const struct test tests[] = {
-    { "the format before is read and becomes the newest",
-        the_format_before_is_read_and_becomes_the_newest },
     { "numbers travel with the checkpoint", numbers_travel_with_the_checkpoint },
     { "a crash goes back to the checkpoint", a_crash_goes_back_to_the_checkpoint },
     { "a file that is no database is refused", a_file_that_is_no_database_is_refused },
     { "a page that is damaged is never taken for no rows",
         a_page_that_is_damaged_is_never_taken_for_no_rows },
-    { "a newer format is refused", a_newer_format_is_refused },
+    { "another format is refused", another_format_is_refused },
     { "another program's database is refused", another_programs_database_is_refused },
     { "it has one user and only the owner may read it",
         it_has_one_user_and_only_the_owner_may_read_it },

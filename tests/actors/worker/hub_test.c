@@ -66,10 +66,9 @@ static void
 hail(const char *from, uint64_t instance)
 {
     hail_as(from,
-        (struct message_hail){ .protocol = 3,
+        (struct message_hail){ .protocol = LINK_PROTOCOL,
             .backup = view_of("copy"),
-            .instance = instance,
-            .holds = true });
+            .instance = instance });
 }
 
 /* The worker has long abandoned the connection of this HAIL, and its request for a new session. */
@@ -86,7 +85,9 @@ a_hail_that_comes_late_ends_no_session(void)
 static void
 a_connection_has_one_session(void)
 {
-    struct message_hail other = { .protocol = 3, .backup = view_of("other"), .instance = 2 };
+    struct message_hail other = { .protocol = LINK_PROTOCOL,
+        .backup = view_of("other"),
+        .instance = 2 };
 
     begin();
     add_worker(1);
@@ -111,89 +112,32 @@ a_second_worker_gets_the_backup_only_if_the_first_is_silent(void)
 }
 
 static void
-an_older_worker_is_refused_only_with_a_bucket(void)
+a_worker_of_another_version_gets_no_session(void)
 {
-    struct message_hail older = { .protocol = 3,
-        .backup = view_of("copy"),
-        .instance = 1,
-        .shares = true };
-
     begin();
-    hail_as("somewhere", older);
+    hail_as("somewhere",
+        (struct message_hail){ .protocol = LINK_PROTOCOL - 1, .backup = view_of("copy") });
     check(!hub.sessions);
-    older.holds = true; /* a directory */
-    hail_as("somewhere", older);
-    check(hub.sessions);
     end();
 }
 
-/* The worker asks for the old session, as older releases do. */
 static void
 a_new_connection_gets_a_new_session(void)
 {
     begin();
     add_worker(1);
     hub.sessions->heard_ms -= 3000;
-    hail_as("elsewhere",
-        (struct message_hail){ .protocol = 3,
-            .backup = view_of("copy"),
-            .instance = 1,
-            .session = 1,
-            .holds = true });
+    hail("elsewhere", 1);
     check(hub.sessions && hub.sessions->link.session != 1 && !hub.sessions->next);
     end();
 }
 
-static void
-handle_says(struct message message)
-{
-    char packed[256];
-    const struct view header = { packed, message_pack(&message, packed, sizeof packed) };
-    struct envelope *envelope = envelope_open(header, view_of("handle"), NULL);
-
-    handle_receive(&hub, &envelope);
-    envelope_close(&envelope);
-}
-
-/* A worker drops a message with an unknown field, and the caller would wait for ever. */
-static void
-an_older_worker_gets_no_newer_field(void)
-{
-    zsock_t *worker = zsock_new(ZMQ_DEALER);
-    struct envelope *envelope = NULL;
-    struct parcel parcel;
-
-    begin();
-    add_worker(1);
-    check(zsock_bind(hub.workers, "inproc://hub-test-workers") == 0);
-    zsock_set_identity(worker, "somewhere");
-    check(zsock_connect(worker, "inproc://hub-test-workers") == 0);
-    check(zstr_send(worker, "here") == 0);
-    zmsg_destroy(&(zmsg_t *){ zmsg_recv(hub.workers) }); /* now the hub knows the connection */
-    handle_says((struct message){ .tag = MOUNT, .mount = { .backup = view_of("copy") } });
-    handle_says((struct message){ .tag = FAR_READ, .far_read = { .shows_damage = true } });
-    for (int i = 0; i < 2; i++) {
-        zmq_poll(&(zmq_pollitem_t){ zsock_resolve(worker), -1, ZMQ_POLLIN, 0 }, 1, 60000);
-        check(parcel_receive(zsock_resolve(worker), false, &parcel) == 1);
-        envelope_close(&envelope);
-        envelope = parcel_open(&parcel);
-        parcel_clear(&parcel);
-    }
-    check(envelope_message(envelope)->tag == FAR_READ);
-    check(!envelope_message(envelope)->far_read.shows_damage);
-    envelope_close(&envelope);
-    zsock_destroy(&worker);
-    end();
-}
-
 static const struct test tests[] = {
-    { "an older worker gets no newer field", an_older_worker_gets_no_newer_field },
     { "a new connection gets a new session", a_new_connection_gets_a_new_session },
     { "a connection has one session", a_connection_has_one_session },
     { "a second worker gets the backup only if the first is silent",
         a_second_worker_gets_the_backup_only_if_the_first_is_silent },
-    { "an older worker is refused only with a bucket",
-        an_older_worker_is_refused_only_with_a_bucket },
+    { "a worker of another version gets no session", a_worker_of_another_version_gets_no_session },
     { "a hail that comes late ends no session", a_hail_that_comes_late_ends_no_session },
 };
 

@@ -76,7 +76,8 @@ a_server_that_does_not_know_the_session_lets_nobody_work(void)
     line.place = zsock_new(ZMQ_PAIR);
     thread = zactor_new(line_main, &line);
     hear_hail();
-    say((struct message){ .tag = ADMIT, .admit = { .protocol = 3, .session = SESSION } });
+    say((struct message){ .tag = ADMIT,
+        .admit = { .protocol = LINK_PROTOCOL, .session = SESSION } });
     lease_ms = await_lease(0);
 
     link_begin(&link, SESSION, false, 0);

@@ -159,7 +159,7 @@ def nothing_changed(place):
 def late_write(place):
     """As if a client had been faster than the repair."""
     def cause(content, mtime_ns):
-        return ask(place, "PUT_BACK", ROOT + "a", 4, len(content), 0, mtime_ns, body=content)[0][3]
+        return ask(place, "WRITE", ROOT + "a", 4, 0, len(content), 0, 0, 0, 0, mtime_ns, body=content)[0][3]
 
     begin(place)
     put(place, "a", b"good")

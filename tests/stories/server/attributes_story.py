@@ -186,7 +186,7 @@ def not_copied(place):
     same({found.st_mtime_ns for found in after}, {after[0].st_mtime_ns})
     same(after[0].st_mtime_ns == before[0].st_mtime_ns, False)
     place.knarr("sync", "pause", "b2")
-    same(ask(place, "PUT_BACK", ROOT + "d/large", 0, len(LARGE), 0, after[0].st_mtime_ns, body=LARGE[::-1])[0][3], "none")
+    same(ask(place, "WRITE", ROOT + "d/large", 0, 0, len(LARGE), 0, 0, 0, 0, after[0].st_mtime_ns, body=LARGE[::-1])[0][3], "none")
     same(replace(place, "d/large", "etag: last\n", wait=0), "none")
     place.knarr("sync", "resume", "b2")
     all_have(place, "b1", "b2", expected={"d/large": "etag: last\n"})
@@ -342,7 +342,7 @@ def exfat_backup(place):
     expected = {name: of(name) for name in (*FILES, "a.zip", "n" * 255)}
     all_have(place, "usb", expected=expected)
     restart(place, "usb")
-    for path in glob.glob(at(place, "disk/usb", "d/.knarr-attributes-*")):  # as an older release has left the disk
+    for path in glob.glob(at(place, "disk/usb", "d/.knarr-attributes-*")):  # as if another program had copied the files
         os.remove(path)
     same(repair(place), {("d/large", "usb"): ("attributes", "primary", "mended")})
     has(place.knarr("verify", "--content"), "0 missing, 0 extra, 0 different")

@@ -4,10 +4,12 @@
 Each sentence is a row of the tables in docs/OPERATIONS.md, chapter "Places".
 """
 
+import contextlib
 import json
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 
 import paths  # noqa: F401
@@ -667,17 +669,39 @@ def another_workspace(place):
     same(tree(place.path("b/default/resources")), {b"a": b"one"})
 
 
-def earlier_release(place):
-    """Its markers have an id only, and are written anew."""
-    with_one_write(place, backup("b", place.path("b")))
-    for parts in (("data/viking",), ("b",)):
-        identity = marker(place, *parts).split("\n")[0]
-        with open(place.path(*parts, ".knarr-place"), "w") as file:
-            file.write(identity)
+def bytes_below(directory):
+    """Every file, also the internal files."""
+    paths = [os.path.join(parent, name) for parent, _, names in os.walk(directory) for name in names]
+    return {path: content_of(path) for path in paths if os.path.isfile(path)}
+
+
+def earlier_build(place):
+    """The advice works with encrypted and redirected files, and with a backup that is behind."""
+    def configure(*items):
+        encrypt(place, *items, knarr=QUICK,
+                agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["\\.pdf$"], "target": ["b"]}]})
+
+    configure(backup("b", place.path("b")), flaky("c", place.path("c"), place.say("control", "")))
     place.start()
-    place.write(ROOT + "b", "two", "--wait")
-    has(marker(place, "b"), "role backup b", "life ")
-    has(marker(place, "data/viking"), "role primary", "life ")
+    place.write(ROOT + "d/far.pdf", "redirected", "--wait")
+    until(lambda: not os.path.exists(place.path("data/viking/default/resources/d/far.pdf")), "the content leaves")
+    place.say("control", "change down")
+    place.write(ROOT + "late", "pending")
+    same(place.stop(), 0)
+    place.say("control", "")
+    with contextlib.closing(sqlite3.connect(place.path("data/.knarr/catalog.db"))) as catalog:
+        catalog.execute("PRAGMA user_version = 4")
+    before = bytes_below(place.path("data"))
+    advice = place.path("data/.knarr") + " is from an earlier build of knarr: remove this directory"
+    stops(place, advice)
+    has(" ".join(place.knarr("doctor", code=1).split()), "FAIL " + advice)
+    has(place.refused("accept", "primary"), advice)
+    same(bytes_below(place.path("data")), before)
+    shutil.rmtree(place.path("data/.knarr"))
+    place.start()
+    same((place.knarr("read", ROOT + "d/far.pdf"), place.knarr("read", ROOT + "late")), ("redirected", "pending"))
+    place.in_sync()
+    place.knarr("verify", "--content")
 
 
 stories = [
@@ -719,7 +743,7 @@ stories = [
     ("a backup that another server took while open is down", marker_changes_while_it_runs),
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),
-    ("places of an earlier release go on", earlier_release),
+    ("the state of an earlier build is refused, and the advice loses nothing", earlier_build),
 ]
 
 if __name__ == "__main__":

@@ -312,7 +312,7 @@ def strangers(place):
     Worker(place)
     place.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", 3, "stranger", "far", 5, 0, 0, False, False, True, 1000]
+    hail = ["HAIL", 4, "stranger", "far", 5, True, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(place)
     before = memory_of(server)
@@ -396,17 +396,18 @@ def lying(place):
 
 
 def of_another_version(place):
-    """A worker that is newer than the server is told why it may not come in."""
+    """Both the worker and the server's log get the reason, whatever fields the other version adds."""
     place.configure([FAR])
     place.start()
-    with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-        socket.linger = 0
-        socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
-        socket.send_multipart([bytes(32), msgpack.packb(
-            ["HAIL", 4, "knarr-worker 9.0", "far", 5, 0, 0, 0, 0, 0, 0, 1, 1, "what this version has not"])])
-        assert socket.poll(PATIENCE_SECONDS * 1000), "it is told nothing"
-        same(msgpack.unpackb(socket.recv_multipart()[1]),
-             ["ADMIT", 3, 0, 0, "the server speaks another version of the protocol"])
+    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (5, ["a field of the future"])):
+        with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
+            socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
+            socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
+            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
+            *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
+        same(answer, ["ADMIT", 4, 0, 2])
+        has(reason, "the worker speaks protocol %d, and the server speaks protocol 4" % version, "install the same version")
+        until(lambda: reason in place.said(), "the log has the refusal")
 
 
 def of_a_narrow_link(place):
@@ -440,15 +441,15 @@ class Server:
         self.socket.close()
 
     def hailed(self):
-        """By whom, and the session that it would go on with."""
+        """The sender of the next HAIL."""
         while self.socket.poll(PATIENCE_SECONDS * 1000):
             peer, head, *header = self.socket.recv_multipart()
             if header and msgpack.unpackb(header[0])[0] == "HAIL":
-                return peer, msgpack.unpackb(header[0])[5]
+                return peer
         raise AssertionError("the worker says nothing")
 
     def admit(self, peer, session):
-        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 1, session, 0, ""])])
+        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 4, session, 0, ""])])
 
     def beat(self, peer, session):
         self.socket.send_multipart([peer, struct.pack("<4Q", session, 0, 0, 0)])
@@ -461,14 +462,14 @@ def given_up(place):
     """The server is silent for so long that the worker gives up, and then would go on."""
     with Server(place) as server:
         Worker(place, server.endpoint)
-        first, _ = server.hailed()
+        first = server.hailed()
         server.admit(first, 7)
-        peer, session = server.hailed()
-        same((peer != first, session), (True, 0))
+        peer = server.hailed()
+        same(peer != first, True)
         server.admit(peer, 8)
         for session in (7, 8):
-            server.order(peer, session, 1, "MOUNT", "far", 0, 0, 0, 0, 1, 0)
-            server.order(peer, session, 2, "FAR_CHANGE", 1, 1, "/%d" % session, "", 0, 0, 0o755, 0, 0, 0, 0, b"")
+            server.order(peer, session, 1, "MOUNT", "far", 0, 0, 0, 0)
+            server.order(peer, session, 2, "FAR_CHANGE", 1, 1, "/%d" % session, "", 0, 0, 0o755, 0, 0, 0, 0, b"", b"", 0, 0)
         until(lambda: os.path.isdir(place.path("far/8")), "the new session works")
         same(os.path.isdir(place.path("far/7")), False)
 
@@ -477,13 +478,13 @@ def frozen_at(place, point, act):
     """There the worker is frozen for longer than a session lasts, which it then has given up."""
     with Server(place) as server:
         worker = Worker(place, server.endpoint, environment={"KNARR_FAULT": "call=point:%s do=freeze" % point})
-        peer, _ = server.hailed()
+        peer = server.hailed()
         server.admit(peer, 7)
         act(server, peer)
         until(lambda: "fault: freeze" in place.said(), "it is frozen")
         time.sleep(4.5)
         worker.process.send_signal(signal.SIGCONT)
-        same(server.hailed()[1], 0)
+        server.hailed()
         same(worker.stop(), 0)
 
 
@@ -495,9 +496,9 @@ def frozen_while_it_hears(place):
 def frozen_at_work(place):
     """Nor does it begin what it was about to."""
     def act(server, peer):
-        server.order(peer, 7, 1, "MOUNT", "far", 0, 0, 0, 0, 1, 0)
+        server.order(peer, 7, 1, "MOUNT", "far", 0, 0, 0, 0)
         for i in (2, 3):
-            server.order(peer, 7, i, "FAR_CHANGE", i, 1, "/%d" % i, "", 0, 0, 0o755, 0, 0, 0, 0, b"")
+            server.order(peer, 7, i, "FAR_CHANGE", i, 1, "/%d" % i, "", 0, 0, 0o755, 0, 0, 0, 0, b"", b"", 0, 0)
 
     frozen_at(place, "order when=3", act)
     same(os.path.isdir(place.path("far/2")), True)
