@@ -120,11 +120,13 @@ def has_a_worker(machine):
 
 
 def invites_a_worker(machine):
-    """The machine is both server and worker."""
+    """The machine is both server and worker.  The service began before the first invitation, and is only reloaded."""
+    configure(machine)
+    machine.say("systemctl", "restart", "knarr")
     configure(machine, {"name": "eu-west", "backend": "remote"}, worker_endpoint="tcp://*:1935",
               worker_curve_dir="/etc/knarr/workers")
     line = machine.shell("knarr worker invite eu-west --host 127.0.0.1 2>/dev/null").strip()
-    machine.say("systemctl", "restart", "knarr")
+    machine.say("knarr", "reload")
     has(machine.say("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
     write(machine, "invited", *WAIT)
     same(machine.say("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")
