@@ -272,6 +272,7 @@ struct knarr_lag {
     uint64_t held;  /* files that the primary never had; neither served nor removed */
     uint64_t missing;  /* files that disappeared from the primary without a request from a client */
     uint64_t left_out; /* files older than the backup, excluded by "history": false */
+    const char *gap;   /* why the backup is no complete copy, such as "is only in memory"; or "" */
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */

@@ -2,12 +2,33 @@
 
 #include <string.h>
 
+static bool
+is_in(const struct knarr_lag *lag, const char *state)
+{
+    return strcmp(lag->state, state) == 0;
+}
+
 bool
 lag_is_well(const struct knarr_lag *lag, uint64_t max_lag_ms)
 {
-    if (strcmp(lag->state, "down") == 0 || strcmp(lag->state, "stalled") == 0)
+    if (is_in(lag, "down") || is_in(lag, "stalled") ||
+        lag->quarantined + lag->dead + lag->missing > 0)
         return false;
-    return max_lag_ms == 0 || lag->lag_ms <= max_lag_ms || strcmp(lag->state, "filling") == 0;
+    return max_lag_ms == 0 || lag->lag_ms <= max_lag_ms || is_in(lag, "filling");
+}
+
+const char *
+lag_gap(const struct knarr_lag *lag, uint64_t max_lag_ms)
+{
+    if (*lag->gap)
+        return lag->gap;
+    if (is_in(lag, "down"))
+        return "is down";
+    if (is_in(lag, "stalled") || lag->quarantined + lag->dead > 0)
+        return "lacks files that failed";
+    if (lag->pending == 0 || (max_lag_ms > 0 ? lag->lag_ms <= max_lag_ms : is_in(lag, "syncing")))
+        return "";
+    return is_in(lag, "paused") ? "is paused and lacks changes" : "is behind";
 }
 
 static const struct {

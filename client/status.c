@@ -55,6 +55,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .held = m->held,
         .missing = m->missing,
         .left_out = m->left_out,
+        .gap = texts_add(texts, m->gap),
     };
 
     return !observer->lag || observer->lag(observer->context, &lag);

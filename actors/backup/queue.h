@@ -113,6 +113,7 @@ struct queue_state {
     uint64_t probe_ms;
     uint64_t older;         /* filling: number of older files, after the count */
     uint64_t held, missing; /* files that the primary does not have */
+    bool is_comparing;      /* with the whole primary, in any state: older files may be missing */
 };
 
 struct queues *queues_new(const struct queues_args *);

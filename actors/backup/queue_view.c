@@ -137,6 +137,15 @@ is_filling(struct queue *q, uint64_t pending)
     return q->filling.is_on || (root && root->kind == SYNC_TREE && !root->removes);
 }
 
+/* Also true for a place that began anew: its comparison removes files. */
+static bool
+is_comparing(struct queue *q, uint64_t pending)
+{
+    const struct item *root = queue_find(q, "/");
+
+    return is_filling(q, pending) || (root && root->kind == SYNC_TREE);
+}
+
 /* Files that the comparison has counted but not yet compared. */
 static uint64_t
 unseen(const struct queue *q)
@@ -195,6 +204,7 @@ queue_state(struct queues *queues, unsigned backup, struct queue_state *state)
     if (oldest && oldest->reason && !*state->reason)
         state->reason = oldest->reason;
     state->state = state_name(q, state->pending, state->lag_ms, only_probes);
+    state->is_comparing = is_comparing(q, state->pending);
     if (is_filling(q, state->pending) && !q->filling.is_counting)
         state->older = q->filling.total;
 }

@@ -4,6 +4,7 @@
 
 #include "actors/journal/journal_internal.h"
 
+#include "actors/place/place.h"
 #include "actors/policy/plan.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -104,6 +105,34 @@ reads_of(struct view reads, const char *backup)
     return (struct message_reads){ 0 };
 }
 
+/* A worker's memory is known only by the id of its place. */
+static bool
+is_in_memory(struct journal *self, unsigned b)
+{
+    struct catalog_backup row;
+
+    return self->backups[b].is_fresh ||
+        (catalog_backup_find(self->catalog, self->backups[b].name, &row) &&
+            place_is_fleeting(row.place_id));
+}
+
+/* An empty queue does not prove that a backup has every file. */
+static const char *
+gap_of(struct journal *self, unsigned b, const struct queue_state *state)
+{
+    if (!self->backups[b].receives)
+        return "receives no writes";
+    if (is_in_memory(self, b))
+        return "is only in memory";
+    if (self->spared >> b & 1)
+        return "is not compared until a start reaches the targets of all redirected files";
+    if (state->is_comparing)
+        return "is not filled yet";
+    if (self->older[b].is_counting || self->older[b].files > 0)
+        return "lacks older files (\"history\": false)";
+    return "";
+}
+
 static void
 pack_lag(struct packing *p, unsigned b)
 {
@@ -154,6 +183,7 @@ pack_lag(struct packing *p, unsigned b)
                 .held = state.held,
                 .missing = state.missing,
                 .left_out = self->older[b].files,
+                .gap = view_of(gap_of(self, b, &state)),
             },
         });
 }

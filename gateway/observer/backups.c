@@ -62,6 +62,7 @@ backup_json(const struct watched *backup, enum role role)
             (double) lag->probe_ms / 1000, "changes_per_s", pace.changes_per_s, "bytes_per_s",
             pace.bytes_per_s, "ends_in_s", seconds(pace.ends_in_s), "room",
             room_json(backup->room)));
+    json_object_set_new(json, "gap", text_json(lag_gap(lag, 0)));
     return json;
 }
 

@@ -113,17 +113,21 @@ static json_t *
 components(const struct gateway *gateway, const struct watch_view *view, json_t *errors)
 {
     json_t *all = json_object();
+    size_t complete = 0;
 
     if (!view->is_up)
         json_array_append_new(errors, text_json(view->reason));
     for (size_t i = 0; i < view->count; i++) {
         const struct knarr_lag *lag = &view->backups[i]->lag;
 
+        complete += !*lag_gap(lag, 0);
         if (!lag_is_well(lag, 0))
             json_array_append_new(errors, backup_text(lag));
         json_object_set_new_nocheck(all, lag->backup,
             component(lag->backup, lag_is_well(lag, 0), backup_text(lag)));
     }
+    if (view->is_up && complete == 0)
+        json_array_append_new(errors, json_string("no backup is complete"));
     json_object_set_new(all, "queue",
         component("queue", json_array_size(errors) == 0, queue_text(view)));
     json_object_set_new(all, "filesystem",

@@ -14,12 +14,24 @@ const refused = (backup) => backup.quarantined + backup.dead;
 const pending = (backup) => count(backup.pending, backup.state === "filling" ? "file" : "change");
 const amount = (backup) => pending(backup) + (backup.pending_bytes > 0 ? ` (${bytes(backup.pending_bytes)})` : "");
 
+const names = new Intl.ListFormat("en");
+const gaps = (backups) => backups.map((backup) => `${backup.name} ${backup.gap}.`).join(" ");
+
+/* What is left if the primary fails now. */
+function copies(complete) {
+    if (complete.length === 0)
+        return "No backup is complete: the primary may have the only current copy of your files.";
+    return `${names.format(complete.map((backup) => backup.name))} ${complete.length === 1 ? "has" : "have"} a complete copy.`;
+}
+
 function ofBad(bad, all) {
     const [first] = bad;
-    const lacks = first.pending > 0 ? `It lacks ${amount(first)}, the oldest for ${duration(first.lag_s)}. ` : "";
+    const lacks = first.pending > 0 ? `It lacks ${first.gap === "is down" ? "" : "at least "}${amount(first)}, the oldest for ${duration(first.lag_s)}. ` : "";
 
+    if (bad.every((backup) => backup.missing > 0))
+        return ["The primary has lost files", `${first.name} still has ${count(first.missing, "such file")}.`];
     if (bad.length > 1)
-        return [`${bad.length} of ${all.length} backups need a hand`, "The other copies of your files are safe."];
+        return [`${bad.length} of ${all.length} backups need a hand`, ""];
     if (first.state === "down")
         return [`${first.name} is down`, `${lacks}knarr goes on by itself when the backup is back.`];
     return [`${first.name} lacks ${count(refused(first) || first.pending, "file")}`,
@@ -45,17 +57,27 @@ function whole(backups) {
 
 export function verdict(state) {
     const { backups } = state;
-    const bad = backups.filter((backup) => !backup.is_well || refused(backup) > 0);
+    const bad = backups.filter((backup) => !backup.is_well);
+    const paused = backups.find((backup) => backup.state === "paused");
     const busy = backups.filter((backup) => copying.includes(backup.state));
+    const complete = backups.filter((backup) => !backup.gap);
+    const partial = backups.filter((backup) => backup.gap);
+    const told = (look, title, detail) => [look, title, `${detail} ${copies(complete)}`.trim()];
 
     if (!state.is_up)
         return ["bad", "The server does not answer", state.reason];
     if (backups.length === 0)
         return ["bad", "There is only one copy", "Add a backup to ov.conf, and knarr copies all files there."];
     if (bad.length > 0)
-        return ["bad", ...ofBad(bad, backups)];
+        return told("bad", ...ofBad(bad, backups));
+    if (paused)
+        return told(complete.length > 0 ? "busy" : "bad", `${paused.name} is paused`, `To continue: knarr sync resume ${paused.name}.`);
     if (busy.length > 0)
-        return ["busy", ...ofBusy(busy)];
+        return complete.length > 0 ? ["busy", ...ofBusy(busy)] : told("busy", ...ofBusy(busy));
+    if (complete.length === 0)
+        return told("bad", "There is no complete backup", gaps(partial));
+    if (partial.length > 0)
+        return told("well", `${complete.length} of ${backups.length} backups ${complete.length === 1 ? "is" : "are"} complete`, gaps(partial));
     return ["well", "Everything is everywhere", `${whole(backups)} every change.`];
 }
 
@@ -63,7 +85,9 @@ export function verdict(state) {
 
 function stateText(backup) {
     if (backup.state === "idle")
-        return ["Up to date"];
+        return backup.gap ? ["No complete copy", backup.gap] : ["Up to date"];
+    if (backup.state === "paused")
+        return ["Paused", backup.lag_s > 0 ? `${duration(backup.lag_s)} behind` : null];
     if (backup.state === "filling")
         return ["First copy", backup.older > 0
             ? `${Math.floor(100 * (1 - Math.min(backup.pending, backup.older) / backup.older))} % done` : "counting files"];
@@ -89,7 +113,7 @@ function roomCell(room) {
 }
 
 function row(backup) {
-    const look = !backup.is_well || refused(backup) > 0 ? "bad" : backup.state === "idle" ? "well" : "busy";
+    const look = !backup.is_well ? "bad" : backup.state === "idle" && !backup.gap ? "well" : "busy";
     const [state, behind] = stateText(backup);
     const isCopying = copying.includes(backup.state);
     const speed = backup.bytes_per_s > 0 ? `${bytes(backup.bytes_per_s)}/s`
@@ -168,5 +192,5 @@ export function show(state, failures) {
     at("backups").hidden = state.backups.length === 0;
     at("hand").hidden = list.length === 0;
     fill(at("hand-list"), list);
-    at("retry").hidden = !state.backups.some((backup) => !backup.is_well || refused(backup) > 0);
+    at("retry").hidden = !state.backups.some((backup) => !backup.is_well);
 }

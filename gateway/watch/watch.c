@@ -52,6 +52,7 @@ lag_fini(struct knarr_lag *lag)
     free((char *) lag->state);
     free((char *) lag->oldest_uri);
     free((char *) lag->reason);
+    free((char *) lag->gap);
 }
 
 static bool
@@ -66,6 +67,7 @@ on_lag(void *context, const struct knarr_lag *lag)
     kept->state = own(lag->state);
     kept->oldest_uri = own(lag->oldest_uri);
     kept->reason = own(lag->reason);
+    kept->gap = own(lag->gap);
     return ++answer->count < BACKUPS_MAX;
 }
 

@@ -2,6 +2,7 @@
  * sync: the state of the backups, their limits, and waiting for them.
  */
 
+#include "base/memory.h"
 #include "base/names/uri.h"
 #include "base/outcome.h"
 #include "cli/knarr/call.h"
@@ -26,8 +27,8 @@ enum { LOOK_AGAIN_MS = 500 };
 /*
  * `sync status --check` for monitors: one line on stdout, and an exit status.
  *
- *     0   every backup is well
- *     1   a backup is down or stalled, or lacks a change that is older than --max-lag
+ *     0   every backup is well, and at least one backup is complete; see client/lag.h
+ *     1   otherwise
  *     2   the server does not answer
  */
 
@@ -35,30 +36,67 @@ enum { PATIENCE_MS = 5000 }; /* monitors give up a check after 10 s */
 
 struct check {
     uint64_t max_lag_ms; /* 0: no limit */
-    uint64_t backups, bad, pending;
+    uint64_t backups, complete, problems, pending;
+    char *gaps; /* of the backups that are well: ", NAME is ..." for each */
 };
 
-static bool
-check_backup(void *context, const struct knarr_lag *lag)
+static void
+begin_problem(struct check *self)
 {
-    struct check *self = context;
-
-    self->backups++;
-    self->pending += lag->pending;
-    if (lag_is_well(lag, self->max_lag_ms))
-        return true;
-    if (self->bad == 0)
+    if (self->problems == 0)
         colour_print(stdout, "NOT WELL", 0);
-    fputs(self->bad++ == 0 ? ": " : "; ", stdout);
+    fputs(self->problems++ == 0 ? ": " : "; ", stdout);
+}
+
+static void
+print_problem(const struct knarr_lag *lag)
+{
     text_print(stdout, lag->backup);
     printf(" is %s, %" PRIu64 " pending for %" PRIu64 " s", lag->state, lag->pending,
         lag->lag_ms / 1000);
+    if (lag->missing > 0)
+        printf(", %" PRIu64 " missing on the primary", lag->missing);
     if (*lag->reason) {
         fputs(" (", stdout);
         text_print(stdout, lag->reason);
         putchar(')');
     }
+}
+
+static bool
+check_backup(void *context, const struct knarr_lag *lag)
+{
+    struct check *self = context;
+    const char *gap = lag_gap(lag, self->max_lag_ms);
+
+    self->backups++;
+    self->complete += !*gap;
+    self->pending += lag->pending;
+    if (!lag_is_well(lag, self->max_lag_ms)) {
+        begin_problem(self);
+        print_problem(lag);
+    } else if (*gap) {
+        char *gaps = memory_print("%s, %s %s", self->gaps ? self->gaps : "", lag->backup, gap);
+
+        free(self->gaps);
+        self->gaps = gaps;
+    }
     return true;
+}
+
+static enum exit_code
+end_check(struct check *self)
+{
+    if (self->complete == 0) {
+        begin_problem(self);
+        fputs(self->backups == 0 ? "there is no backup" : "no backup is complete", stdout);
+    } else if (self->problems == 0) {
+        colour_print(stdout, "OK", 0);
+        printf(": %" PRIu64 " %s, %" PRIu64 " pending", self->backups,
+            self->backups == 1 ? "backup" : "backups", self->pending);
+    }
+    text_line(stdout, "%s", self->gaps ? self->gaps : "");
+    return self->problems == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 static enum exit_code
@@ -74,6 +112,7 @@ check_backups(struct call *call)
     struct check check = { 0 };
     struct knarr_result result;
     enum knarr_outcome outcome;
+    enum exit_code code;
 
     if (!option_seconds(call, "--max-lag", options.max_lag, &check.max_lag_ms))
         return EXIT_USAGE;
@@ -84,15 +123,9 @@ check_backups(struct call *call)
     if (outcome != KNARR_DONE)
         call_refused(&result);
     knarr_result_clear(&result);
-    if (outcome != KNARR_DONE)
-        return no_answer();
-    if (check.bad == 0) {
-        colour_print(stdout, "OK", 0);
-        printf(": %" PRIu64 " %s, %" PRIu64 " pending", check.backups,
-            check.backups == 1 ? "backup" : "backups", check.pending);
-    }
-    putchar('\n');
-    return check.bad == 0 ? EXIT_DONE : EXIT_FAILED;
+    code = outcome == KNARR_DONE ? end_check(&check) : no_answer();
+    free(check.gaps);
+    return code;
 }
 
 /* ---- pause, resume, limit -------------------------------------------------------------------- */

@@ -28,6 +28,8 @@ print_others(const struct knarr_lag *lag)
 {
     const uint64_t left = lag->pending < lag->older ? lag->pending : lag->older;
 
+    if (*lag->gap && lag->older + lag->left_out == 0)
+        text_line(stdout, "    no complete copy: this backup %s", lag->gap);
     if (lag->older > 0)
         printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64
                " older files and directories are left\n",

@@ -66,6 +66,8 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_text(json, "name", lag->backup);
     json_text(json, "kind", lag->kind);
     json_text(json, "state", lag->state);
+    json_flag(json, "is_well", lag_is_well(lag, 0));
+    json_text(json, "gap", lag_gap(lag, 0));
     json_number(json, "pending", lag->pending);
     json_number(json, "pending_bytes", lag->pending_bytes);
     json_number(json, "lag_ms", lag->lag_ms);

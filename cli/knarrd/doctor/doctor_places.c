@@ -112,35 +112,53 @@ look_side_by_side(struct patient *self)
 
 /* ---- the server's report ------------------------------------------------------------------ */
 
-static void
+/* True if the backup is complete.  The verdicts are those of `knarr sync status --check`. */
+static bool
 report_status(struct patient *self, const json_t *status, size_t number)
 {
-    const json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
-    const char *trouble = ask_trouble(backup), *state = "";
-    char label[CHECK_LABEL_BYTES];
-    json_int_t pending = 0;
+    json_t *backup = ask_backup(status, self->conf->backups[number - 1].name);
+    const char *state, *reason, *gap;
+    char label[CHECK_LABEL_BYTES], *says;
+    json_int_t pending, missing;
+    int is_well;
 
     label_place(self->conf, number, label);
-    json_unpack((json_t *) (uintptr_t) backup, "{s:s, s:I}", "state", &state, "pending", &pending);
-    if (!backup)
+    if (json_unpack(backup, "{s:s, s:s, s:s, s:b, s:I, s:I}", "state", &state, "reason", &reason,
+            "gap", &gap, "is_well", &is_well, "pending", &pending, "missing", &missing) != 0) {
         check_warn(self->checks, label, "knarr reload", "the server that runs does not have it");
-    else if (trouble)
+        return false;
+    }
+    says = memory_print("the server says: %s, pending: %" JSON_INTEGER_FORMAT "%s%s%s%s%s", state,
+        pending, *gap ? "; the backup " : "", gap,
+        missing > 0 ? "; the primary has lost files that the backup has" : "", *reason ? "; " : "",
+        reason);
+    if (!is_well)
         check_fail(self->checks, label,
-            "do as the sentence says, or mend the place; the server "
-            "looks there again by itself",
-            "the server says: %s", trouble);
+            "see knarr sync status, and remove the cause; the server tries again by itself", "%s",
+            says);
+    else if (strcmp(state, "idle") != 0 && strcmp(state, "syncing") != 0)
+        check_warn(self->checks, label,
+            strcmp(state, "paused") == 0 ? "end the pause with knarr sync resume"
+                                         : "wait for the backup with knarr sync wait",
+            "%s", says);
     else
-        check_pass(self->checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT,
-            state, pending);
+        check_pass(self->checks, label, "%s", says);
+    free(says);
+    return !*gap;
 }
 
 static void
 ask_server(struct patient *self)
 {
     json_t *status = ask_status(self->conf);
+    size_t complete = 0;
 
     for (size_t i = 1; status && i <= self->conf->backup_count; i++)
-        report_status(self, status, i);
+        complete += report_status(self, status, i);
+    if (status && complete == 0)
+        check_warn(self->checks, "Backups",
+            "let a backup on a disk or in a bucket get every file; see knarr sync status",
+            "no backup is complete: the primary may have the only current copy of a file");
     if (!status)
         check_fail(self->checks, "Server",
             "wait for the end of another command, or see the server's log",

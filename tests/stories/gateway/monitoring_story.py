@@ -127,6 +127,14 @@ def tables(place):
     ask(place, "GET", "/api/v1/observer/vikingdb").error(501, "UNIMPLEMENTED")
 
 
+def only_a_cache(place):
+    serve(place, items=[{"name": "cache", "backend": "memory"}])
+    until(lambda: ask(place, "GET", "/api/v1/observer/system").result()["errors"] == ["no backup is complete"], "the error")
+    same(ask(place, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
+    same(ask(place, "GET", "/api/v1/observer/backups").result()["backups"][0]["gap"], "is only in memory")
+    same(ask(place, "GET", "/ready").status, 200)
+
+
 def counters(place):
     """A wait that times out is no missed quorum."""
     control = place.say("control", "change down")
@@ -167,6 +175,7 @@ def uploads_and_reloads(place):
 
 
 stories = [
+    ("a server without a complete backup is ready, but not healthy", only_a_cache),
     ("metrics tell what a backup lacks", lag),
     ("metrics count requests by route", requests),
     ("alerts and dashboard use metrics that exist", documents),

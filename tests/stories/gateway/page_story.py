@@ -85,6 +85,7 @@ def down(place):
         place.say("control", "all down")
         place.write("viking://resources/b.txt", "12345")
         shows(tab, "h1", "nas is down")
+        shows(tab, "#detail", "usb has a complete copy")
         shows(tab, "#hand", "nas is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "Down", "5 bytes")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
@@ -95,6 +96,22 @@ def down(place):
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
         same(text(tab, "#hand"), "")
+
+
+def no_comfort(place):
+    control = place.say("control", "")
+    cache = {"name": "cache", "backend": "memory"}
+    items = [flaky(name, place.path(name), control) for name in ("usb", "nas")]
+    serve(place, items=items + [cache])
+    with browser(place) as tab:
+        shows(tab, "h1", "2 of 3 backups are complete")
+        place.knarr("sync", "pause", "usb")
+        shows(tab, "h1", "usb is paused")
+        place.knarr("sync", "resume", "usb")
+        place.say("control", "all down")
+        place.write("viking://resources/a.txt", "a")
+        shows(tab, "h1", "2 of 3 backups need a hand")
+        shows(tab, "#detail", "No backup is complete: the primary may have the only current copy")
 
 
 def files(place):
@@ -190,6 +207,7 @@ def replaces(place):
 
 
 stories = [
+    ("the page says when no backup is complete", no_comfort),
     ("the page shows a backup that is down, and when it is back", down),
     ("files are uploaded, downloaded and deleted", files),
     ("the page shows the buckets and their files", buckets),
