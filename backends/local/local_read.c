@@ -133,10 +133,9 @@ differs(struct backend *self, int fd, const struct reading *reading, struct repo
         LOG(WARN, "file_damaged", "place=%s path=%s", self->name, log_quote(reading->path));
     self->damaged_version = reading->entry.version;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged. Run knarr verify --repair. Without a right copy, %s", self->name,
-        path_excerpt(reading->path).text,
-        self->is_primary ? "knarr get delivers the damaged bytes"
-                         : "take the damaged file from the backup's directory");
+        "%s: %s is damaged. Run knarr verify --repair. Without a right copy, take the damaged file "
+        "from the %s's directory",
+        self->name, path_excerpt(reading->path).text, self->is_primary ? "primary" : "backup");
 }
 
 static enum outcome

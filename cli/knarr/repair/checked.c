@@ -136,8 +136,8 @@ struct suspect {
     char path[PATH_BYTES_MAX + 1];
     struct record record;
     struct knarr_entry entry;
-    char *right;     /* the name of a backup with the recorded content, or NULL */
-    bool is_refused; /* the server has found damage, and no right copy */
+    char *right; /* the name of a backup with the recorded content and the file's time; or NULL */
+    bool is_edited; /* another program has written the file */
 };
 
 /* The record belongs to the bytes only if the file still has the version that was read. */
@@ -155,60 +155,62 @@ is_current(struct knarr *knarr, const char *uri, uint64_t version, struct knarr_
 }
 
 /* As in judge.c: damage changes no time, and adds no bytes. */
-static bool
-is_right(struct knarr *knarr, const struct suspect *self, const char *backup)
+static void
+ask_backup(struct suspect *self, struct knarr *knarr, const char *backup)
 {
     struct copy copy = { .is_kept = false };
 
     inspect_copy(knarr, self->path, backup, 0, &copy);
-    return copy.state == COPY_FILE && !memcmp(copy.hash, self->record.hash, sizeof copy.hash) &&
-        copy.size >= self->entry.size &&
-        (local_is_near(copy.mtime_ns, self->entry.mtime_ns) ||
-            local_is_near(self->entry.mtime_ns, copy.mtime_ns));
+    if (copy.state != COPY_FILE || memcmp(copy.hash, self->record.hash, sizeof copy.hash) != 0)
+        return;
+    if (local_is_near(copy.mtime_ns, self->entry.mtime_ns) ||
+        local_is_near(self->entry.mtime_ns, copy.mtime_ns))
+        self->right = view_dup(view_of(backup));
+    else
+        self->is_edited = true;
 }
 
 static void
-find_right(struct suspect *self, struct knarr *knarr)
+ask_backups(struct suspect *self, struct knarr *knarr)
 {
     char **backups = checked_backups(knarr);
 
-    for (char **name = backups; *name; name++)
-        if (!self->right && is_right(knarr, self, *name))
-            self->right = *name;
-        else
-            free(*name);
+    for (char **name = backups; *name; name++) {
+        if (!self->right)
+            ask_backup(self, knarr, *name);
+        free(*name);
+    }
     free(backups);
 }
 
-/* Sets self->right if the bytes are damaged. */
-static void
-judge(struct suspect *self, struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
+/* Also looks for a right copy. */
+static bool
+is_damaged(struct suspect *self, struct knarr *knarr, const char *uri, const XXH3_state_t *hash,
     const struct knarr_result *read)
 {
-    const bool has_record =
-        read->stale_ms == 0 && find_record(knarr, uri, self->path, &self->record);
-
-    if (has_record && content_hash_is(hash, self->record.hash))
-        return;
-    if (has_record && is_current(knarr, uri, read->version, &self->entry))
-        find_right(self, knarr);
-    else if (!self->is_refused)
-        return;
-    if (!self->right)
-        call_failed("warning: %s is not what was written: the file is damaged, or another program "
-                    "has changed the file. Run knarr verify --repair",
-            uri);
+    if (read->stale_ms > 0 || !find_record(knarr, uri, self->path, &self->record) ||
+        content_hash_is(hash, self->record.hash) ||
+        !is_current(knarr, uri, read->version, &self->entry))
+        return false;
+    self->is_edited = read->size > self->record.size;
+    if (!self->is_edited)
+        ask_backups(self, knarr);
+    if (self->right || !self->is_edited)
+        return true;
+    call_failed("warning: another program has changed %s. Run knarr verify --repair", uri);
+    return false;
 }
 
-static enum knarr_outcome
-refuse(const char *uri, struct knarr_result *read)
+static void
+refuse(const struct suspect *self, const char *uri, struct knarr_result *read)
 {
     struct report report;
 
     report_set(&report, REFUSED, CAUSE_DAMAGED,
-        "%.250s is damaged on '%.128s', and a backup has a right copy. Run knarr verify --repair",
-        uri, read->source);
-    return result_report(read, REFUSED, &report);
+        "%.200s is damaged on '%.64s', %s. Run knarr verify --repair", uri, read->source,
+        self->right ? "and a backup has a right copy"
+                    : "or another program has changed the file. No backup shows a right copy");
+    result_report(read, REFUSED, &report);
 }
 
 bool
@@ -217,11 +219,10 @@ checked_is_damaged(struct knarr *knarr, const char *uri, const XXH3_state_t *has
 {
     struct suspect suspect = { .right = NULL };
 
-    judge(&suspect, knarr, uri, hash, read);
-    if (!suspect.right)
+    if (!is_damaged(&suspect, knarr, uri, hash, read))
         return false;
+    refuse(&suspect, uri, read);
     free(suspect.right);
-    refuse(uri, read);
     return true;
 }
 
@@ -261,20 +262,6 @@ download(struct download *self, struct knarr *knarr, const char *name,
     return knarr_get(knarr, name, 0, UINT64_MAX, take_piece, self, need, result) == KNARR_DONE;
 }
 
-/* Continue a download that has met damage. */
-static void
-download_unchecked(struct download *self, struct knarr *knarr, const char *uri,
-    const struct knarr_need *need, struct knarr_result *result)
-{
-    struct knarr_need unchecked = need ? *need : (struct knarr_need){ .version = 0 };
-
-    unchecked.consistency = KNARR_UNCHECKED;
-    if (self->given > 0)
-        unchecked.version = result->version;
-    knarr_result_clear(result);
-    knarr_get(knarr, uri, self->given, UINT64_MAX, take_piece, self, &unchecked, result);
-}
-
 static void
 download_right(struct download *self, struct knarr *knarr, const char *uri,
     const struct suspect *suspect, struct knarr_result *result)
@@ -298,16 +285,13 @@ checked_get(struct knarr *knarr, const char *uri,
     struct suspect suspect = { .right = NULL };
     const bool is_named = need && need->backup;
 
-    suspect.is_refused = !download(&self, knarr, uri, need, result) && !is_named &&
-        result->outcome == KNARR_REFUSED && strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
-    if (suspect.is_refused)
-        download_unchecked(&self, knarr, uri, need, result);
-    if (result->outcome == KNARR_DONE && !is_named)
-        judge(&suspect, knarr, uri, self.hash, result);
-    if (suspect.right && (self.given == 0 || (rewind && rewind(context))))
-        download_right(&self, knarr, uri, &suspect, result);
-    else if (suspect.right)
-        refuse(uri, result);
+    if (download(&self, knarr, uri, need, result) && !is_named &&
+        is_damaged(&suspect, knarr, uri, self.hash, result)) {
+        if (suspect.right && (self.given == 0 || (rewind && rewind(context))))
+            download_right(&self, knarr, uri, &suspect, result);
+        else
+            refuse(&suspect, uri, result);
+    }
     if (result->outcome == KNARR_DONE && self.last &&
         !take(context, self.last, self.last_bytes, result->size))
         result_report(result, REFUSED,

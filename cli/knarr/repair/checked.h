@@ -6,13 +6,13 @@
  *
  *     equal, no recorded hash, or the file has changed meanwhile     the bytes pass
  *     a backup has the recorded content, with the time of the file   the bytes are damaged
- *     otherwise                                                      the bytes pass, with a warning
+ *     a backup has that content with another time; a longer file     the bytes pass, with a warning
+ *     otherwise                                                      the bytes count as damaged
  *
- * The last row is damage without a right copy, or a direct edit of the primary. The check costs one
- * request after the read, so the server's reads stay as fast as they are.
+ * The third row is a direct edit of the primary. The check costs one request after the read, so the
+ * server's reads stay as fast as they are.
  *
- * The server checks most files itself (base/sums/sums.h), and refuses a damaged file without a right
- * copy. A download then continues without the server's check, so that the user gets the bytes.
+ * The server checks most files itself (base/sums/sums.h). This check is for the other files.
  */
 
 #include "base/content_hash.h"

@@ -251,10 +251,11 @@ def downloads_checked(place):
     for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
         rot(without_checksums(at(place, where, name)))
     edit(at(place, PRIMARY, "edited"), b"mine")
-    for name, content in ("d/small", b"good"), ("edited", b"mine"), ("lost", b"most"):
+    for name, content in ("d/small", b"good"), ("edited", b"mine"):
         done = place.run("cat", ROOT + name)
         same((done.returncode, done.stdout), (0, content))
         has(done.stderr.decode(), "warning", "verify --repair")
+    has(place.refused("cat", ROOT + "lost"), "is damaged", "No backup shows a right copy")
     done = place.run("cat", ROOT + "d/large")
     same((done.returncode, len(done.stdout) < len(LARGE)), (1, True))
     has(done.stderr.decode(), "is damaged on 'primary'")

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A damaged copy is never served while another one is right: for every client, whole and in parts."""
 
+import contextlib
 import os
 import random
 import shutil
@@ -14,7 +15,7 @@ import knarr
 import s3_api_support
 from read_story import reading
 from repair_story import KEEPERS, PRIMARY, ROOT, ask, at, edit, put, rot
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, until, without_checksums
+from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
 SMALL = random.Random(1).randbytes(1000)
@@ -143,9 +144,7 @@ def redirected(place):
     same(wrong(reads, clients), [])
     for read in reads[:4]:
         rot(read.at(place, "b2"), read.middle)
-        done = place.run("cat", ROOT + read.name)
-        same((done.returncode, len(done.stdout)), (0, len(read.content)))
-        has(done.stderr.decode(), "warning")
+        has(place.refused("cat", ROOT + read.name), "is damaged")
 
 
 def cut(place):
@@ -176,14 +175,33 @@ def no_right_copy(place):
     rot(at(place, PRIMARY, "large"), -1)
     rot(place.path(PRIMARY, "default/buckets/photos/a"))
     edit(at(place, PRIMARY, "edited"), SMALL[::-1])
-    has(clients.http("small").decode(), "is damaged", "knarr get")
-    has(clients.s3("a").decode(), "<Error>", "is damaged", "knarr get")
-    has(place.refused("read", ROOT + "small", "--offset", "1"), "is damaged", "knarr get")
+    has(clients.http("small").decode(), "is damaged", "the primary's directory")
+    has(clients.s3("a").decode(), "<Error>", "is damaged")
+    has(place.refused("read", ROOT + "small", "--offset", "1"), "is damaged", "the primary's directory")
     same((clients.http("large", slice(0, MIB)) == LARGE[:MIB], clients.http("edited") == SMALL[::-1]), (True, True))
-    for name in ("small", "large"):
-        done = place.run("get", ROOT + name, name)
-        same((done.returncode, content_of(place.path(name)) == content_of(at(place, PRIMARY, name))), (0, True))
-        has(done.stderr.decode(), "warning")
+
+
+def good_file_stays(place):
+    """With and without checksums; the backup's copy is damaged, too."""
+    place.configure()
+    place.start()
+    files = {"small": SMALL, "large": LARGE, "bare-small": SMALL, "bare-large": LARGE}
+    os.mkdir(place.path("out"))
+    for name, content in files.items():
+        put(place, "d/" + name, content)
+        with open(place.path("out", name), "wb") as file:
+            file.write(b"good")
+        for path in at(place, PRIMARY, "d/" + name), at(place, FIRST, "d/" + name):
+            rot(without_checksums(path) if "bare" in name else path, -1)
+    with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client, contextlib.suppress(OSError):
+        client.get(ROOT + "d/large", place.path("out/large"))
+    for name in files:
+        uri = ROOT + "d/" + name
+        for words in ("get", uri, "out/" + name), ("get", uri, "-"), ("cat", uri), ("cp", uri, ROOT + "copy"):
+            has(place.refused(*words), "is damaged")
+    has(place.refused("get", "-r", ROOT + "d", "out"), "is damaged")
+    same(tree(place.path("out")), {name.encode(): b"good" for name in files})
+    same(os.path.exists(at(place, PRIMARY, "copy")), False)
 
 
 def not_copied(place):
@@ -311,7 +329,8 @@ stories = [
     ("damage in redirected content reaches no client", redirected),
     ("a file that has lost its end is damaged", cut),
     ("a read continues after the repair of its file", repaired_meanwhile),
-    ("without a right copy, only knarr get delivers the bytes", no_right_copy),
+    ("without a right copy, a read fails", no_right_copy),
+    ("no download replaces a file with damaged bytes", good_file_stays),
     ("damage is not copied", not_copied),
     ("an append does not make damage right", appended),
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
