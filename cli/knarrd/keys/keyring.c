@@ -5,8 +5,11 @@
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/patience.h"
+#include "cli/knarrd/places/workers.h"
 
 #include <stdio.h>
+
+enum { BACKUP_PATIENCE_MS = 3000 };
 
 /* ---- a key file ------------------------------------------------------------------------------ */
 
@@ -63,37 +66,83 @@ find_shape(const struct backend_kind *kind, const struct backend_args *args, str
     return outcome;
 }
 
-/* Encrypted files need the key that encrypted them.  A new key would only hide the loss. */
+/* `is_encrypted`: the place has encrypted files, or its guard says so. */
 static enum outcome
-check_unencrypted(const struct conf *conf, const struct conf_backend *backend,
-    struct report *report)
+look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int patience_ms,
+    bool *is_encrypted, struct report *report)
 {
     const struct backend_kind *kind = place_kind(backend->kind);
     struct backend_args args;
     struct place place;
     enum outcome outcome;
-    char *name;
 
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
-    outcome = patient_look(kind, &args, NULL, PRIMARY_PATIENCE_MS, &place, report);
-    if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty)
+    outcome = patient_look(kind, &args, NULL, patience_ms, &place, report);
+    if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
+        (args.is_primary || place.shape == SHAPE_UNKNOWN))
         outcome = find_shape(kind, &args, &place, report);
-    if (outcome != DONE || place.shape == SHAPE_UNKNOWN || place.shape == SHAPE_PLAIN)
-        return outcome;
-    name = keeper_of(conf)->name(conf);
-    outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-        "%s is missing, and what is stored at %.200s is encrypted: bring back the key that it was "
-        "encrypted with",
+    *is_encrypted = place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED;
+    return outcome;
+}
+
+static enum outcome
+refuse_new_key(const struct conf *conf, const struct conf_backend *backend, struct report *report)
+{
+    char *name = keeper_of(conf)->name(conf);
+
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "%s is missing, and what is stored at %.150s is encrypted. A new key opens none of these "
+        "files. Bring back your copy of the key, or move the encrypted files away to begin anew",
         name, backend->place);
     free(name);
+    return REFUSED;
+}
+
+/*
+ * Encrypted files need the key that encrypted them.  A new key would only hide the loss.  A backup
+ * that does not answer stops nothing.
+ */
+static enum outcome
+make_first(const struct conf *conf, bool reaches_workers, struct report *report)
+{
+    for (size_t i = 0; i <= conf->backup_count; i++) {
+        const struct conf_backend *backend = place_at(conf, i);
+        bool is_encrypted;
+        enum outcome outcome;
+
+        if (!reaches_workers && place_kind(backend->kind) == &remote_kind)
+            continue;
+        outcome = look_for_encryption(conf, backend,
+            i == 0 ? PRIMARY_PATIENCE_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);
+        if (is_encrypted)
+            return refuse_new_key(conf, backend, report);
+        if (outcome != DONE && i == 0)
+            return outcome;
+    }
+    return keeper_of(conf)->make(conf, report);
+}
+
+static enum outcome
+make_by_command(const struct conf *conf, struct report *report)
+{
+    struct keys *keys = NULL;
+    struct visit visit;
+    enum outcome outcome = keeper_of(conf)->read(conf, &keys, report);
+
+    keys_free(&keys);
+    if (outcome == DONE || report->cause != CAUSE_NOT_FOUND)
+        return keeper_of(conf)->make(conf, report); /* names the obstacle */
+    outcome = visit_open(&visit, conf, report);
+    outcome = make_first(conf, outcome == DONE, report);
+    visit_close(&visit);
     return outcome;
 }
 
 enum outcome
 keyring_init(const struct conf *conf, struct report *report)
 {
-    enum outcome outcome = keeper_of(conf)->make(conf, report);
+    enum outcome outcome = make_by_command(conf, report);
     char *name = keeper_of(conf)->name(conf);
 
     if (outcome == DONE)
@@ -150,9 +199,7 @@ keyring_open(struct conf *conf, struct report *report)
 
     if (!conf->encrypts || conf->keys)
         return DONE;
-    outcome = check_unencrypted(conf, &conf->primary, report);
-    if (outcome == DONE)
-        outcome = keeper_of(conf)->make(conf, report);
+    outcome = make_first(conf, false, report);
     if (outcome == DONE)
         outcome = read_keys(conf, report);
     if (outcome != DONE)

@@ -15,7 +15,7 @@
 enum outcome keyring_fetch(struct conf *, struct report *);
 /* Also creates a missing key.  Afterwards, a configuration with encryption has its keys. */
 enum outcome keyring_open(struct conf *, struct report *);
-/* `knarrd key init`.  ALREADY_EXISTS: there is a key. */
+/* `knarrd key init`.  ALREADY_EXISTS: there is a key.  Also looks at the places of workers. */
 enum outcome keyring_init(const struct conf *, struct report *);
 /* `knarrd key rotate`: creates a key.  The old key still decrypts the old files. */
 enum outcome keyring_rotate(const struct conf *, struct report *);

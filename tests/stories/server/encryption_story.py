@@ -3,12 +3,13 @@
 
 import json
 import os
+import shutil
 import signal
 
 import paths  # noqa: F401
 from envelope import opens, seal, unseal
 from redirect_story import ROOT, ZIP, files, has_only, put
-from support import backup, content_of, flaky, has, main, same, until
+from support import backup, content_of, flaky, has, main, replace, same, until
 
 MIB = 1 << 20
 SECRET = "the-word-that-nobody-may-find"
@@ -148,8 +149,8 @@ def keys_that_do_not_fit(place):
     refuses(place, "the key file", "is missing, and what is stored at", "is encrypted")
     os.unlink(place.path("data/viking/backend_meta.json"))
     refuses(place, "the key file", "is missing, and what is stored at", "is encrypted")
-    same(place.run("key", "init", name="knarrd").returncode, 0)
-    same(place.run("key", "init", name="knarrd").returncode, 1)
+    replace(key, os.urandom(32).hex())
+    os.chmod(key, 0o600)
     refuses(place, "encrypted with another root key")
     os.rename(key + ".away", key)
     os.chmod(key, 0o600)
@@ -158,6 +159,31 @@ def keys_that_do_not_fit(place):
         conf = file.read().replace('"encryption": {"enabled": false}', '"excludes": []')
     place.write_conf(conf)
     refuses(place, "what is stored at", "is encrypted, and the configuration says that it is not")
+
+
+def no_new_key(place):
+    def makes_none(where):
+        has(place.refused("key", "init"), place.path(where), "is encrypted", "Bring back your copy of the key")
+        place.refused("key", "rotate")
+        same(os.listdir(place.path("keys")), [])
+
+    configure(place)
+    place.knarr("key", "init")
+    has(place.refused("key", "init"), "exists")
+    place.start()
+    put(place, "a", 1, "x", "--wait")
+    os.remove(place.path("keys/master.key"))
+    makes_none("data")
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("data/.knarr"))
+    makes_none("data")
+    shutil.rmtree(place.path("data"))
+    refuses(place, place.path("sealed"), "is encrypted")
+    makes_none("sealed")
+    os.remove(place.path("sealed/backend_meta.json"))
+    makes_none("sealed")
+    os.rename(place.path("sealed"), place.path("away"))
+    place.knarr("key", "init")
 
 
 def from_plain(place):
@@ -365,6 +391,7 @@ if __name__ == "__main__":
         ("backups answer reads, encrypted or not", read_from_backups),
         ("what somebody planted or damaged is not read", planted),
         ("a key that is missing, open or another one is told", keys_that_do_not_fit),
+    ("no new key is made while a place has encrypted files", no_new_key),
         ("a workspace in plain is encrypted file by file, if that is wanted", from_plain),
         ("a workspace is encrypted as a whole while it serves, and back", all_of_it),
         ("a new root key takes the place of the old one while it serves", rotated),

@@ -83,6 +83,7 @@ def no_new_key(place):
     kept = vault.secrets[SECRET]
     vault.secrets[SECRET] = kept + [None]  # deleted
     refuses(place, "is missing, and what is stored at", "is encrypted")
+    has(place.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
     vault.secrets[SECRET] = kept + [{"encrypted_root_key": "!"}]
     refuses(place, "there is no encrypted root key in secret/" + SECRET)
     vault.secrets[SECRET] = kept
