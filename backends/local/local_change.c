@@ -6,6 +6,7 @@
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
+#include "backends/touched.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -267,5 +268,6 @@ local_begin(struct backend *self, struct change *change)
         names_forget(self, change->path);
     else if (change->kind != CHMOD && change->kind != MKDIR)
         names_forget(self, NULL);
+    touched_note(change);
     change->ended(change, outcome, &report);
 }

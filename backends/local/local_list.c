@@ -10,7 +10,8 @@
  *
  * A large directory that changes constantly would still be read for every page. So a later page of
  * a large directory may use a snapshot whose age is at most STALE_FACTOR times the duration of the
- * read. Newer names may be missing from such a page. The first page never uses a stale snapshot.
+ * read. The snapshot first gets the names that this process has touched (backends/touched.h). So
+ * only newer names from other programs may be missing. The first page never uses a stale snapshot.
  *
  * A snapshot takes at most SNAPSHOT_MAX bytes. If a directory has more names, the upper half of the
  * names read so far is dropped, and so is every later name that sorts after the cut. The snapshot
@@ -20,6 +21,7 @@
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
+#include "backends/touched.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/past.h"
@@ -36,6 +38,7 @@ enum {
 
 struct snapshot {
     ino_t directory;
+    struct touched *touched;
     struct timespec mtime, ctime;
     bool is_settled;
     uint64_t read_ns, cost_ns;
@@ -56,6 +59,7 @@ list_forget(struct snapshot **snapshot)
     *snapshot = NULL;
     if (!self)
         return;
+    touched_free(&self->touched);
     free(self->bytes);
     free(self->starts);
     free(self);
@@ -118,15 +122,20 @@ halve(struct snapshot *self)
     free(whole.starts);
 }
 
+static bool
+covers(const struct snapshot *self, const char *name)
+{
+    return !name_is_temporary(name) && !name_is_attribute_file(name) &&
+        strcmp(name, KEEPS_NAME) != 0 && strlen(name) <= NAME_BYTES_MAX &&
+        strcmp(name, self->from) > 0 && (!self->upto[0] || strcmp(name, self->upto) < 0);
+}
+
 static void
 take(struct snapshot *self, const char *name)
 {
-    if (name_is_temporary(name) || name_is_attribute_file(name) || strcmp(name, KEEPS_NAME) == 0 ||
-        strlen(name) > NAME_BYTES_MAX)
-        return;
     if (self->bytes_used + self->count * sizeof *self->starts > SNAPSHOT_MAX / 2)
         halve(self); /* half of the limit, because buffers double */
-    if (strcmp(name, self->from) > 0 && (!self->upto[0] || strcmp(name, self->upto) < 0))
+    if (covers(self, name))
         append(self, name);
 }
 
@@ -154,10 +163,12 @@ is_old(const struct keeps *keeps, const struct timespec *time)
 
 /* Returns NULL with errno on failure. */
 static struct snapshot *
-snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, const char *after)
+snapshot_read(const struct keeps *keeps, int dir, const char *path, const struct stat *directory,
+    const char *after)
 {
     struct snapshot *self = memory_new(sizeof *self);
 
+    self->touched = touched_new(path);
     self->read_ns = clock_ns();
     self->directory = directory->st_ino;
     self->mtime = directory->st_mtim;
@@ -176,20 +187,6 @@ snapshot_read(const struct keeps *keeps, int dir, const struct stat *directory, 
     return self;
 }
 
-static bool
-snapshot_serves(const struct snapshot *self, const struct stat *directory, const char *after)
-{
-    if (self->directory != directory->st_ino || strcmp(after, self->from) < 0)
-        return false;
-    if (self->upto[0] && (self->count == 0 || strcmp(after, name_at(self, self->count - 1)) >= 0))
-        return false;
-    if (self->is_settled && disk_ns(&self->mtime) == disk_ns(&directory->st_mtim) &&
-        disk_ns(&self->ctime) == disk_ns(&directory->st_ctim))
-        return true;
-    return after[0] && self->count >= LARGE_MIN &&
-        clock_ns() - self->read_ns < STALE_FACTOR * self->cost_ns;
-}
-
 /* The index of the first name greater than `after`. */
 static size_t
 first_after(const struct snapshot *self, const char *after)
@@ -205,6 +202,35 @@ first_after(const struct snapshot *self, const char *after)
             high = middle;
     }
     return low;
+}
+
+static void
+insert(void *context, const char *name)
+{
+    struct snapshot *self = context;
+    const size_t at = first_after(self, name);
+    const uint32_t start = (uint32_t) self->bytes_used;
+
+    if (!covers(self, name) || (at > 0 && strcmp(name_at(self, at - 1), name) == 0))
+        return;
+    append(self, name);
+    memmove(self->starts + at + 1, self->starts + at, (self->count - 1 - at) * sizeof start);
+    self->starts[at] = start;
+}
+
+static bool
+snapshot_serves(struct snapshot *self, const struct stat *directory, const char *after)
+{
+    if (self->directory != directory->st_ino || strcmp(after, self->from) < 0)
+        return false;
+    if (self->upto[0] && (self->count == 0 || strcmp(after, name_at(self, self->count - 1)) >= 0))
+        return false;
+    if (self->is_settled && disk_ns(&self->mtime) == disk_ns(&directory->st_mtim) &&
+        disk_ns(&self->ctime) == disk_ns(&directory->st_ctim))
+        return true;
+    return after[0] && self->count >= LARGE_MIN &&
+        clock_ns() - self->read_ns < STALE_FACTOR * self->cost_ns &&
+        touched_take(self->touched, insert, self);
 }
 
 /* A page in progress. */
@@ -244,7 +270,7 @@ emit_page(const struct backend *backend, int dir, struct page *page)
 
 /* Make sure that the cached snapshot is valid for this directory and the names after `after`. */
 static int
-snapshot_ready(struct backend *self, int dir, const char *after)
+snapshot_ready(struct backend *self, int dir, const char *path, const char *after)
 {
     struct stat directory;
 
@@ -253,7 +279,7 @@ snapshot_ready(struct backend *self, int dir, const char *after)
     if (self->snapshot && !snapshot_serves(self->snapshot, &directory, after))
         list_forget(&self->snapshot);
     if (!self->snapshot)
-        self->snapshot = snapshot_read(&self->keeps, dir, &directory, after);
+        self->snapshot = snapshot_read(&self->keeps, dir, path, &directory, after);
     return self->snapshot ? 0 : -1;
 }
 
@@ -282,7 +308,8 @@ list_open(struct backend *self, int dir, struct listing *listing)
 
     memcpy(page.reached, listing->after, strlen(listing->after) + 1);
     do {
-        if (snapshot_ready(self, dir, page.reached) != 0 || emit_page(self, dir, &page) != 0)
+        if (snapshot_ready(self, dir, listing->path, page.reached) != 0 ||
+            emit_page(self, dir, &page) != 0)
             return -1;
     } while (listing->has_more && page.told < listing->limit);
     if (!listing->has_more)

@@ -10,6 +10,7 @@
 
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
+#include "backends/touched.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/sums/sums.h"
@@ -49,6 +50,7 @@ end(struct backend *self, struct change *change, enum outcome outcome, const str
 {
     self->is_dirty = true;
     upload_free(change);
+    touched_note(change);
     change->ended(change, outcome, report);
 }
 

@@ -172,6 +172,8 @@ run_query(struct job *job)
         return object_lookup(job, &query->copy);
     if (query->reading)
         return object_read(job, &query->copy);
+    if (query->shelf)
+        return shelf_refresh(job, query->shelf, query->listing->after, query->listing->limit);
     return shelf_fetch(job, query->copy.path, &query->shelf);
 }
 
@@ -200,7 +202,7 @@ on_query_ended(struct job *job)
     struct backend *self = job->place;
 
     pool_unlock(self);
-    if (query->shelf && !job->is_cancelled)
+    if (query->shelf && job->outcome == DONE && !job->is_cancelled)
         shelf_emit(query->shelf, query->listing);
     if (query->shelf) /* only this thread uses the shelves */
         shelf_keep(self, query->shelf);
@@ -216,10 +218,7 @@ start_query(struct backend *self, const struct query *given)
     struct query *query = memory_copy(given, sizeof *given);
 
     pool_lock(self);
-    if (query->shelf)
-        job_end_at(self, &query->job, 0, on_query_ended);
-    else
-        job_start(self, &query->job, run_query, on_query_ended);
+    job_start(self, &query->job, run_query, on_query_ended);
     pool_unlock(self);
 }
 

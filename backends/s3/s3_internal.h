@@ -261,6 +261,8 @@ enum outcome object_read(struct job *, struct reading *);
 enum outcome shelf_fetch(struct job *, const char *path, struct shelf **);
 /* Remove a shelf with the listing's next page from the cache, and return the shelf; or NULL. */
 struct shelf *shelf_take(struct backend *, const struct listing *);
+/* Look up the touched names of the page after `after`. */
+enum outcome shelf_refresh(struct job *, struct shelf *, const char *after, size_t limit);
 void shelf_emit(const struct shelf *, struct listing *); /* calls `found`; needs no lock */
 void shelf_keep(struct backend *, struct shelf *take);
 void shelves_free(struct backend *);

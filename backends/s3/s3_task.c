@@ -14,6 +14,7 @@
 #include "backends/s3/s3_internal.h"
 
 #include "backends/request.h"
+#include "backends/touched.h"
 #include "base/clock.h"
 
 #include <utlist.h>
@@ -23,6 +24,7 @@ call_ended(struct backend *self, struct change *change, enum outcome outcome,
     const struct report *report)
 {
     pool_unlock(self);
+    touched_note(change);
     change->ended(change, outcome, report);
     pool_lock(self);
 }

@@ -106,6 +106,32 @@ changing_directories_are_read_seldom(void)
     end(&scene);
 }
 
+/* A listing may begin in the middle of the directory, as an S3 listing with a prefix does. */
+static void
+later_pages_have_new_names(void)
+{
+    struct scene scene, writer;
+    char last[NAME_BYTES_MAX + 1], path[32];
+    size_t count;
+    bool has_more;
+
+    begin_with(&scene, 12 * PAGE, 8);
+    writer = scene;
+    writer.backend = scene_open(&scene, false);
+    check(list_page(&scene, "/", "", 1, &count, &has_more, last) == DONE);
+    for (int i = 0; i < 5; i++) {
+        snprintf(path, sizeof path, i % 2 ? "/8g%d" : "/8g%d/below", i);
+        check(put(&writer, path, "x") == DONE);
+        path[sizeof "/8g0" - 1] = '\0';
+        check(list_page(&scene, "/", "8g", 1, &count, &has_more, last) == DONE);
+        check(strcmp(last, path + 1) == 0);
+        check(i % 2 == 0 || drop(&writer, path) == DONE);
+        check(i % 2 == 1 || drop_tree(&writer, path) == DONE);
+    }
+    scene.kind->close(&writer.backend);
+    end(&scene);
+}
+
 static void
 long_names_do_not_fill_memory(void)
 {
@@ -175,6 +201,7 @@ static const struct test tests[] = {
     { "200,000 names in pages are read from the disk once", large_directories_are_read_once },
     { "a directory that changes all the time is not read for every page",
         changing_directories_are_read_seldom },
+    { "a later page has the names that another handle has written", later_pages_have_new_names },
     { "more names than memory is given for are listed in parts", long_names_do_not_fill_memory },
     { "a name that vanishes while it is listed is skipped", what_vanishes_is_skipped },
     { "a listing that nobody ends leaves nothing open", unfinished_listings_cost_nothing_later },

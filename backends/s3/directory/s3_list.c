@@ -1,7 +1,8 @@
 /*
  * list. S3 lists keys in byte order, which differs from the order of names: the directory "a/"
  * sorts after "a-b", and escapes change the order, too. So the whole directory is listed and sorted
- * into a "shelf". Pages come from the shelf until the next change. A request for the first page
+ * into a "shelf". Pages come from the shelf until the next change of this handle. The names that
+ * other handles have touched are looked up when their page comes. A request for the first page
  * always lists the directory again; several listings may run concurrently.
  */
 #include "backends/s3/s3_internal.h"
@@ -10,6 +11,7 @@
 #include "backends/s3/directory/s3_listed.h"
 #include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
+#include "backends/touched.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
@@ -155,12 +157,14 @@ listed_below(struct job *job, const char *key, struct below *below)
 struct item {
     char *name;
     struct entry entry;
+    bool is_touched; /* the entry is unknown */
 };
 
 struct shelf {
     struct backend *place;
     struct shelf *prev, *next;
     char *path, *key; /* of the directory, with a slash */
+    struct touched *touched;
     struct item *items;
     size_t count, room;
     bool is_there;
@@ -172,6 +176,7 @@ shelf_free(struct shelf *shelf)
 {
     for (size_t i = 0; i < shelf->count; i++)
         free(shelf->items[i].name);
+    touched_free(&shelf->touched);
     free(shelf->items);
     free(shelf->path);
     free(shelf->key);
@@ -206,16 +211,91 @@ shelf_keep(struct backend *self, struct shelf *take)
         drop_oldest(self);
 }
 
+/* The index of the first name greater than `after`. */
+static size_t
+first_after(const struct shelf *shelf, const char *after)
+{
+    size_t first = 0, end = shelf->count;
+
+    while (first < end) {
+        const size_t middle = first + (end - first) / 2;
+
+        if (strcmp(shelf->items[middle].name, after) > 0)
+            end = middle;
+        else
+            first = middle + 1;
+    }
+    return first;
+}
+
+static struct item *
+insert(struct shelf *shelf, size_t at, const char *name)
+{
+    if (shelf->count == shelf->room) {
+        shelf->room = shelf->room ? 2 * shelf->room : LIST_MAX;
+        shelf->items = memory_resize(shelf->items, shelf->room * sizeof *shelf->items);
+    }
+    memmove(shelf->items + at + 1, shelf->items + at, (shelf->count++ - at) * sizeof *shelf->items);
+    shelf->items[at] = (struct item){ .name = memory_copy(name, strlen(name)) };
+    return &shelf->items[at];
+}
+
+static void
+touch(void *context, const char *name)
+{
+    struct shelf *shelf = context;
+    const size_t at = first_after(shelf, name);
+
+    if (at > 0 && strcmp(shelf->items[at - 1].name, name) == 0)
+        shelf->items[at - 1].is_touched = true;
+    else
+        insert(shelf, at, name)->is_touched = true;
+}
+
 struct shelf *
 shelf_take(struct backend *self, const struct listing *listing)
 {
     for (struct shelf *shelf = self->shelves; shelf && *listing->after; shelf = shelf->next)
         if (strcmp(shelf->path, listing->path) == 0 && shelf->changes == self->changes &&
-            clock_ms() < shelf->taken_ms + SHELF_MS) {
+            clock_ms() < shelf->taken_ms + SHELF_MS && touched_take(shelf->touched, touch, shelf)) {
             DL_DELETE(self->shelves, shelf);
             return shelf;
         }
     return NULL;
+}
+
+static enum outcome
+look_again(struct job *job, const struct shelf *shelf, struct item *item)
+{
+    char *path = memory_print("%s/%s", shelf->path[1] ? shelf->path : "", item->name);
+    struct reading reading = { .path = path };
+    const enum outcome outcome = object_lookup(job, &reading);
+
+    item->entry = reading.entry;
+    item->is_touched = outcome != DONE;
+    free(path);
+    return outcome;
+}
+
+enum outcome
+shelf_refresh(struct job *job, struct shelf *shelf, const char *after, size_t limit)
+{
+    const size_t first = first_after(shelf, after);
+
+    for (size_t i = first; i < shelf->count && i - first < limit;) {
+        struct item *item = &shelf->items[i];
+        const enum outcome outcome = item->is_touched ? look_again(job, shelf, item) : DONE;
+
+        if (outcome == DONE) {
+            i++;
+            continue;
+        }
+        if (!cause_is_absent(job->report.cause) && job->report.cause != CAUSE_INVALID_PATH)
+            return outcome;
+        free(item->name);
+        memmove(item, item + 1, (--shelf->count - i) * sizeof *item);
+    }
+    return DONE;
 }
 
 static int
@@ -228,17 +308,10 @@ by_name(const void *a, const void *b)
 void
 shelf_emit(const struct shelf *shelf, struct listing *listing)
 {
-    size_t first = 0, end = shelf->count, last;
+    const size_t first = first_after(shelf, listing->after);
+    const size_t last =
+        shelf->count - first > listing->limit ? first + listing->limit : shelf->count;
 
-    while (first < end) {
-        const size_t middle = first + (end - first) / 2;
-
-        if (strcmp(shelf->items[middle].name, listing->after) > 0)
-            end = middle;
-        else
-            first = middle + 1;
-    }
-    last = shelf->count - first > listing->limit ? first + listing->limit : shelf->count;
     listing->has_more = last < shelf->count;
     for (size_t i = first; i < last; i++)
         listing->found(listing, shelf->items[i].name, &shelf->items[i].entry);
@@ -258,17 +331,12 @@ add_item(struct shelf *shelf, const struct listed *listed)
             (struct view){ listed->key + above, length - above - listed->is_prefix }, name) ||
         name_is_temporary(name))
         return; /* the marker, or a key without a legal path */
-    if (shelf->count == shelf->room) {
-        shelf->room = shelf->room ? 2 * shelf->room : LIST_MAX;
-        shelf->items = memory_resize(shelf->items, shelf->room * sizeof *shelf->items);
-    }
-    shelf->items[shelf->count++] = (struct item){ memory_copy(name, strlen(name)),
-        { .is_directory = listed->is_prefix,
-            .mode = listed->is_prefix ? 0755 : 0644,
-            .size = listed->size,
-            .mtime_ns = listed->mtime_ns,
-            .is_dated_late = true,
-            .version = listed->is_prefix ? 1 : version_of(listed->tag) } };
+    insert(shelf, shelf->count, name)->entry = (struct entry){ .is_directory = listed->is_prefix,
+        .mode = listed->is_prefix ? 0755 : 0644,
+        .size = listed->size,
+        .mtime_ns = listed->mtime_ns,
+        .is_dated_late = true,
+        .version = listed->is_prefix ? 1 : version_of(listed->tag) };
 }
 
 /* A file hides a directory with the same name. */
@@ -366,6 +434,7 @@ shelf_fetch(struct job *job, const char *path, struct shelf **fetched)
     shelf->place = self;
     shelf->path = memory_copy(path, strlen(path));
     shelf->key = key;
+    shelf->touched = touched_new(path);
     shelf->taken_ms = clock_ms();
     shelf->changes = self->changes;
     outcome = at_ns > 0 ? fill_from_past(job, shelf, at_ns) : fill(job, shelf);

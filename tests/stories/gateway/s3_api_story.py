@@ -201,6 +201,23 @@ def a_removed_key_stays_away(place):
     s3.ask("GET", "/photos/a").fails(404, "NoSuchKey")
 
 
+def listings_are_current(place):
+    """With a prefix or a marker, even the first page begins in the middle of a directory."""
+    s3 = with_bucket(place)
+
+    def listed(**query):
+        return s3.do("GET", "/photos", query={"list-type": 2, "max-keys": 2, **query}).texts("Contents/Key")
+
+    for name in "a", "y1", "y2", "y3", "y4", "y5":
+        s3.do("PUT", "/photos/jobs/" + name, b"")
+    for key in "jobs/m", "jobs/m/below", "jobs/m1":
+        same(listed(prefix="jobs/m"), [])
+        s3.do("PUT", "/photos/" + key, b"x")
+        same((listed(prefix="jobs/m"), listed(**{"start-after": "jobs/a"})), ([key], [key, "jobs/y1"]))
+        s3.do("DELETE", "/photos/" + key)
+        same(listed(**{"start-after": "jobs/a", "prefix": "jobs/", "delimiter": "/"}), ["jobs/y1", "jobs/y2"])
+
+
 def one_of_many_writers_wins(place):
     """Two gateways, as during a reload: only the server can decide."""
     s3 = with_bucket(place)
@@ -539,6 +556,7 @@ main([
     ("a bucket is a dictionary, for any keys, and lists them in order", a_bucket_is_a_dictionary),
     ("backups get every object and its ETag through kills and failures", backups_follow_through_faults),
     ("a removal brings no older object back", a_removed_key_stays_away),
+    ("a listing shows every change that was answered", listings_are_current),
     ("of many conditional writers, one wins", one_of_many_writers_wins),
     ("an upload in parts survives a crash, encrypted and on no backup", an_upload_survives_a_crash),
     ("a large body passes through to the server, and counts only at its end", large_bodies_pass_through),

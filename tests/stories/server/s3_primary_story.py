@@ -18,6 +18,7 @@ import redirect_story as redirect
 from import_story import attributes, make
 from proxy import Proxy
 from read_story import reading
+from s3_api_story import listings_are_current
 from s3_story import ROOT, objects, store
 from services import Ceph
 from support import Place, backup, files_in, has, is_internal, main, same, seconds_of, until
@@ -264,6 +265,7 @@ if __name__ == "__main__":
           ("one server uses a primary, and another machine follows a dead server", one_server),
           ("a server that was replaced while it was frozen ends", frozen),
           ("only an empty directory is removed", in_a_bucket(buckets.only_empty)),
+          ("a listing shows every change that was answered", in_a_bucket(listings_are_current)),
           ("a forecast counts the files of a bucket", forecast),
           ("what is only in a bucket outlives the loss of all that was known of it", only_in_a_bucket)] +
          [(sentence, in_a_bucket(story)) for sentence, story in stories if story in HERE])
