@@ -5,6 +5,10 @@
  * file. Pages move into the database when that file reaches a few megabytes. The file is opened
  * exclusively: it has one user and needs no shared-memory file.
  *
+ * A full disk must not fail a commit. So the write-ahead file keeps its blocks, also after a close,
+ * and has room for a transaction that changes every page. If the database itself cannot grow, the
+ * pages stay in the write-ahead file.
+ *
  * One transaction is always open. Only a checkpoint or a change of the backups commits it. So if
  * SQLite rolls the transaction back after a failure, the handle is broken for good: the earlier
  * changes are lost, and a later commit would record a false checkpoint. Every further call then
@@ -25,7 +29,12 @@
 #include <fcntl.h>
 #include <string.h>
 
-enum { FILE_MODE = 0600 };
+enum {
+    FILE_MODE = 0600,
+    ROOM_BYTES = 8 << 20, /* in the write-ahead file, in addition to the size of the database */
+    ROOM_STEP_BYTES = 1 << 20,
+    LOG_HEADER_BYTES = 32,
+};
 
 #define CHECKPOINT "checkpoint" /* name of the number: the catalog is complete up to this seq */
 
@@ -33,7 +42,6 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA journal_mode = WAL;"
                                "PRAGMA synchronous = FULL;"
                                "PRAGMA cache_size = -4096;" /* KiB */
-                               "PRAGMA journal_size_limit = 16777216;"
                                "PRAGMA temp_store = MEMORY;"
                                "PRAGMA cell_size_check = ON;"
                                "PRAGMA trusted_schema = OFF;";
@@ -244,6 +252,49 @@ catalog_bind_below(sqlite3_stmt *statement, int index, struct catalog_range *ran
     catalog_bind_path(statement, index + 1, range->most);
 }
 
+/* ---- room on the disk ----------------------------------------------------------- */
+
+/* NULL if the file is not open. */
+static sqlite3_file *
+file_of(struct catalog *self, int which)
+{
+    sqlite3_file *file = NULL;
+
+    sqlite3_file_control(self->db, "main", which, &file);
+    return file && file->pMethods ? file : NULL;
+}
+
+/* A failure leaves the room as it is. */
+static void
+keep_room(struct catalog *self)
+{
+    sqlite3_file *database = file_of(self, SQLITE_FCNTL_FILE_POINTER);
+    sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
+    sqlite3_int64 bytes;
+
+    if (!log || database->pMethods->xFileSize(database, &bytes) != SQLITE_OK)
+        return;
+    bytes += ROOM_BYTES;
+    log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ ROOM_STEP_BYTES });
+    log->pMethods->xFileControl(log, SQLITE_FCNTL_SIZE_HINT, &bytes);
+}
+
+/* Without its header the write-ahead file counts as empty, so the database stands alone. */
+static void
+empty_log(struct catalog *self)
+{
+    static const char zeros[LOG_HEADER_BYTES];
+    sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
+    int pages = -1, moved = -1;
+
+    sqlite3_exec(self->db, "ROLLBACK", NULL, NULL, NULL);
+    if (log &&
+        sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_FULL, &pages, &moved) ==
+            SQLITE_OK &&
+        pages > 0 && moved == pages)
+        log->pMethods->xWrite(log, zeros, sizeof zeros, 0);
+}
+
 /* ---- opening -------------------------------------------------------------------- */
 
 static enum outcome
@@ -323,6 +374,8 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE)
         outcome = identify(self, report);
     if (outcome == DONE)
+        sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
+    if (outcome == DONE)
         outcome = execute(self, tidying, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
@@ -366,7 +419,9 @@ catalog_close(struct catalog **catalog)
         return;
     for (size_t i = 0; i < STATEMENT_COUNT; i++)
         sqlite3_finalize(self->statements[i]);
-    sqlite3_close(self->db); /* rolls back */
+    if (self->db)
+        empty_log(self);
+    sqlite3_close(self->db);
     catalog_free_sums(self);
     free(self->keepers);
     free(self->file);
@@ -383,6 +438,7 @@ catalog_commit(struct catalog *self, struct report *report)
 
     if (outcome == DONE) {
         self->commits++;
+        keep_room(self);
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     }
     return outcome;

@@ -13,10 +13,13 @@
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/memory.h"
 
 #include <string.h>
 #include <utlist.h>
+
+enum { ROOM_LEFT_BYTES = 1 << 20 }; /* on the disk of the workspace */
 
 /* ---- ops ---------------------------------------------------------------------- */
 
@@ -290,6 +293,30 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         self->backups[backup].name, op->path);
 }
 
+/*
+ * New content must leave room for the catalog to grow. The first change of a group asks for the
+ * whole group.
+ */
+static bool
+lacks_room(struct journal *self, const struct op *op)
+{
+    struct statvfs space;
+
+    if (!self->group)
+        self->lacks_room = disk->space(self->directory_fd, &space) == 0 && space.f_blocks > 0 &&
+            (uint64_t) space.f_bavail * space.f_frsize < ROOM_LEFT_BYTES;
+    return self->lacks_room && (op->kind == PUT || op->kind == MKDIR);
+}
+
+static enum outcome
+refuse_content(struct journal *self, const struct op *op, struct report *report)
+{
+    if (op->stage)
+        journal_own_change(self, REMOVE, op->stage);
+    return report_set(report, RETRY, CAUSE_NO_SPACE,
+        "no space left on the disk of the workspace. Remove files, or enlarge the disk");
+}
+
 void
 on_commit(void *arg, struct envelope *envelope)
 {
@@ -306,6 +333,8 @@ on_commit(void *arg, struct envelope *envelope)
     if (self->is_broken)
         outcome =
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
+    else if (lacks_room(self, op))
+        outcome = refuse_content(self, op, &report);
     else if (op->kind == STUB)
         outcome = redirected_check(self, op, &report);
     else if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))

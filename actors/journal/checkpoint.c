@@ -37,7 +37,7 @@ is_due(const struct journal *self)
         return false;
     return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
         self->gate_requests || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
-        wal_segment(self->wal) > self->pending_segment + 1 ||
+        wal_segment(self->wal) > self->pending_segment + 1 || self->full_until_ms > 0 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
 

@@ -221,6 +221,7 @@ struct journal {
     bool has_pending_record; /* a record of journal_enqueue is not durable yet */
     struct note *notes;      /* the ABORT and PENDING records that are not durable yet */
     uint64_t full_until_ms;  /* retry time after no space for a new segment; 0: not full */
+    bool lacks_room;         /* for new content, when the group began */
 
     uint64_t checkpoint_seq; /* of the last checkpoint */
     bool is_checkpointing;   /* a checkpoint is in progress */

@@ -431,14 +431,20 @@ wal_check_size(uint64_t segment_bytes, struct report *report)
         segment_bytes, WAL_PAGE_BYTES, 2 * WAL_PAGE_BYTES);
 }
 
-/* Prepare a spare for the first commit. If this fails, the first commit reports the reason. */
+/*
+ * Prepare a spare for the first commit. If this fails, the first commit reports the reason. Two
+ * files can take turns on a full disk, so a new log gets a second spare.
+ */
 static void
 make_ready(struct wal *wal)
 {
     struct report report;
 
-    if (wal->spares.count == 0 && wal_prepare_all(wal, &report) != DONE)
-        LOG(WARN, "wal_spare_failed", "reason=%s", log_quote(report.text));
+    while (wal->spares.count == 0 || wal->chain.count + wal->spares.count < 2)
+        if (wal_prepare_all(wal, &report) != DONE) {
+            LOG(WARN, "wal_spare_failed", "reason=%s", log_quote(report.text));
+            return;
+        }
 }
 
 enum outcome

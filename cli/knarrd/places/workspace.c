@@ -17,6 +17,7 @@
  * (actors/runtime/connection_limit.h).
  */
 enum { OWN_MODE = 0710 };
+enum { RESERVE_FILES = 8, RESERVE_FILE_BYTES = 256 << 10 };
 
 /* Like mkdir -p; existing directories stay unchanged. */
 static enum outcome
@@ -142,6 +143,38 @@ workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *
     outcome = workspace_open(workspace, conf, report);
     workspace->primary = primary;
     return outcome;
+}
+
+static char *
+reserve_path(const struct workspace *workspace, int number)
+{
+    return memory_print("%s/reserve.%d", workspace->directory, number);
+}
+
+void
+workspace_free_reserve(const struct workspace *workspace)
+{
+    for (int i = 0; i < RESERVE_FILES; i++) {
+        char *path = reserve_path(workspace, i);
+
+        disk->unlinkat(AT_FDCWD, path, 0);
+        free(path);
+    }
+}
+
+void
+workspace_take_reserve(const struct workspace *workspace)
+{
+    for (int i = 0; i < RESERVE_FILES; i++) {
+        char *path = reserve_path(workspace, i);
+        const int fd = disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+        if (fd >= 0) {
+            disk->allocate(fd, 0, RESERVE_FILE_BYTES);
+            disk->close(fd);
+        }
+        free(path);
+    }
 }
 
 void

@@ -6,6 +6,8 @@
  *
  *     lock       a flock by the server, or by a command that changes the catalog;
  *                contains the pid
+ *     reserve.N  blocks and inodes for a start on a full disk: for the sockets, and for the
+ *                temporary files of recovery
  *     journal/   catalog.db   knarr.sock
  */
 
@@ -28,6 +30,10 @@ void workspace_close(struct workspace *);
 /* Renames the directory to the next free name, such as .knarr.old-1, and opens a new directory. */
 enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name, size_t room,
     struct report *);
+
+/* Call before and after a start.  On a full disk, the reserve gets as much as is left. */
+void workspace_free_reserve(const struct workspace *);
+void workspace_take_reserve(const struct workspace *);
 
 /* The start of a small file, such as the pid in `lock`, as a text; "" after any failure. */
 void workspace_read_text(const char *directory, const char *name, char *text, size_t room);

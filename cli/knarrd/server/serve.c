@@ -260,8 +260,10 @@ start(struct server *s, struct report *report)
 {
     enum outcome outcome = workspace_open(&s->workspace, s->conf, report);
 
-    if (outcome == DONE)
-        outcome = restore_check_ended(s->workspace.directory, report);
+    if (outcome != DONE)
+        return outcome;
+    workspace_free_reserve(&s->workspace);
+    outcome = restore_check_ended(s->workspace.directory, report);
     if (outcome == DONE)
         outcome = begin_primary(s, report);
     if (outcome == DONE)
@@ -280,6 +282,8 @@ start(struct server *s, struct report *report)
         outcome = start_encryption(s, report);
     if (outcome == DONE)
         outcome = start_router(s, report);
+    if (outcome == DONE)
+        workspace_take_reserve(&s->workspace);
     return outcome;
 }
 

@@ -1,17 +1,25 @@
 #!/usr/bin/python3
 """Disks that are full or read-only for a while: a clear error each time, nothing lost, and back."""
 
+import contextlib
+import io
 import os
 import re
 import resource
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
+
+sys.dont_write_bytecode = True
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, has, main, needs_root, same, tree, until
+import knarr
+from support import PATIENCE_SECONDS, backup, has, main, needs_root, replace, same, tree, until
 
 MIB = 1 << 20
+ROOT = "viking://resources/"
 
 
 class Mounted:
@@ -127,6 +135,109 @@ def workspace_full(place):
         same(place.knarr("read", "viking://resources/after"), "after")
         place.in_sync()
         same(replica(place, "b1"), tree(place.path("data/viking/default/resources")))
+
+
+def use_up(directory, what):
+    """As root: also the blocks that ext4 withholds from other users."""
+    os.makedirs(directory, exist_ok=True)
+    for size in (MIB, 4096, 512) if what == "blocks" else (0,):
+        with contextlib.suppress(OSError):
+            while True:
+                with tempfile.NamedTemporaryFile(dir=directory, delete=False, buffering=0) as file:
+                    for _ in range(8):
+                        file.write(b"x" * size)
+
+
+@contextlib.contextmanager
+def small_ext4(place, *options):
+    needs_root()
+    image, path = place.path("image"), place.path("data")
+    os.mkdir(path)
+    subprocess.run(["mkfs.ext4", "-q", "-b", "4096", "-N", "2000", *options, image, "32M"], check=True, capture_output=True)
+    subprocess.run(["mount", "-o", "loop", image, path], check=True)
+    try:
+        place.nobody()
+        os.chown(path, 65534, 65534)
+        yield place.path("data/other")
+    finally:
+        for server in place.servers:
+            server.kill()
+            server.wait()
+        subprocess.run(["umount", path], check=True)
+
+
+def goes_on(place, name):
+    """The reload waits for a checkpoint."""
+    has(place.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
+    has(place.refused("put", place.path("large"), ROOT + "new"), "space")
+    same(place.knarr("read", ROOT + name + "/a"), "kept")
+    place.knarr("rm", ROOT + name + "/a", "--wait")
+    place.knarr("rm", "-r", ROOT + name, "--wait")
+    place.knarr("reload")
+
+
+def filled_by_another_program(what, *options, survives_crash=True):
+    def story(place):
+        with small_ext4(place, *options) as other:
+            place.configure(knarr={"checkpoint_interval_ms": 3600000})
+            place.start()
+            with open(place.path("large"), "wb") as file:
+                file.write(os.urandom(MIB))
+            for name in "running", "stopped", "killed":
+                place.write(ROOT + name + "/a", "kept")
+                place.write(ROOT + name + "/b/c", "kept", "--wait")
+            use_up(other, what)
+            goes_on(place, "running")
+            use_up(other, what)
+            same(place.stop(), 0)
+            use_up(other, what)
+            place.start()
+            goes_on(place, "stopped")
+            shutil.rmtree(other)
+            place.write(ROOT + "last", "x" * 60000)
+            if survives_crash:
+                place.stop(signal.SIGKILL)
+                use_up(other, what)
+                place.start()
+                use_up(other, what)
+                goes_on(place, "killed")
+            same(len(place.knarr("read", ROOT + "last")), 60000)
+            place.in_sync()
+            same(replica(place, "b1"), tree(place.path("data/viking/default/resources")))
+    return story
+
+
+def filled_by_clients(place):
+    with small_ext4(place):
+        place.configure()
+        place.start()
+        with knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS) as client:
+            for size in 4 * MIB, 30000:
+                try:
+                    for i in range(1000):
+                        client.put(io.BytesIO(b"x" * size), "%s%d/%d" % (ROOT, size, i))
+                except OSError as error:
+                    has(str(error), "space")
+        same(place.stop(), 0)
+        place.start()
+        has(place.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
+        place.knarr("rm", "-r", ROOT + str(4 * MIB))
+        until(lambda: place.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is room")
+        same(len(place.knarr("read", ROOT + "30000/0")), 30000)
+
+
+def full_before_the_first_change(place):
+    with small_ext4(place) as other:
+        place.configure(items=[])
+        place.as_user = {}
+        os.makedirs(place.path("data/viking/default/resources"))
+        for name in "abc":
+            replace(place.path("data/viking/default/resources", name), "")
+        place.start()
+        use_up(other, "blocks")
+        for name in "abc":
+            place.knarr("rm", ROOT + name)
+            place.knarr("reload")
 
 
 def large_file_on_full_disk(place):
@@ -252,6 +363,11 @@ stories = [
     ("a backup that is full at the start is no reason not to start", backup_full_at_start),
     ("a backup that becomes read-only catches up when it is writable", backup_read_only),
     ("a full workspace refuses writes, and loses none that was answered", workspace_full),
+    ("a disk that clients have filled still serves reads and removals", filled_by_clients),
+    ("so does a disk that another program has filled, also after a start", filled_by_another_program("blocks", "-m0")),
+    ("so does a disk whose last blocks only root could take", filled_by_another_program("blocks", "-m20", survives_crash=False)),
+    ("so does a disk without inodes", filled_by_another_program("inodes")),
+    ("so does a disk that was full before the first change", full_before_the_first_change),
     ("a large file that does not fit leaves the old one and no stage", large_file_on_full_disk),
     ("few file descriptors are survived", few_descriptors),
     ("the connections to a bucket count as file descriptors", descriptors_of_buckets),
