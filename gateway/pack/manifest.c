@@ -38,6 +38,12 @@ sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT])
         snprintf(text + 2 * i, 3, "%02x", digest[i]);
 }
 
+bool
+sha256_is_text(const char *text)
+{
+    return strlen(text) == SHA256_TEXT - 1 && strspn(text, "0123456789abcdef") == SHA256_TEXT - 1;
+}
+
 void
 pack_add_text(struct bytes *into, const char *text)
 {
@@ -103,8 +109,7 @@ read_sha256(const json_t *object, char into[SHA256_TEXT])
 {
     const char *text = json_string_value(json_object_get(object, "sha256"));
 
-    if (!text || strlen(text) != SHA256_TEXT - 1 ||
-        strspn(text, "0123456789abcdef") != SHA256_TEXT - 1)
+    if (!text || !sha256_is_text(text))
         return false;
     strcpy(into, text);
     return true;
@@ -238,16 +243,17 @@ parse_root(struct manifest *self, const json_t *root, struct report *report)
 }
 
 static enum outcome
-parse_records(struct manifest *self, const json_t *index, struct report *report)
+parse_index(const json_t *json, const char *name, const char *expected_path,
+    char sha256[SHA256_TEXT], struct report *report)
 {
-    const json_t *records = json_object_get(index, "records");
-    const char *path = json_string_value(json_object_get(records, "path"));
+    const json_t *part = json_object_get(json_object_get(json, "index"), name);
+    const char *path = json_string_value(json_object_get(part, "path"));
 
-    if (!records)
+    if (!part || json_is_null(part))
         return DONE;
-    self->has_records = true;
-    if (!path || strcmp(path, PACK_RECORDS) != 0 || !read_sha256(records, self->records_sha256))
-        return WRONG("the manifest's index records have no legal path and SHA-256");
+    if (!path || strcmp(path, expected_path) != 0 || !read_sha256(part, sha256))
+        return WRONG("the manifest's index.%s needs the path %s and a SHA-256", name,
+            expected_path);
     return DONE;
 }
 
@@ -266,7 +272,9 @@ parse(struct manifest *self, const json_t *json, struct report *report)
             json_integer_value(version), FORMAT);
     outcome = parse_root(self, json_object_get(json, "root"), report);
     if (outcome == DONE)
-        outcome = parse_records(self, json_object_get(json, "index"), report);
+        outcome = parse_index(json, "records", PACK_RECORDS, self->records_sha256, report);
+    if (outcome == DONE)
+        outcome = parse_index(json, "dense", PACK_VECTORS, self->vectors_sha256, report);
     return outcome == DONE ? parse_entries(self, json, report) : outcome;
 }
 

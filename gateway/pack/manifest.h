@@ -13,6 +13,8 @@
  * content_sha256 is the SHA-256 of a list of all files, without blanks and sorted by the bytes of
  * the paths: [{"path":"a.md","sha256":"...","size":6}].  Source: OpenViking v0.4.16, behaviour.
  *
+ * `index` may also name vectors, as "dense".  An import checks these files, and drops them.
+ *
  * knarr adds two members, which OpenViking ignores: `mtime_ns` to files, and `mode` to entries with
  * unusual permission bits.
  */
@@ -25,6 +27,7 @@
 
 #define PACK_ROOT_OF_BACKUP "openviking-backup"
 #define PACK_RECORDS "_ovpack/index_records.jsonl"
+#define PACK_VECTORS "_ovpack/dense.f32"
 #define PACK_MANIFEST "_ovpack/manifest.json"
 
 enum {
@@ -48,8 +51,7 @@ struct manifest {
     bool is_backup;
     struct pack_entry *entries; /* sorted by the bytes of the paths */
     size_t count;
-    bool has_records;
-    char records_sha256[SHA256_TEXT];
+    char records_sha256[SHA256_TEXT], vectors_sha256[SHA256_TEXT]; /* "": no such member */
 };
 
 /* REFUSED: the manifest is wrong.  Call manifest_fini() in any case. */
@@ -63,6 +65,7 @@ void pack_add_text(struct bytes *, const char *text);
 
 EVP_MD_CTX *sha256_new(void);
 void sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT]);
+bool sha256_is_text(const char *); /* as sha256_finish() writes a hash */
 
 /* content_sha256: begin with sha256_new(), end with content_finish(). */
 void content_add(EVP_MD_CTX *, const struct pack_entry *file, bool is_first);

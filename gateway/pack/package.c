@@ -313,22 +313,33 @@ find_members(struct package *self, struct names *names, uint64_t room, struct re
 }
 
 static enum outcome
+check_index(const struct package *self, uint64_t member, const char *path, const char *sha256,
+    struct report *report)
+{
+    zip_stat_t stat;
+
+    if (!*sha256)
+        return DONE;
+    if (member == UINT64_MAX || zip_stat_index(self->zip, member, 0, &stat) != 0)
+        return WRONG("the package has no %s", path);
+    return check_bytes(self, member, path, stat.size, sha256, report);
+}
+
+static enum outcome
 check_rest(const struct package *self, struct names *names, struct report *report)
 {
+    const struct manifest *manifest = &self->manifest;
     const uint64_t records = take_member(names, PACK_RECORDS);
-    zip_stat_t stat;
+    const uint64_t vectors = *manifest->vectors_sha256 ? take_member(names, PACK_VECTORS) : 0;
 
     take_member(names, "");
     take_member(names, "_ovpack/");
     for (size_t i = 0; i < names->count; i++)
         if (names->at[i].index != UINT64_MAX)
             return WRONG("'%.200s' is in the archive, but not in the manifest", names->at[i].text);
-    if (!self->manifest.has_records)
-        return DONE;
-    if (records == UINT64_MAX || zip_stat_index(self->zip, records, 0, &stat) != 0)
-        return WRONG("the package has no " PACK_RECORDS);
-    return check_bytes(self, records, PACK_RECORDS, stat.size, self->manifest.records_sha256,
-        report);
+    if (check_index(self, records, PACK_RECORDS, manifest->records_sha256, report) != DONE)
+        return REFUSED;
+    return check_index(self, vectors, PACK_VECTORS, manifest->vectors_sha256, report);
 }
 
 static enum outcome

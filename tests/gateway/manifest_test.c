@@ -50,7 +50,7 @@ entries_are_sorted(void)
                                                         "4be72c6412be3117603c021da7b702e1da33ba7c99"
                                                         "f0131b684f025ee257ba15','more':1}",
               &report) == DONE);
-    check(manifest.count == 4 && !manifest.is_backup && !manifest.has_records);
+    check(manifest.count == 4 && !manifest.is_backup && !*manifest.records_sha256);
     check(strcmp(manifest.entries[0].path, "") == 0 && manifest.entries[0].is_directory);
     check(strcmp(manifest.entries[2].path, "d-a") == 0 && manifest.entries[2].mode == 0644);
     check(strcmp(manifest.name, "p") == 0 && strcmp(manifest.uri, "viking://resources/p") == 0);
@@ -98,7 +98,7 @@ a_hostile_manifest_is_refused(void)
         { HEAD PROJECT ",'entries':[" FILE_ENTRY("") "]}", "directory of ''" },
         { HEAD PROJECT ",'entries':[" ROOT "," FILE_ENTRY("a") "],'content_sha256':'" HASH "'}",
             "content_sha256" },
-        { HEAD PROJECT ",'index':{'records':{'path':'x'}},'entries':[" ROOT "]}", "index records" },
+        { HEAD PROJECT ",'index':{'records':{'path':'x'}},'entries':[" ROOT "]}", "index.records" },
         { HEAD "{'name':'openviking-backup','uri':'viking://"
                "','package_type':'backup'},'entries':[" ROOT
                ",{'path':'agent','kind':'directory'}]}",
