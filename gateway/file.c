@@ -5,6 +5,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
+#include "gateway/http/conditions.h"
 #include "gateway/http/exchange.h"
 #include "gateway/http/range.h"
 #include "gateway/server/cache.h"
@@ -138,18 +139,19 @@ add_dates(struct request *request, const struct file *file)
     answer_header(request, "Accept-Ranges", "bytes");
 }
 
-/* 200, 206, 304 or 416.  Answers with 304 and 416 have no content. */
+/* 200 or 206; or an answer without content: 304, 412 or 416. */
 static int
 status_of(struct request *request, struct file *file)
 {
-    const char *known = request_header(request, "If-None-Match");
     const char *whole_unless = request_header(request, "If-Range");
     const char *range = request_header(request, "Range");
     char tag[TEXT_BYTES];
 
     text_tag(tag, file->mtime_ns, file->size);
     answer_header(request, "ETag", "%s", tag);
-    if (known && (strstr(known, tag) || strcmp(known, "*") == 0))
+    if (!conditions_hold(request, tag, file->mtime_ns))
+        return MHD_HTTP_PRECONDITION_FAILED;
+    if (conditions_exclude(request, tag))
         return MHD_HTTP_NOT_MODIFIED;
     if (whole_unless && strcmp(whole_unless, tag) != 0)
         range = NULL;
@@ -223,7 +225,7 @@ answer_file(struct request *request, const char *uri, const char *type)
     add_dates(request, &file);
     if (!type)
         type = "application/octet-stream";
-    if (status == MHD_HTTP_NOT_MODIFIED || status == MHD_HTTP_RANGE_NOT_SATISFIABLE) {
+    if (status >= MHD_HTTP_NOT_MODIFIED) {
         answer_empty(request, status);
         if (file.fd >= 0)
             disk->close(file.fd);

@@ -103,7 +103,8 @@ call_header(const struct call *call, const char *name)
 static inline bool
 call_has_condition(const struct call *call)
 {
-    return call_header(call, "if-match") || call_header(call, "if-none-match");
+    return call_header(call, "if-match") || call_header(call, "if-none-match") ||
+        call_header(call, "if-unmodified-since");
 }
 
 /* "" without the parameter. */

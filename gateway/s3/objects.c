@@ -220,18 +220,32 @@ refuse_condition(struct call *call, const char *name)
     return false;
 }
 
+/* As in HTTP, If-Match overrules the date. */
+static bool
+meets_others(struct call *call, const struct object *self)
+{
+    const char *none = call_header(call, "if-none-match");
+    const char *since = call_header(call, "if-unmodified-since");
+    int64_t time_s;
+
+    if (none && etag_matches(none, self->etag))
+        return refuse_condition(call, "If-None-Match");
+    if (since && !call_header(call, "if-match") && text_to_time(since, &time_s) &&
+        (int64_t) (self->mtime_ns / 1000000000) > time_s)
+        return refuse_condition(call, "If-Unmodified-Since");
+    return true;
+}
+
 bool
 object_may_change(struct call *call, const struct object *self)
 {
-    const char *match = call_header(call, "if-match"), *none = call_header(call, "if-none-match");
+    const char *match = call_header(call, "if-match");
 
     if (match && !self->exists)
         return refuse_missing(call);
     if (match && !etag_matches(match, self->etag))
         return refuse_condition(call, "If-Match");
-    if (none && self->exists && etag_matches(none, self->etag))
-        return refuse_condition(call, "If-None-Match");
-    return true;
+    return !self->exists || meets_others(call, self);
 }
 
 int
@@ -487,7 +501,7 @@ meets(struct call *call, const struct object *old, const struct removal *removal
     if (removal->time &&
         (!text_to_time(removal->time, &time_s) || time_s != (int64_t) (old->mtime_ns / 1000000000)))
         return refuse_condition(call, "x-amz-if-match-last-modified-time");
-    return true;
+    return meets_others(call, old);
 }
 
 /* Leaves a refusal in the call, or the outcome in the result. */

@@ -192,6 +192,8 @@ static const struct {
     { "x-amz-bucket-object-lock-enabled", { "false" }, S3_NOT_IMPLEMENTED },
     { "x-amz-tagging", { "COPY", "REPLACE" /* of x-amz-tagging-directive */ }, S3_NOT_IMPLEMENTED },
     { "x-amz-website-redirect-location", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-if-match-initiated-time", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-rename-source", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-write-offset-bytes", { NULL }, S3_NOT_IMPLEMENTED },
 };
 

@@ -3,6 +3,7 @@
  */
 
 #include "gateway/copy.h"
+#include "gateway/http/conditions.h"
 #include "gateway/routes.h"
 #include "gateway/server/staging.h"
 #include "gateway/text.h"
@@ -15,7 +16,6 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
-#include <time.h>
 
 enum {
     OK = 200,
@@ -25,8 +25,6 @@ enum {
     FAILED = 412,
     UNSUPPORTED = 415,
 };
-
-static const uint64_t NS_PER_SECOND = 1000000000;
 
 #define METHODS                                                                       \
     "OPTIONS, GET, HEAD, PUT, DELETE, PROPFIND, PROPPATCH, MKCOL, COPY, MOVE, LOCK, " \
@@ -61,80 +59,79 @@ webdav_changeable(struct request *request)
     return NULL;
 }
 
+static void
+refuse_condition(struct request *request)
+{
+    answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL,
+        "%s does not meet the condition of the request", request->path);
+}
+
+/* Another client has changed the file since the check of the conditions. */
+static bool
+is_overtaken(const struct request *request, const struct knarr_result *result)
+{
+    return conditions_are_given(request) &&
+        (strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
+            strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
+            strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0);
+}
+
 bool
 webdav_succeeded(struct request *request, enum knarr_outcome outcome, struct knarr_result *result,
     const char *uri)
 {
-    if (outcome != KNARR_DONE)
+    if (outcome != KNARR_DONE && !is_overtaken(request, result)) {
         answer_failure(request, result, uri);
-    else
-        knarr_result_clear(result);
+        return false;
+    }
+    knarr_result_clear(result);
+    if (outcome != KNARR_DONE)
+        refuse_condition(request);
     return outcome == KNARR_DONE;
 }
 
 /* ---- conditions (RFC 9110, section 13) --------------------------------------------------- */
 
-struct version {
-    bool exists;
-    char tag[TEXT_BYTES];
-    time_t seconds;
+struct present {
+    uint64_t mtime_ns, version; /* only a file has a version */
+    char tag[TEXT_BYTES];       /* "": nothing has the name */
 };
 
 static bool
-learn_version(void *context, const struct knarr_entry *entry)
+learn(void *context, const struct knarr_entry *entry)
 {
-    struct version *self = context;
+    struct present *self = context;
 
-    self->exists = true;
-    self->seconds = (time_t) (entry->mtime_ns / NS_PER_SECOND);
+    self->mtime_ns = entry->mtime_ns;
+    self->version = entry->is_directory ? 0 : entry->version;
     text_tag(self->tag, entry->mtime_ns, entry->size);
     return true;
 }
 
-static bool
-is_listed(const struct version *version, const char *tags)
-{
-    return version->exists && (strcmp(tags, "*") == 0 || strstr(tags, version->tag));
-}
-
-/* An invalid date is no condition. */
-static bool
-is_newer(const struct version *version, const char *date)
-{
-    struct tm parts = { 0 };
-
-    return version->exists && strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &parts) &&
-        version->seconds > timegm(&parts);
-}
-
 bool
-webdav_has_conditions(const struct request *request)
+webdav_permits(struct request *request, const char *uri, enum presence presence,
+    struct knarr_wish *wish)
 {
-    return request_header(request, "If-Match") || request_header(request, "If-None-Match") ||
-        request_header(request, "If-Unmodified-Since");
-}
-
-bool
-webdav_permits(struct request *request, const char *uri, enum presence presence)
-{
-    const char *match = request_header(request, "If-Match");
-    const char *none = request_header(request, "If-None-Match");
-    const char *since = request_header(request, "If-Unmodified-Since");
-    struct version version = { .exists = false };
+    struct present present = { .tag = "" };
     struct knarr_result result;
+    const char *tag;
 
-    if (!webdav_has_conditions(request))
+    if (!conditions_are_given(request))
         return true;
     if (presence != IS_ABSENT &&
-        !webdav_succeeded(request,
-            knarr_stat(request->knarr, uri, learn_version, &version, &result), &result, uri))
+        !webdav_succeeded(request, knarr_describe(request->knarr, uri, learn, &present, &result),
+            &result, uri))
         return false;
-    if ((match ? is_listed(&version, match) : !since || !is_newer(&version, since)) &&
-        (!none || !is_listed(&version, none)))
-        return true;
-    answer_error_code(request, FAILED, "FAILED_PRECONDITION", NULL, "%s %s", request->path,
-        version.exists ? "exists, and does not meet the condition" : "does not exist");
-    return false;
+    tag = *present.tag ? present.tag : NULL;
+    if (!conditions_hold(request, tag, present.mtime_ns) || conditions_exclude(request, tag)) {
+        refuse_condition(request);
+        return false;
+    }
+    if (wish) {
+        wish->version = present.version;
+        wish->how = tag ? KNARR_REPLACE : KNARR_CREATE;
+    }
+    return true;
 }
 
 /* ---- GET ------------------------------------------------------------------------------------ */
@@ -157,6 +154,7 @@ webdav_get(struct request *request)
 void
 webdav_delete(struct request *request)
 {
+    struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED };
     char *uri = webdav_changeable(request);
     enum presence presence;
     struct knarr_result result;
@@ -167,8 +165,8 @@ webdav_delete(struct request *request)
     if (presence == IS_ABSENT)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
     if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
-        webdav_permits(request, uri, presence) &&
-        webdav_succeeded(request, knarr_remove(request->knarr, uri, true, NULL, &result), &result,
+        webdav_permits(request, uri, presence, &wish) &&
+        webdav_succeeded(request, knarr_remove(request->knarr, uri, true, &wish, &result), &result,
             uri))
         answer_empty(request, NO_CONTENT);
     free(uri);
@@ -204,7 +202,8 @@ webdav_mkcol(struct request *request)
         answer_error_code(request, UNSUPPORTED, "INVALID_ARGUMENT", NULL, "MKCOL takes no body");
     else if (presence == IS_FILE || presence == IS_DIRECTORY)
         webdav_not_allowed(request, "exists");
-    else if (presence == IS_ABSENT && webdav_has_parent(request, uri))
+    else if (presence == IS_ABSENT && webdav_permits(request, uri, presence, NULL) &&
+        webdav_has_parent(request, uri))
         make_directory(request, uri);
     free(uri);
 }
@@ -263,7 +262,7 @@ copy_or_move(struct request *request, const char *from, const char *to)
     else if (request_may_create(request, to, source == IS_DIRECTORY ? URI_DIRECTORY : URI_FILE,
                  &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
-    else if (webdav_permits(request, from, source) && webdav_has_parent(request, to) &&
+    else if (webdav_permits(request, from, source, NULL) && webdav_has_parent(request, to) &&
         webdav_succeeded(request, transfer(request, from, source, to, target, &result), &result,
             from))
         answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
@@ -339,6 +338,8 @@ webdav_lock(struct request *request)
         return;
     uri = webdav_uri(request, request->path);
     presence = webdav_look(request, uri);
+    if (presence != IS_UNKNOWN && !webdav_permits(request, uri, presence, NULL))
+        presence = IS_UNKNOWN; /* the error is answered */
     if (presence == IS_FILE || presence == IS_DIRECTORY)
         answer_lock(request, uri, body.owner.at ? body.owner.at : "", OK);
     else if (presence == IS_ABSENT && webdav_has_parent(request, uri) &&

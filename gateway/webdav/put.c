@@ -2,6 +2,7 @@
  * PUT, with the checksums and times of ownCloud's clients.
  */
 
+#include "gateway/http/conditions.h"
 #include "gateway/quick.h"
 #include "gateway/routes.h"
 #include "gateway/server/plain.h"
@@ -111,24 +112,16 @@ wish_for(const struct request *request, enum knarr_how how)
         .mtime_ns = time_of(request) };
 }
 
-/* False: the file exists, but must be new, and there is no answer yet. */
-static bool
-put(struct request *request, const char *uri, enum knarr_how how, int status)
+static void
+put(struct request *request, const char *uri, const struct knarr_wish *wish,
+    struct knarr_result *result)
 {
-    const struct knarr_wish wish = wish_for(request, how);
-    struct knarr_result result;
-
     request->upload.read = 0;
     knarr_put(request->knarr, uri, upload_size(&request->upload), upload_more, &request->upload,
-        &wish, &result);
-    if (how == KNARR_CREATE && is_taken(&result)) {
-        knarr_result_clear(&result);
-        return false;
-    }
-    end_put(request, uri, &result, status);
-    return true;
+        wish, result);
 }
 
+/* If the file exists, there is no answer yet. */
 static void
 end_creation(struct request *request, const char *uri, struct knarr_result *result)
 {
@@ -163,7 +156,7 @@ put_quickly(struct request *request, const char *uri)
     const bool replaces = presence == IS_FILE;
     const struct knarr_wish wish = wish_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
 
-    if (!webdav_has_conditions(request) &&
+    if (!conditions_are_given(request) &&
         (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))))
         quick_write(request, uri, content, &wish, replaces ? end_replacement : end_creation);
 }
@@ -175,21 +168,34 @@ put_quickly(struct request *request, const char *uri)
 static bool
 put_new(struct request *request, const char *uri)
 {
-    if (plain_look(request, uri) != IS_UNKNOWN || request_header(request, "If-Match"))
+    const struct knarr_wish wish = wish_for(request, KNARR_CREATE);
+    struct knarr_result result;
+    bool is_answered;
+
+    if (plain_look(request, uri) != IS_UNKNOWN || conditions_are_given(request))
         return false;
-    return !webdav_has_parent(request, uri) || put(request, uri, KNARR_CREATE, CREATED);
+    if (!webdav_has_parent(request, uri))
+        return true;
+    put(request, uri, &wish, &result);
+    is_answered = !is_taken(&result);
+    end_creation(request, uri, &result);
+    return is_answered;
 }
 
 static void
 put_anywhere(struct request *request, const char *uri)
 {
     const enum presence presence = webdav_look(request, uri);
+    struct knarr_wish wish = wish_for(request, KNARR_REPLACE);
+    struct knarr_result result;
 
-    if (presence == IS_DIRECTORY)
+    if (presence == IS_DIRECTORY) {
         webdav_not_allowed(request, "a directory is not replaced by a file");
-    else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence) &&
-        (presence == IS_FILE || webdav_has_parent(request, uri)))
-        put(request, uri, KNARR_REPLACE, presence == IS_ABSENT ? CREATED : NO_CONTENT);
+    } else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &wish) &&
+        (presence == IS_FILE || webdav_has_parent(request, uri))) {
+        put(request, uri, &wish, &result);
+        end_put(request, uri, &result, presence == IS_ABSENT ? CREATED : NO_CONTENT);
+    }
 }
 
 static void

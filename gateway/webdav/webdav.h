@@ -38,9 +38,11 @@ char *webdav_changeable(struct request *);
 /* True: the call has succeeded, and the result is cleared.  False: the error is answered. */
 bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result *, const char *uri);
 
-bool webdav_has_conditions(const struct request *);
-/* Checks the client's conditions for the present file.  False: the error is answered. */
-bool webdav_permits(struct request *, const char *uri, enum presence);
+/*
+ * Checks the client's conditions for the present file.  False: the error is answered.  A change with
+ * the wish then succeeds only while the file stays the same.  The wish may be NULL.
+ */
+bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_wish *);
 
 /* ---- webdav/xml.c ------------------------------------------------------------------------- */
 

@@ -241,7 +241,10 @@ def one_of_many_writers_wins(place):
         added = sum(pool.map(count, clients))
     last = s3.do("GET", "/photos/lock")
     same(int(last.body), added)
-    s3.ask("DELETE", "/photos/lock", headers={"If-Match": md5(b"other")}).fails(412, "PreconditionFailed")
+    for condition in {"If-Match": md5(b"other")}, {"If-None-Match": "*"}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}:
+        for method in "PUT", "DELETE":
+            s3.ask(method, "/photos/lock", headers=condition).fails(412, "PreconditionFailed")
+    s3.ask("PUT", "/photos/lock", headers={"x-amz-rename-source": "/photos/a"}).fails(501, "NotImplemented")
     s3.do("DELETE", "/photos/lock", headers={"If-Match": last.headers["ETag"]})
     s3.ask("PUT", "/photos/lock", b"", {"If-Match": "*"}).fails(404, "NoSuchKey")
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """WebDAV: what clients decide by, and copies that leave no half target."""
 
+import concurrent.futures
 import os
 import signal
 
@@ -153,12 +154,26 @@ def conditions(place):
     same(dav(place, "PUT", "a", b"22", If_Match='"other", ' + old).status, 204)
     now = dav(place, "HEAD", "a").headers
     for method in ("PUT", "DELETE", "MOVE"):
-        for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}):
+        for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"},
+                          {"If": "(<opaquelocktoken:1> [%s])" % old}, {"If": "</webdav/resources/a> (Not [%s])" % now["ETag"]}):
             same(dav(place, method, "a", **destination(place, "b"), **condition).status, 412, (method, condition))
-    same(dav(place, "PUT", "b", b"", If_Match=old).status, 412)
+    for method, name in ("PUT", "b"), ("MKCOL", "b"), ("LOCK", "b"), ("GET", "a"):
+        same(dav(place, method, name, If_Match=old).status, 412, method)
+    same(dav(place, "GET", "a", If="([%s]) (<opaquelocktoken:1> [%s])" % (old, now["ETag"])).status, 200)
     same(on_primary(place), {b"a": b"22"})
     same(dav(place, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status, 204)
     same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
+
+
+def one_winner(place):
+    serve(place)
+    condition = {"If-None-Match": "*"}
+    with concurrent.futures.ThreadPoolExecutor(8) as clients:
+        for _ in range(10):
+            statuses = list(clients.map(lambda client: dav(place, "PUT", "a", b"%d" % client, **condition).status, range(8)))
+            same(sorted(statuses)[1:], [412] * 7)
+            same(on_primary(place), {b"a": b"%d" % statuses.index(min(statuses))})
+            condition = {"If-Match": dav(place, "HEAD", "a").headers["ETag"]}
 
 
 def shallow_copy(place):
@@ -177,6 +192,7 @@ stories = [
     ("the next gateway ends what a killed one has begun", recovery),
     ("a copy or a move does not reach a forbidden place", forbidden_targets),
     ("a change with a condition spares a newer file", conditions),
+    ("of uploads with the same condition, exactly one succeeds", one_winner),
     ("a copy of depth 0 has no members", shallow_copy),
 ]
 
