@@ -5,6 +5,7 @@
 #include "gateway/http/exchange.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 const char *
@@ -86,6 +87,32 @@ request_text(struct request *request, const char *name, const char **value)
     return *value ? true : wrong(request, name, "Field required", "missing");
 }
 
+static bool
+is_named(const char *name, const char *names)
+{
+    const size_t length = strlen(name);
+
+    for (const char *at = names; *at; at += strspn(at, " ")) {
+        const size_t word = strcspn(at, " ");
+
+        if (word == length && memcmp(at, name, length) == 0)
+            return true;
+        at += word;
+    }
+    return false;
+}
+
+bool
+request_choice(struct request *request, const char *name, const char *choices, const char **value)
+{
+    char why[128];
+
+    if (!request_option(request, name, value))
+        return false;
+    snprintf(why, sizeof why, "Input should be one of: %s", choices);
+    return is_named(*value, choices) || wrong(request, name, why, "literal_error");
+}
+
 static const char *const flag_words[][2] = { { "false", "true" }, { "0", "1" }, { "no", "yes" },
     { "off", "on" }, { "False", "True" } };
 
@@ -145,16 +172,52 @@ request_seconds(struct request *request, const char *name, double *value)
     return true;
 }
 
-bool
-request_has_no_tags(struct request *request)
+/* ---- members that must not be ignored -------------------------------------------------------- */
+
+const char *
+unknown_member(json_t *object, const char *names)
 {
-    if (request->json ? json_array_size(member(request, "tags")) == 0
-                      : !request_query(request, "tags"))
+    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
+        if (!is_named(json_object_iter_key(at), names))
+            return json_object_iter_key(at);
+    return NULL;
+}
+
+bool
+request_has_only(struct request *request, const char *names)
+{
+    const char *unknown = unknown_member(request->json, names);
+
+    return !unknown || wrong(request, unknown, "Extra inputs are not permitted", "extra_forbidden");
+}
+
+static bool
+is_given(const json_t *value)
+{
+    return value && !json_is_null(value) && !(json_is_array(value) && json_array_size(value) == 0);
+}
+
+bool
+request_has_no_tags(struct request *request, const json_t *object)
+{
+    if (object ? !is_given(json_object_get(object, "tags")) : !request_query(request, "tags"))
         return true;
     answer_error(request, CAUSE_UNSUPPORTED, NULL,
         "tags are in OpenViking's index; this server stores files and has no tags");
     return false;
 }
+
+bool
+request_has_no_acl(struct request *request, const json_t *object)
+{
+    if (!is_given(json_object_get(object, "acl")))
+        return true;
+    answer_error(request, CAUSE_UNSUPPORTED, NULL,
+        "this server has no access lists. Leave out acl, or keep private files below user/");
+    return false;
+}
+
+/* ---- URIs ------------------------------------------------------------------------------------ */
 
 char *
 request_canonical(const struct request *request, const char *uri)

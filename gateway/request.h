@@ -73,8 +73,18 @@ bool request_option(struct request *, const char *name, const char **value); /* 
 bool request_flag(struct request *, const char *name, bool *value);
 bool request_number(struct request *, const char *name, int64_t *value);
 bool request_seconds(struct request *, const char *name, double *value); /* not negative */
-/* Tags can be neither stored nor searched, and must not be ignored silently. */
-bool request_has_no_tags(struct request *);
+/* An option with one of the words in `choices`, which are separated by blanks. */
+bool request_choice(struct request *, const char *name, const char *choices, const char **value);
+
+/*
+ * A member that would change the outcome is never ignored.  `names` are separated by blanks.
+ * `object` is request->json, or an object in the body.  False: the error is answered.
+ */
+bool request_has_only(struct request *, const char *names);
+bool request_has_no_tags(struct request *, const json_t *object);
+bool request_has_no_acl(struct request *, const json_t *object);
+/* The first member that is not among the names, or NULL. */
+const char *unknown_member(json_t *object, const char *names);
 
 /*
  * The canonical form of a URI, as in listings: with "~" and dates filled in, and without a final

@@ -1,12 +1,14 @@
 /*
  * POST /api/v1/content/batch-write: writes many files with one request, also binary files.
  *
- * All operations are checked before the first write.
+ * All operations are checked before the first write.  An operation with `expected_sha256` writes
+ * only over the version that had this hash, so a concurrent write makes a conflict, too.
  */
 
 #include "base/memory.h"
 #include "gateway/answer.h"
 #include "gateway/api/system.h"
+#include "gateway/pack/manifest.h"
 #include "gateway/patience.h"
 #include "gateway/routes.h"
 #include "gateway/server/presence.h"
@@ -17,19 +19,31 @@
 
 enum { OPERATIONS_MAX = 256, FILE_BYTES_MAX = 8 << 20, ALL_BYTES_MAX = 16 << 20 };
 
+#define BATCH_MEMBERS                                                             \
+    "root_uri operations wait timeout skip_conflicts telemetry defer_processing " \
+    "processing_mode edit_source"
+#define OPERATION_MEMBERS "uri content content_base64 mode expected_sha256 tags tag_mode acl"
+
+enum fate { TO_WRITE, UNCHANGED, IN_CONFLICT };
+
 struct operation {
     const char *uri;
+    char *canonical;
     enum knarr_how how;
-    bool must_be_new, exists;
+    bool exists;
     char *decoded; /* NULL: the content came as text */
     const char *bytes;
     size_t length;
+    const char *expected_sha256; /* or NULL */
+    uint64_t version;            /* of the file with that hash */
+    enum fate fate;
 };
 
 struct batch {
     struct operation *at;
     size_t count, bytes;
-    json_t *created, *updated;
+    bool skips_conflicts;
+    json_t *conflicts;
 };
 
 /* ---- checking ---------------------------------------------------------------------------- */
@@ -79,64 +93,50 @@ read_content(struct operation *operation, const json_t *json)
     return NULL;
 }
 
+/* The text of a member; "" for another type; NULL if the member is absent or null. */
+static const char *
+text_of(const json_t *json, const char *name)
+{
+    const json_t *value = json_object_get(json, name);
+
+    if (!value || json_is_null(value))
+        return NULL;
+    return json_is_string(value) ? json_string_value(value) : "";
+}
+
 static const char *
 read_mode(struct operation *operation, const json_t *json)
 {
-    const char *mode = json_string_value(json_object_get(json, "mode"));
+    const char *mode = text_of(json, "mode");
 
-    operation->how = mode && strcmp(mode, "append") == 0 ? KNARR_APPEND : KNARR_REPLACE;
-    operation->must_be_new = mode && strcmp(mode, "create") == 0;
-    if (operation->must_be_new)
+    if (!mode || strcmp(mode, "replace") == 0 || strcmp(mode, "upsert") == 0)
+        operation->how = KNARR_REPLACE;
+    else if (strcmp(mode, "append") == 0)
+        operation->how = KNARR_APPEND;
+    else if (strcmp(mode, "create") == 0)
         operation->how = KNARR_CREATE;
-    if (!mode || operation->how != KNARR_REPLACE || strcmp(mode, "replace") == 0 ||
-        strcmp(mode, "upsert") == 0)
-        return NULL;
-    return "mode is none of replace, append, create and upsert";
+    else
+        return "mode is none of replace, append, create and upsert";
+    return NULL;
 }
 
 static const char *
 read_operation(struct operation *operation, const json_t *json)
 {
-    const char *problem;
+    const char *expected = text_of(json, "expected_sha256"), *problem;
 
     operation->uri = json_string_value(json_object_get(json, "uri"));
     if (!operation->uri)
         return "uri: Field required";
     if (strlen(operation->uri) != json_string_length(json_object_get(json, "uri")))
         return "uri: Input should have no NUL";
+    if (expected && !sha256_is_text(expected))
+        return "expected_sha256 needs 64 hexadecimal digits, in lower case";
+    operation->expected_sha256 = expected;
     problem = read_mode(operation, json);
     if (!problem)
         problem = read_content(operation, json);
     return problem ? problem : operation->length > FILE_BYTES_MAX ? "more than 8 MiB" : NULL;
-}
-
-/* False: the server would refuse the write, and the error is answered. */
-static bool
-look(struct request *request, struct operation *operation)
-{
-    struct knarr_result result;
-    enum presence presence;
-    struct report report;
-
-    if (request_may_create(request, operation->uri, URI_FILE, &report) != DONE) {
-        answer_error(request, report.cause, NULL, "%s", report.text);
-        return false;
-    }
-    presence = presence_of(request->knarr, operation->uri, &result);
-    operation->exists = presence == IS_FILE;
-    if (presence == IS_UNKNOWN)
-        answer_failure(request, &result, operation->uri);
-    else if (presence != IS_ABSENT && operation->must_be_new)
-        answer_error(request, CAUSE_ALREADY_EXISTS,
-            json_pack("{s:o, s:s}", "resource", text_json(operation->uri), "type", "file"),
-            "File already exists: %s", operation->uri);
-    else if (presence == IS_DIRECTORY)
-        answer_error(request, CAUSE_IS_A_DIRECTORY,
-            json_pack("{s:o}", "resource", text_json(operation->uri)), "%s is a directory",
-            operation->uri);
-    else
-        return true;
-    return false;
 }
 
 static bool
@@ -152,11 +152,28 @@ is_below(struct request *request, const char *root, const char *uri)
     return is_so;
 }
 
+static const char *
+add_operation(struct request *request, struct batch *batch, const char *root, const json_t *json)
+{
+    struct operation *operation = &batch->at[batch->count++];
+    const char *problem = read_operation(operation, json);
+
+    if (problem)
+        return problem;
+    batch->bytes += operation->length;
+    if (batch->bytes > ALL_BYTES_MAX)
+        return "more than 16 MiB in all";
+    operation->canonical = request_canonical(request, operation->uri);
+    for (const struct operation *earlier = batch->at; earlier < operation; earlier++)
+        if (strcmp(earlier->canonical, operation->canonical) == 0)
+            return "an earlier operation has the same uri";
+    return is_below(request, root, operation->uri) ? NULL : "uri is not below root_uri";
+}
+
 static bool
 read_batch(struct request *request, struct batch *batch, const char *root)
 {
     const json_t *list = json_object_get(request->json, "operations");
-    const char *problem = NULL;
     size_t i;
     json_t *json;
 
@@ -169,79 +186,234 @@ read_batch(struct request *request, struct batch *batch, const char *root)
     batch->at = memory_new((json_array_size(list) + 1) * sizeof *batch->at);
     json_array_foreach(list, i, json)
     {
-        struct operation *operation = &batch->at[batch->count++];
+        const char *unknown = unknown_member(json, OPERATION_MEMBERS);
+        const char *problem =
+            unknown ? "Extra inputs are not permitted" : add_operation(request, batch, root, json);
 
-        problem = read_operation(operation, json);
-        batch->bytes += operation->length;
-        if (!problem && batch->bytes > ALL_BYTES_MAX)
-            problem = "more than 16 MiB in all";
-        if (!problem && !is_below(request, root, operation->uri))
-            problem = "uri is not below root_uri";
         if (problem)
-            break;
+            answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+                "Invalid request parameters: body.operations.%zu%s%.200s: %s", i,
+                unknown ? "." : "", unknown ? unknown : "", problem);
+        if (problem || !request_has_no_tags(request, json) || !request_has_no_acl(request, json))
+            return false;
     }
-    if (problem)
-        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
-            "Invalid request parameters: body.operations.%zu: %s", i, problem);
-    return !problem;
+    return true;
+}
+
+/* ---- the present files ------------------------------------------------------------------- */
+
+/* False: the conflict is the answer. */
+static bool
+skip(struct request *request, struct batch *batch, struct operation *operation, enum cause cause,
+    const char *what)
+{
+    char *message = memory_print("%s: %s", what, operation->uri);
+
+    operation->fate = IN_CONFLICT;
+    json_array_append_new(batch->conflicts,
+        json_pack("{s:o, s:s, s:o}", "uri", text_json(operation->uri), "code", "CONFLICT",
+            "message", text_json(message)));
+    if (!batch->skips_conflicts)
+        answer_error(request, cause,
+            json_pack("{s:o, s:s}", "resource", text_json(operation->uri), "type", "file"), "%s",
+            message);
+    free(message);
+    return batch->skips_conflicts;
+}
+
+static bool
+skip_changed(struct request *request, struct batch *batch, struct operation *operation)
+{
+    return skip(request, batch, operation, CAUSE_CONFLICT,
+        "The file does not have the expected_sha256");
+}
+
+/* False: the error is answered.  Clears the result. */
+static bool
+settle(struct request *request, struct batch *batch, struct operation *operation,
+    struct knarr_result *result)
+{
+    const bool is_overtaken = strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_IS_A_DIRECTORY)) == 0;
+    const bool is_taken = strcmp(result->cause, cause_name(CAUSE_ALREADY_EXISTS)) == 0;
+    const bool is_done = result->outcome == KNARR_DONE;
+
+    if (!is_done && !is_taken && !(is_overtaken && operation->expected_sha256)) {
+        answer_failure(request, result, operation->uri);
+        return false;
+    }
+    knarr_result_clear(result);
+    if (is_done)
+        return true;
+    return is_taken ? skip(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists")
+                    : skip_changed(request, batch, operation);
+}
+
+static bool
+add_to_hash(void *hash, const void *bytes, size_t length, uint64_t size)
+{
+    (void) size;
+    return EVP_DigestUpdate(hash, bytes, length) == 1;
+}
+
+static bool
+writes_same(const struct operation *operation)
+{
+    EVP_MD_CTX *hash = sha256_new();
+    char text[SHA256_TEXT];
+
+    EVP_DigestUpdate(hash, operation->bytes, operation->length);
+    sha256_finish(hash, text);
+    return operation->how != KNARR_APPEND && strcmp(text, operation->expected_sha256) == 0;
+}
+
+static bool
+compare(struct request *request, struct batch *batch, struct operation *operation)
+{
+    const struct knarr_need need = { .consistency = KNARR_PRIMARY };
+    EVP_MD_CTX *hash = sha256_new();
+    struct knarr_result result;
+    char found[SHA256_TEXT];
+
+    knarr_get(request->knarr, operation->uri, 0, UINT64_MAX, add_to_hash, hash, &need, &result);
+    sha256_finish(hash, found);
+    operation->version = result.version;
+    if (result.outcome != KNARR_DONE)
+        return settle(request, batch, operation, &result);
+    knarr_result_clear(&result);
+    if (strcmp(found, operation->expected_sha256) != 0)
+        return skip_changed(request, batch, operation);
+    if (batch->skips_conflicts && writes_same(operation))
+        operation->fate = UNCHANGED;
+    return true;
+}
+
+/* False: the server would refuse the write, and the error is answered. */
+static bool
+look(struct request *request, struct batch *batch, struct operation *operation)
+{
+    struct knarr_result result;
+    enum presence presence;
+    struct report report;
+
+    if (request_may_create(request, operation->uri, URI_FILE, &report) != DONE) {
+        answer_error(request, report.cause, NULL, "%s", report.text);
+        return false;
+    }
+    presence = presence_of(request->knarr, operation->uri, &result);
+    operation->exists = presence == IS_FILE;
+    if (presence == IS_UNKNOWN) {
+        answer_failure(request, &result, operation->uri);
+        return false;
+    }
+    if (presence != IS_ABSENT && operation->how == KNARR_CREATE)
+        return skip(request, batch, operation, CAUSE_ALREADY_EXISTS, "File already exists");
+    if (presence == IS_DIRECTORY)
+        return skip(request, batch, operation, CAUSE_IS_A_DIRECTORY, "The target is a directory");
+    return !operation->expected_sha256 || compare(request, batch, operation);
 }
 
 /* ---- writing ----------------------------------------------------------------------------- */
 
 static bool
-write_one(struct request *request, struct batch *batch, const struct operation *operation)
+write_one(struct request *request, struct batch *batch, struct operation *operation)
 {
-    const struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED, .how = operation->how };
+    const struct knarr_wish wish = { .acks = KNARR_ACKS_CONFIGURED,
+        .how = operation->how,
+        .version = operation->version };
     struct knarr_result result;
 
-    if (knarr_write(request->knarr, operation->uri, operation->bytes, operation->length, &wish,
-            &result) != KNARR_DONE) {
-        answer_failure(request, &result, operation->uri);
-        return false;
-    }
-    knarr_result_clear(&result);
-    json_array_append_new(operation->exists ? batch->updated : batch->created,
-        text_json(operation->uri));
-    return true;
+    if (operation->fate != TO_WRITE)
+        return true;
+    knarr_write(request->knarr, operation->uri, operation->bytes, operation->length, &wish,
+        &result);
+    return settle(request, batch, operation, &result);
+}
+
+/*
+ * Writes with a condition go first, by name.  Two batches for the same files then meet at their
+ * first write, and the loser has written nothing.
+ */
+static int
+by_turn(const void *first, const void *second)
+{
+    const struct operation *a = *(struct operation *const *) first;
+    const struct operation *b = *(struct operation *const *) second;
+
+    if (a->version && b->version)
+        return strcmp(a->canonical, b->canonical);
+    if (a->version || b->version)
+        return a->version ? -1 : 1;
+    return (a > b) - (a < b);
 }
 
 static bool
 write_all(struct request *request, struct batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++)
-        if (!access_allows(request, batch->at[i].uri) || !look(request, &batch->at[i]))
+    struct operation *turns[OPERATIONS_MAX];
+
+    for (size_t i = 0; i < batch->count; i++) {
+        turns[i] = &batch->at[i];
+        if (!access_allows(request, turns[i]->uri) || !look(request, batch, turns[i]))
             return false;
+    }
+    qsort(turns, batch->count, sizeof(struct operation *), by_turn);
     for (size_t i = 0; i < batch->count; i++)
-        if (!write_one(request, batch, &batch->at[i]))
+        if (!write_one(request, batch, turns[i]))
             return false;
     return true;
+}
+
+static json_t *
+uris_of(const struct batch *batch, enum fate fate, bool existed)
+{
+    json_t *uris = json_array();
+
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->at[i].fate == fate && batch->at[i].exists == existed)
+            json_array_append_new(uris, text_json(batch->at[i].uri));
+    return uris;
+}
+
+static void
+answer_batch(struct request *request, const struct batch *batch, const char *root)
+{
+    json_t *result = json_pack("{s:o, s:o, s:o, s:o, s:s, s:s, s:o}", "root_uri", text_json(root),
+        "created", uris_of(batch, TO_WRITE, false), "updated", uris_of(batch, TO_WRITE, true),
+        "unchanged", uris_of(batch, UNCHANGED, true), "semantic_status", "skipped", "vector_status",
+        "skipped", "queue_status", system_queues(0));
+
+    if (batch->skips_conflicts)
+        json_object_set(result, "conflicts", batch->conflicts);
+    answer_result(request, result);
 }
 
 static void
 batch_fini(struct batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++)
+    for (size_t i = 0; i < batch->count; i++) {
         free(batch->at[i].decoded);
+        free(batch->at[i].canonical);
+    }
     free(batch->at);
-    json_decref(batch->created);
-    json_decref(batch->updated);
+    json_decref(batch->conflicts);
 }
 
 void
 content_batch_write(struct request *request)
 {
-    struct batch batch = { .created = json_array(), .updated = json_array() };
+    struct batch batch = { .conflicts = json_array() };
     struct patience patience;
     const char *root;
 
     if (!json_object_get(request->json, "wait"))
         json_object_set_new(request->json, "wait", json_true()); /* the default here */
-    if (request_text(request, "root_uri", &root) && patience_read(request, &patience) &&
-        read_batch(request, &batch, root) && write_all(request, &batch) &&
+    if (request_has_only(request, BATCH_MEMBERS) && request_text(request, "root_uri", &root) &&
+        request_flag(request, "skip_conflicts", &batch.skips_conflicts) &&
+        patience_read(request, &patience) && read_batch(request, &batch, root) &&
+        write_all(request, &batch) &&
         (!patience.waits || patience_wait(request, &patience, 0, root)))
-        answer_result(request,
-            json_pack("{s:o, s:O, s:O, s:[], s:s, s:s, s:o}", "root_uri", text_json(root),
-                "created", batch.created, "updated", batch.updated, "unchanged", "semantic_status",
-                "skipped", "vector_status", "skipped", "queue_status", system_queues(0)));
+        answer_batch(request, &batch, root);
     batch_fini(&batch);
 }

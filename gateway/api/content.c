@@ -145,6 +145,9 @@ content_overview(struct request *request)
 
 /* ---- writing ----------------------------------------------------------------------------- */
 
+#define WRITE_MEMBERS \
+    "uri content mode wait timeout tags tag_mode acl telemetry processing_mode edit_source"
+
 static const struct {
     const char *name;
     enum knarr_how how;
@@ -222,8 +225,9 @@ content_write(struct request *request)
     struct patience patience;
     const char *uri, *content;
 
-    if (!request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
-        !read_mode(request, &wish.how) || !request_has_no_tags(request) ||
+    if (!request_has_only(request, WRITE_MEMBERS) || !request_has_no_acl(request, request->json) ||
+        !request_text(request, "uri", &uri) || !request_text(request, "content", &content) ||
+        !read_mode(request, &wish.how) || !request_has_no_tags(request, request->json) ||
         !patience_read(request, &patience))
         return;
     if (request->knarr) {

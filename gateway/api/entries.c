@@ -157,7 +157,9 @@ entry_form_read(struct request *request, struct entry_form *form)
     size_t at = 0;
 
     form->abstract_most = 256;
-    if (!request_option(request, "output", &output) ||
+    form->overview_most = 4000;
+    if (!request_choice(request, "output", "agent original", &output) ||
+        !request_number(request, "overview_limit", &form->overview_most) ||
         !request_number(request, "abs_limit", &form->abstract_most) ||
         !request_flag(request, "include_tags", &form->has_tags))
         return false;
@@ -170,7 +172,7 @@ entry_form_read(struct request *request, struct entry_form *form)
         form->is_full = true;
         form->has_count = form->has_count || strcmp(field, "count") == 0;
     }
-    return request_has_no_tags(request);
+    return request_has_no_tags(request, request->json);
 }
 
 static json_t *
@@ -226,11 +228,14 @@ entry_json(struct request *request, const struct entry *entry, size_t base,
     }
     if (form->has_overview && entry->is_directory)
         json_object_set_new(json, "overview",
-            summary_read(request, entry->uri, ".overview.md", "overview"));
+            summary_cut(summary_read(request, entry->uri, ".overview.md", "overview"),
+                form->overview_most));
     if (form->has_abstract)
         json_object_set_new(json, "abstract",
-            entry->is_directory ? summary_abstract(request, entry->uri, form->abstract_most)
-                                : json_string(""));
+            entry->is_directory
+                ? summary_cut(summary_read(request, entry->uri, ".abstract.md", "abstract"),
+                      form->abstract_most)
+                : json_string(""));
     if (form->has_path)
         json_object_set_new(json, "rel_path", text_json(entry->uri + base));
     if (form->has_tags)

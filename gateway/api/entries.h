@@ -43,7 +43,7 @@ struct entry_form {
     bool has_path;                   /* tree: rel_path */
     bool is_full;                    /* all members, whatever `output` says */
     bool has_abstract, has_overview; /* of directories */
-    int64_t abstract_most;           /* length limit, in characters */
+    int64_t abstract_most, overview_most; /* length limits, in characters */
 };
 
 /*

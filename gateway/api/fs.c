@@ -46,7 +46,8 @@ read_order(struct request *request, struct entries *entries)
 {
     const char *by = "name", *order = "asc";
 
-    if (!request_option(request, "sort_by", &by) || !request_option(request, "sort_order", &order))
+    if (!request_choice(request, "sort_by", "name mtime", &by) ||
+        !request_choice(request, "sort_order", "asc desc", &order))
         return false;
     entries->by_mtime = strcmp(by, "mtime") == 0;
     entries->is_descending = strcmp(order, "desc") == 0;
@@ -210,7 +211,8 @@ fs_mkdir(struct request *request)
     struct knarr_result result;
 
     if (!request_text(request, "uri", &uri) ||
-        !request_option(request, "description", &description))
+        !request_option(request, "description", &description) ||
+        !request_has_no_acl(request, request->json))
         return;
     if (knarr_mkdir(request->knarr, uri, NULL, &result) != KNARR_DONE) {
         if (is_cause(&result, CAUSE_ALREADY_EXISTS))

@@ -79,7 +79,7 @@ search_glob(struct request *request)
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
-        !read_limit(request, &found.limit) || !request_has_no_tags(request))
+        !read_limit(request, &found.limit) || !request_has_no_tags(request, request->json))
         return;
     found.wants_hidden = *pattern == '.' || strstr(pattern, "/.");
     if (knarr_glob(request->knarr, uri, pattern, add_match, &found, &result) == KNARR_DONE) {
@@ -142,6 +142,21 @@ answer_lines(struct request *request, struct grepping *found)
             count, "files_scanned", found->files));
 }
 
+static bool
+wants_no_context(struct request *request)
+{
+    int64_t before = 0, after = 0;
+
+    if (!request_number(request, "before_context", &before) ||
+        !request_number(request, "after_context", &after))
+        return false;
+    if (before == 0 && after == 0)
+        return true;
+    answer_error(request, CAUSE_UNSUPPORTED, NULL,
+        "grep returns only the matching lines. Leave out before_context and after_context");
+    return false;
+}
+
 void
 search_grep(struct request *request)
 {
@@ -155,7 +170,7 @@ search_grep(struct request *request)
         !request_option(request, "exclude_uri", &excluded) ||
         !request_flag(request, "case_insensitive", &ignores_case) ||
         !request_number(request, "level_limit", &levels) || !read_limit(request, &found.limit) ||
-        !request_has_no_tags(request))
+        !request_has_no_tags(request, request->json) || !wants_no_context(request))
         return;
     found.matches = json_array();
     found.excluded = excluded ? request_canonical(request, excluded) : NULL;

@@ -65,16 +65,16 @@ summary_read(struct request *request, const char *directory, const char *file, c
 }
 
 json_t *
-summary_abstract(struct request *request, const char *directory, int64_t most)
+summary_cut(json_t *take_whole, int64_t most)
 {
-    json_t *whole = summary_read(request, directory, ".abstract.md", "abstract"), *cut;
-    const char *text = json_string_value(whole), *end = text;
+    const char *text = json_string_value(take_whole), *end = text;
+    json_t *cut;
 
     for (int64_t count = 0; *end && count < most; count++)
         end += utf8_length(end) ? utf8_length(end) : 1;
     if (!*end)
-        return whole;
+        return take_whole;
     cut = text_json_of((struct view){ text, (size_t) (end - text) });
-    json_decref(whole);
+    json_decref(take_whole);
     return cut;
 }

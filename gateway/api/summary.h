@@ -11,7 +11,7 @@
 /* The text of `file` in the directory, or a sentence about the missing text. */
 json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);
 
-/* The abstract for a list, cut to `most` characters. */
-json_t *summary_abstract(struct request *, const char *directory, int64_t most);
+/* A summary for a list, cut to `most` characters. */
+json_t *summary_cut(json_t *take_whole, int64_t most);
 
 #endif

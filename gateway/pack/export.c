@@ -485,7 +485,8 @@ pack_export(struct request *request)
     const char *given, *name;
     char *uri;
 
-    if (!request_text(request, "uri", &given) || !wants_no_vectors(request))
+    if (!request_has_only(request, "uri include_vectors") ||
+        !request_text(request, "uri", &given) || !wants_no_vectors(request))
         return;
     uri = request_canonical(request, given);
     presence = presence_of(request->knarr, uri, &result);
@@ -516,7 +517,7 @@ pack_backup(struct request *request)
     struct export *export;
     bool is_listed = true;
 
-    if (!wants_no_vectors(request))
+    if (!request_has_only(request, "include_vectors") || !wants_no_vectors(request))
         return;
     export = export_new(request, memory_print(SCHEME), memory_print(PACK_ROOT_OF_BACKUP));
     export->is_backup = true;

@@ -276,6 +276,8 @@ room_of(const struct conf *conf)
     return room;
 }
 
+#define MEMBERS "temp_file_id on_conflict vector_mode"
+
 /* False: the error is answered. */
 static bool
 read_parameters(struct import *self)
@@ -284,18 +286,13 @@ read_parameters(struct import *self)
 
     self->conflict = "fail";
     if (!request_text(self->request, "temp_file_id", &self->id) ||
-        !request_option(self->request, "on_conflict", &self->conflict) ||
-        !request_option(self->request, "vector_mode", &vectors))
+        !request_choice(self->request, "on_conflict", "fail skip overwrite", &self->conflict) ||
+        !request_choice(self->request, "vector_mode", "auto recompute require", &vectors))
         return false;
-    if (strcmp(vectors, "require") == 0)
-        answer_error(self->request, CAUSE_INVALID_ARGUMENT, NULL,
-            "vectors are for OpenViking's search; this server stores files. Use vector_mode auto");
-    else if (strcmp(self->conflict, "fail") != 0 && strcmp(self->conflict, "skip") != 0 &&
-        strcmp(self->conflict, "overwrite") != 0)
-        answer_error(self->request, CAUSE_INVALID_ARGUMENT, NULL,
-            "on_conflict is fail, skip or overwrite, not %s", self->conflict);
-    else
+    if (strcmp(vectors, "require") != 0)
         return true;
+    answer_error(self->request, CAUSE_INVALID_ARGUMENT, NULL,
+        "vectors are for OpenViking's search; this server stores files. Use vector_mode auto");
     return false;
 }
 
@@ -388,7 +385,8 @@ pack_import(struct request *request)
     char *canonical;
 
     upload_init(&self.upload);
-    if (!request_text(request, "parent", &parent) || !read_parameters(&self))
+    if (!request_has_only(request, "parent " MEMBERS) ||
+        !request_text(request, "parent", &parent) || !read_parameters(&self))
         return;
     if (open_package(&self, false)) {
         canonical = request_canonical(request, parent);
@@ -410,7 +408,7 @@ pack_restore(struct request *request)
     struct import self = { .request = request };
 
     upload_init(&self.upload);
-    if (!read_parameters(&self))
+    if (!request_has_only(request, MEMBERS) || !read_parameters(&self))
         return;
     if (open_package(&self, true)) {
         self.target = memory_print(SCHEME);

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """HTTP: files through the gateway, as bytes and as text."""
 
+import concurrent.futures
+import hashlib
 import itertools
 import os
 import re
@@ -10,7 +12,7 @@ import threading
 from http.client import HTTPException
 
 import paths  # noqa: F401
-from http_support import addresses, ask, connect, dav, download, found_at, gateway_of, read, serve, write
+from http_support import addresses, ask, connect, dav, download, found_at, gateway_of, on_primary, read, serve, write
 from services import free_ports
 from support import content_of, flaky, has, main, same, until
 
@@ -239,6 +241,75 @@ def wrong_batch(place):
         same((answer.status, download(place, A).status), (400, 404), name)
 
 
+def batch(place, *operations, **more):
+    return ask(place, "POST", "/api/v1/content/batch-write", {"root_uri": "viking://resources", "operations": operations, **more})
+
+
+def guarded(name, content, expected, **more):
+    return {"uri": "viking://resources/" + name, "content": content,
+            "expected_sha256": hashlib.sha256(expected.encode()).hexdigest(), **more}
+
+
+def expected_content(place):
+    serve(place)
+    large = "x" * (3 << 20)
+    for name, content in ("a", "old"), ("b", "theirs"), ("same", "same"), ("d/empty", ""), ("large", large):
+        write(place, "viking://resources/" + name, content)
+    before, new = on_primary(place), {"uri": "viking://resources/new", "content": "new"}
+    conflicts = [guarded("b", "mine", "old"), guarded("gone", "mine", "")]
+    for conflict in conflicts:
+        batch(place, new, guarded("a", "mine", "old"), conflict).error(409, "CONFLICT")
+    same(on_primary(place), before)
+    result = batch(place, new, guarded("a", "mine", "old"), *conflicts, guarded("same", "same", "same"), guarded("d", "", ""),
+                   skip_conflicts=True).result()
+    result["conflicts"] = [conflict["uri"] for conflict in result["conflicts"]]
+    same([[uri.split("/")[-1] for uri in result[kind]] for kind in ("created", "updated", "unchanged", "conflicts")],
+         [["new"], ["a"], ["same"], ["b", "gone", "d"]])
+    batch(place, guarded("d/empty", "1", ""), guarded("large", "2", large, mode="append")).result()
+    same(on_primary(place) == {**before, b"new": b"new", b"a": b"mine", b"d/empty": b"1", b"large": large.encode() + b"2"}, True)
+
+
+def one_winner(place):
+    serve(place)
+    last = "first"
+    for name in "ab":
+        write(place, "viking://resources/" + name, last)
+    with concurrent.futures.ThreadPoolExecutor(8) as clients:
+        for turn in range(10):
+            contents = ["%d-%d" % (turn, client) for client in range(8)]
+            statuses = list(clients.map(lambda content, names: batch(place, *(guarded(name, content, last) for name in names)).status,
+                                        contents, ["ab", "ba"] * 4))
+            same(sorted(statuses), [200] + [409] * 7)
+            last = contents[statuses.index(200)]
+            same(on_primary(place), {b"a": last.encode(), b"b": last.encode()})
+
+
+def never_ignored(place):
+    serve(place)
+    file, acl = {"uri": A, "content": "x"}, {"acl": {"acl_mode": "restricted"}}
+
+    def post(route, body):
+        return ask(place, "POST", "/api/v1/" + route, body)
+
+    for status, member in (400, {"expected_sha256": "0"}), (400, {"if_absent": True}), (400, {"mode": 1}), (501, acl), \
+                          (501, {"tags": ["a=b"]}), (501, {"tags": "a=b"}):
+        for answer in post("content/write", {**file, **member}), batch(place, {**file, **member}):
+            same(answer.status, status, member)
+            has(answer.json()["error"]["message"], *member)
+    same([batch(place, file, dry_run=True).status, batch(place, file, file).status, post("fs/mkdir", {"uri": A, **acl}).status,
+          post("pack/backup", {"uri": A}).status, post("search/grep", {"uri": A, "pattern": "x", "after_context": 1}).status],
+         [400, 400, 501, 400, 501])
+    same(on_primary(place), {})
+    harmless = {"telemetry": False, "processing_mode": "vectors_only", "edit_source": "manual", "timeout": None}
+    write(place, A, "x", tags=None, acl=None, tag_mode="replace", **harmless)
+    batch(place, {**file, "content_base64": None, "expected_sha256": None, "tags": []}, defer_processing=True, **harmless).result()
+    write(place, "viking://resources/d/.overview.md", "a long text")
+    listing = {"uri": "viking://resources", "include_overview": "true", "overview_limit": 6}
+    same(ask(place, "GET", "/api/v1/fs/ls", query=listing).result()[0]["overview"], "a long")
+    for name in "sort_by", "sort_order", "output":
+        has(ask(place, "GET", "/api/v1/fs/ls", query={**listing, name: "size"}).error(400, "INVALID_ARGUMENT")["message"], name)
+
+
 def searches(place):
     serve(place)
     hidden = "viking://resources/.abstract.txt"
@@ -275,6 +346,9 @@ stories = [
     ("writes that wait delay no other request", waiting_writes),
     ("content may have a NUL", nul),
     ("a batch with a wrong target writes nothing", wrong_batch),
+    ("a batch writes only over the expected content", expected_content),
+    ("of batches that expect the same content, exactly one writes", one_winner),
+    ("a member that would change the outcome is honoured or refused", never_ignored),
     ("searches refuse tags, and glob skips hidden files", searches),
     ("the root is not copied into itself", copy_of_all),
 ]

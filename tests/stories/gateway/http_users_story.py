@@ -225,7 +225,8 @@ def closed_directories(place):
         rows += [("POST", route, {"from_uri": source, "to_uri": target}) for route in ("fs/mv", "fs/cp")
                  for source, target in ((DIARY, A + "2"), (A, BOB + "/a"))]
         rows += [("DELETE", "fs", {"uri": uri, "recursive": "true"}) for uri in (BOB, USERS, "viking://")]
-        rows += [("POST", route, {"uri": BOB, "pattern": "s"}) for route in ("search/glob", "search/grep", "pack/export")]
+        rows += [("POST", route, {"uri": BOB, "pattern": "s"}) for route in ("search/glob", "search/grep")]
+        rows += [("POST", "pack/export", {"uri": BOB})]
         rows += [("POST", "content/write", {"uri": DIARY, "content": ""}), ("POST", "fs/mkdir", {"uri": USERS + "/new"}),
                  ("POST", "fs/mv", {"from_uri": USERS, "to_uri": A + "2"}),
                  ("POST", "content/batch-write", {"root_uri": USERS, "operations": [{"uri": DIARY, "content": ""}]}),
@@ -258,8 +259,8 @@ def filtered_listings(place):
     same((b"user/bo/" in found, b"bob" in found), (True, False), found)
     api(place, bo, "POST", "fs/cp", from_uri=USERS, to_uri="viking://resources/copy", recursive=True).result()
     same(set(on_primary(place, "copy")), {b"bo", b"bo/mine"})
-    for who, route, has_bob in ((bo, "pack/export", False), (key(place, "bo", "--admin"), "pack/backup", True)):
-        names = " ".join(zipfile.ZipFile(io.BytesIO(api(place, who, "POST", route, uri=USERS).body)).namelist())
+    for who, route, body, has_bob in ((bo, "pack/export", {"uri": USERS}, False), (key(place, "bo", "--admin"), "pack/backup", {}, True)):
+        names = " ".join(zipfile.ZipFile(io.BytesIO(api(place, who, "POST", route, **body).body)).namelist())
         same(("bo/mine" in names, "bob" in names), (True, has_bob), names)
 
 

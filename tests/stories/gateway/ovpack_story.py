@@ -94,6 +94,21 @@ def expected(files):
 # ---- the stories --------------------------------------------------------------------------------
 
 
+def with_vectors(place):
+    serve(place)
+    vectors, member = struct.pack("<4f", 1, 2, 3, 4), "proj/_ovpack/dense.f32"
+    manifest = manifest_of("proj", R + "/proj", FILES)
+    manifest["index"]["dense"] = {"path": "_ovpack/dense.f32", "count": 1, "dimensions": 4,
+                                  "sha256": hashlib.sha256(vectors).hexdigest()}
+    for wrong in package(manifest=manifest), package(manifest=manifest, extra={member: bytes(16)}), package(extra={member: vectors}):
+        has(put(place, wrong, R).error(400, "INVALID_ARGUMENT")["message"], "dense.f32")
+    content = package(manifest=manifest, extra={member: vectors})
+    for more in {"vector_mode": "require"}, {"vector_mode": "none"}, {"force": True}:
+        has(put(place, content, R, **more).error(400, "INVALID_ARGUMENT")["message"], *more)
+    put(place, content, R).result()
+    same(on_primary(place, "proj"), expected(FILES))
+
+
 def there_and_back(place):
     serve(place)
     same(put(place, package(), R + "/in").result(), {"uri": R + "/in/proj"})
@@ -285,6 +300,7 @@ def modes(place):
 
 stories = [
     ("a directory goes into a package and comes back", there_and_back),
+    ("a package with vectors gives its files", with_vectors),
     ("a package of OpenViking's is taken", of_openviking),
     ("what exists is kept, skipped or replaced", conflicts),
     ("a backup has all, and a restore adds to what is there", whole_server),
