@@ -48,9 +48,11 @@ struct conf_backend {
     /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
     char *place;
     struct location location; /* local: the location of the directory */
-    uint64_t max_bytes;       /* memory: the limit; 0: unlimited */
-    enum refill refill;       /* memory: when files return after a restart */
-    bool receives;            /* has the operation "write", or no list of operations */
+    /* local: OpenViking may ignore the key of the directory, and use WORKSPACE/_backups/NAME */
+    bool has_former_place;
+    uint64_t max_bytes; /* memory: the limit; 0: unlimited */
+    enum refill refill; /* memory: when files return after a restart */
+    bool receives;      /* has the operation "write", or no list of operations */
     bool serves_reads;
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */

@@ -235,6 +235,12 @@ places_below(const char *directory, const char *path)
     return memory_print("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, path);
 }
 
+char *
+places_default_backup(const char *workspace, const char *name)
+{
+    return memory_print("%s/_backups/%s", strcmp(workspace, "/") == 0 ? "" : workspace, name);
+}
+
 /* A path that is resolved part by part, as in the kernel. */
 struct walk {
     const struct mounts *mounts;

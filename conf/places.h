@@ -49,6 +49,9 @@ char *places_given(const char *file, const char *path);
 
 char *places_below(const char *directory, const char *path); /* "/data", "a/b": "/data/a/b" */
 
+/* The directory of a local backup whose configuration names no directory. */
+char *places_default_backup(const char *workspace, const char *name);
+
 /* ---- the mount table ---------- ---------------------------------------------------- */
 
 struct mount {

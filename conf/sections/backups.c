@@ -31,6 +31,12 @@ static const struct key backups_keys[] = {
     { ROW_UNUSED("read_probe_cache_ttl_ms", "nothing is probed before a read"),
         .may_be_null = true },
     { ROW_SEEN("items", KEY_LIST) },
+    /* How OpenViking 0.5.1 and later record pending changes.  knarr has its journal. */
+    { ROW_SEEN("provider", KEY_TEXT) },
+    { ROW_SEEN("initial_partitions", KEY_NUMBER), .least = 1, .most = 1024 },
+    { ROW_SEEN("checkpoint_interval_secs", KEY_NUMBER), .least = 60, .most = INT64_MAX,
+        .unit = "seconds" },
+    { ROW_SEEN("reconcile_existing_data", KEY_FLAG) },
 };
 static const struct object backups = OBJECT("storage.agfs.backups", backups_keys);
 
@@ -62,7 +68,7 @@ read_backups(struct reader *self, json_t *json, const struct spot *spot)
     read_object(self, json, spot, &backups, self->conf);
     items = json_object_get(json, "items");
     if (!items)
-        complain(self, &items_spot, "missing: the list of the backups");
+        warn_about(self, &items_spot, "missing: without the list, there is no backup");
     if (!json_is_array(items))
         return;
     read_items(self, items, &items_spot);

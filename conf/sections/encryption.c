@@ -32,8 +32,8 @@ read_token(struct reader *self, json_t *json, const struct spot *spot, void *tar
 }
 
 static const struct key vault_keys[] = {
-    { ROW_TEXT("address", conf_vault, address, NULL) },
-    { ROW_READ("token", read_token) },
+    { ROW_TEXT("address", conf_vault, address, NULL), .may_be_null = true },
+    { ROW_READ("token", read_token), .may_be_null = true },
     { ROW_TEXT("mount_point", conf_vault, mount_point, "transit") },
     { ROW_TEXT("root_key_name", conf_vault, root_key_name, "openviking-root-key") },
     { ROW_TEXT("kv_mount_point", conf_vault, kv_mount_point, "secret") },
@@ -59,6 +59,7 @@ static const struct key encryption_keys[] = {
     { ROW_READ("vault", read_vault) },
     { ROW_SEEN("volcengine_kms", KEY_OBJECT) },
     { ROW_SEEN("api_key_hashing", KEY_OBJECT) },
+    { ROW_SEEN("params", KEY_OBJECT) },
 };
 static const struct object encryption = OBJECT("encryption", encryption_keys);
 

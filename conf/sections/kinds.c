@@ -5,7 +5,7 @@
 static const struct key local_keys[] = {
     { ROW_TEXT("local_dir", parameters, local_dir, NULL) }, /* the name in OpenViking's guide */
     /* the name in newer versions of OpenViking */
-    { ROW_TEXT("workspace", parameters, workspace, NULL) },
+    { ROW_TEXT("workspace", parameters, workspace, NULL), .may_be_null = true },
 };
 static const struct object local = OBJECT("a local backup", local_keys);
 

@@ -83,14 +83,12 @@ settle_local(struct reader *self, const struct spot *item_spot, const struct spo
 {
     const char *given = given_directory(self, spot, parameters);
     struct spot key = { spot, parameters->local_dir ? "local_dir" : "workspace", 0 };
-    char *beside = memory_print("_backups/%s", backup->name);
     struct shown shown;
 
     if (!given)
-        backup->place = places_below(self->conf->workspace, beside);
+        backup->place = places_default_backup(self->conf->workspace, backup->name);
     else if (*given)
         backup->place = places_given(self->conf->file, given);
-    free(beside);
     if (given && !*given)
         complain(self, &key, "the directory is empty");
     else if (!backup->place)
@@ -115,10 +113,25 @@ kind_named(const char *name)
     return NULL;
 }
 
-/* Parameters of another kind have no effect, so warn about them. */
+/* The keys that may have the parameters of every kind.  The first key wins, as in OpenViking. */
+static const char *const general_keys[] = { "params", "backend_params" };
+
+static const char *
+key_of_parameters(json_t *json, const struct kind *kind)
+{
+    for (size_t i = 0; i < sizeof general_keys / sizeof *general_keys; i++)
+        if (json_is_object(json_object_get(json, general_keys[i])))
+            return general_keys[i];
+    return json_is_object(json_object_get(json, kind->name)) ? kind->name : NULL;
+}
+
+/*
+ * Other parameters have no effect.  `is_unplaced`: the backup would then be on the primary's disk,
+ * although these parameters may name another place.
+ */
 static void
 check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
-    const struct kind *kind, const char *used)
+    const struct kind *kind, const char *used, bool is_unplaced)
 {
     const char *name;
     json_t *value;
@@ -128,11 +141,17 @@ check_strays(struct reader *self, json_t *json, const struct spot *item_spot,
         const struct kind *other = kind_named(name);
         struct spot spot = { item_spot, name, 0 };
 
-        if (!other || (used && strcmp(name, used) == 0))
+        if ((!other && strcmp(name, "backend_params") != 0) || json_is_null(value) ||
+            (used && strcmp(name, used) == 0))
             continue;
-        if (other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
+        if (other && other->kind && strcmp(other->kind, kind->kind) == 0 && !used)
             complain(self, &spot, "belongs to backend '%s', but the backend is '%s': make them one",
                 name, kind->name);
+        else if (is_unplaced && json_object_size(value) > 0)
+            complain(self, &spot,
+                "has no effect, and the backup would be in the workspace: name the directory in "
+                "'%s', or change the backend",
+                used ? used : kind->name);
         else
             warn_about(self, &spot, "has no effect: %s",
                 used ? "other parameters are used" : "it belongs to another backend");
@@ -164,9 +183,8 @@ void
 parameters_settle(struct reader *self, json_t *json, const struct spot *item_spot,
     const struct kind *kind, struct conf_backend *backup)
 {
-    const char *used = json_is_object(json_object_get(json, "backend_params")) ? "backend_params"
-        : json_is_object(json_object_get(json, kind->name))                    ? kind->name
-                                                                               : NULL;
+    const char *used = key_of_parameters(json, kind);
+    const bool is_local = strcmp(kind->kind, "local") == 0;
     struct spot spot = { item_spot, used ? used : kind->name, 0 };
     struct parameters parameters;
 
@@ -174,11 +192,16 @@ parameters_settle(struct reader *self, json_t *json, const struct spot *item_spo
     if (used)
         read_object(self, json_object_get(json, used), &spot, kind->parameters,
             into_of(&parameters, kind));
-    check_strays(self, json, item_spot, kind, used);
+    check_strays(self, json, item_spot, kind, used,
+        is_local && !parameters.local_dir && !parameters.workspace);
+    /* No version reads `local_dir` of the backend "local".  Only 0.5.1 and later read `params`. */
+    backup->has_former_place = is_local && used &&
+        (strcmp(used, "params") == 0 ||
+            (strcmp(kind->name, "local") == 0 && parameters.local_dir && !parameters.workspace));
     backup->kind = memory_print("%s", kind->kind);
     backup->max_bytes = parameters.max_bytes;
     backup->refill = parameters.refill;
-    if (strcmp(kind->kind, "local") == 0)
+    if (is_local)
         settle_local(self, item_spot, &spot, &parameters, backup);
     else if (strcmp(kind->kind, "s3") == 0)
         settle_store(self, &spot, &parameters.s3, backup);

@@ -18,10 +18,12 @@ static const char *const marker_words[] = { "none", "empty", "nonempty", NULL };
 static void
 read_secret(struct reader *self, json_t *json, const struct spot *spot, char **into)
 {
-    if (!json_is_string(json))
+    if (!json_is_string(json)) {
         complain(self, spot, "the value is not a text");
-    else
-        *into = memory_print("%s", json_string_value(json));
+        return;
+    }
+    free(*into); /* the secret key has two names */
+    *into = memory_print("%s", json_string_value(json));
 }
 
 static void
@@ -83,12 +85,12 @@ read_headers(struct reader *self, json_t *json, const struct spot *spot, void *t
 }
 
 static const struct key store_keys[] = {
-    { ROW_TEXT("bucket", store_parameters, bucket, NULL) },
-    { ROW_TEXT("region", store_parameters, region, "us-east-1") },
-    { ROW_TEXT("endpoint", store_parameters, endpoint, NULL) },
-    { ROW_TEXT("prefix", store_parameters, prefix, "") },
-    { ROW_TEXT("access_key", store_parameters, access_key, NULL) },
-    { ROW_READ("secret_key", read_secret_key) },
+    { ROW_TEXT("bucket", store_parameters, bucket, NULL), .may_be_null = true },
+    { ROW_TEXT("region", store_parameters, region, "us-east-1"), .may_be_null = true },
+    { ROW_TEXT("endpoint", store_parameters, endpoint, NULL), .may_be_null = true },
+    { ROW_TEXT("prefix", store_parameters, prefix, ""), .may_be_null = true },
+    { ROW_TEXT("access_key", store_parameters, access_key, NULL), .may_be_null = true },
+    { ROW_READ("secret_key", read_secret_key), .may_be_null = true },
     { ROW_FLAG("use_ssl", store_parameters, use_ssl, true) },
     { ROW_FLAG("use_path_style", store_parameters, use_path_style, true) },
     { ROW_WORD("directory_marker_mode", store_parameters, directory_marker_mode, marker_words),
@@ -96,6 +98,10 @@ static const struct key store_keys[] = {
     { ROW_FLAG("disable_batch_delete", store_parameters, disable_batch_delete, false) },
     { ROW_TEXT("normalize_encoding_chars", store_parameters, normalize_encoding_chars, "?#%+@") },
     { ROW_FLAG("auto_detect_content_type", store_parameters, auto_detect_content_type, false) },
+    /* The names in OpenViking's backend "s3fs". */
+    { ROW_TEXT("access_key_id", store_parameters, access_key, NULL) },
+    { ROW_READ("secret_access_key", read_secret_key) },
+    { ROW_FLAG("disable_ssl", store_parameters, disable_ssl, false) },
     /* Caches of OpenViking, without effect here. */
     { ROW_SEEN("cache_enabled", KEY_FLAG) },
     { ROW_SEEN("cache_max_size", KEY_NUMBER), .most = UINT32_MAX },
@@ -137,7 +143,8 @@ const struct object bucket_object = OBJECT("a bucket", bucket_keys);
 static char *
 server_of(const struct store_parameters *given)
 {
-    const char *scheme = given->use_ssl ? "https" : "http", *endpoint = given->endpoint;
+    const char *scheme = given->use_ssl && !given->disable_ssl ? "https" : "http",
+               *endpoint = given->endpoint;
     char *server;
 
     if (!endpoint || !*endpoint)

@@ -182,8 +182,6 @@ static void
 the_way_to_backups_is_checked(void)
 {
     static const struct row rows[] = {
-        { "no items", "\"sync_type\": \"sync\"",
-            "1: storage.agfs.backups.items: missing: the list of the backups" },
         { "items", "\"items\": null", "2: storage.agfs.backups.items: null is not a list [...]" },
         { "items", "\"items\": {}", "2: storage.agfs.backups.items: an object is not a list" },
         { "sync type", "\"items\": [], \"sync_type\": \"asynch\"",

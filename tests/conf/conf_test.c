@@ -43,6 +43,57 @@ everything_goes_where_it_belongs(void)
 }
 
 static void
+the_settings_of_a_newer_openviking_are_understood(void)
+{
+    static const char *const places[] = { "/mnt/usb", "https://s3.example.com/one/",
+        "http://s3.example.com/two/", "/mnt/other", "/mnt/third" };
+    char *text = read_data("openviking-0.5.2.json");
+    struct parsed parsed = parse_text(text);
+
+    expect_problems(&parsed, (const char *const[]){ NULL });
+    for (size_t b = 0; b < sizeof places / sizeof *places; b++) {
+        check(strcmp(parsed.conf->backups[b].place, places[b]) == 0);
+        check(parsed.conf->backups[b].has_former_place == (b == 0 || b == 3));
+    }
+    check(strcmp(parsed.conf->backups[2].bucket->secret_key, "s") == 0);
+    parsed_free(&parsed);
+    free(text);
+}
+
+static void
+an_ignored_key_never_puts_a_backup_into_the_workspace(void)
+{
+    static const struct {
+        const char *given, *said;
+        enum outcome outcome;
+    } rows[] = {
+        { "\"params\": {}, \"local\": {\"workspace\": \"/a\"}", "local: has no effect, and",
+            REFUSED },
+        { "\"params\": {}, \"backend_params\": {\"workspace\": \"/a\"}",
+            "backend_params: has no effect, and", REFUSED },
+        { "\"s3\": {\"bucket\": \"b\"}", "s3: has no effect, and", REFUSED },
+        { "\"params\": {\"path\": \"/a\"}", "params.path: 'path' is not a key", REFUSED },
+        { "\"params\": {\"workspace\": \"/b\"}, \"local\": {\"workspace\": \"/a\"}",
+            "local: warning: has no effect", DONE },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char *text = memory_print("{\"storage\": {\"agfs\": {\"backups\": {\"items\": ["
+                                  "{\"name\": \"b\", \"backend\": \"local\", %s}]}}}}",
+            rows[i].given);
+        char *said = memory_print("1: storage.agfs.backups.items[0].%s", rows[i].said);
+        struct parsed parsed = parse_text(text);
+
+        check(parsed.outcome == rows[i].outcome);
+        expect_problems(&parsed, (const char *const[]){ said, NULL });
+        check(!parsed.conf || strcmp(parsed.conf->backups[0].place, "/b") == 0);
+        parsed_free(&parsed);
+        free(said);
+        free(text);
+    }
+}
+
+static void
 an_empty_object_is_all_defaults(void)
 {
     struct parsed parsed = parse_text("\xef\xbb\xbf{}");
@@ -294,6 +345,10 @@ what_is_not_a_small_file_is_not_read(void)
 
 static const struct test tests[] = {
     { "everything goes where it belongs", everything_goes_where_it_belongs },
+    { "the settings of a newer OpenViking are understood",
+        the_settings_of_a_newer_openviking_are_understood },
+    { "an ignored key never puts a backup into the workspace",
+        an_ignored_key_never_puts_a_backup_into_the_workspace },
     { "an empty object is all defaults", an_empty_object_is_all_defaults },
     { "a memory primary has no directory", a_memory_primary_has_no_directory },
     { "reads are fresh unless told otherwise", reads_are_fresh_unless_told_otherwise },
