@@ -46,8 +46,6 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA cell_size_check = ON;"
                                "PRAGMA trusted_schema = OFF;";
 
-#define SYNC_LOG_ROW "CREATE TABLE sheet (directory BLOB PRIMARY KEY) WITHOUT ROWID;"
-
 static const char schema[] =
     "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
@@ -60,7 +58,7 @@ static const char schema[] =
     " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
     " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
     " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX pending_by_seq ON pending (backup, seq);" SYNC_LOG_ROW
+    "CREATE INDEX pending_by_seq ON pending (backup, seq);"
     "CREATE TABLE held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
     "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"

@@ -179,22 +179,8 @@ size_t catalog_pending_by_seq(struct catalog *, uint32_t backup, uint64_t after,
 size_t catalog_pending_by_path(struct catalog *, uint32_t backup, const char *path,
     const char *after, size_t limit, void (*each)(void *context, const struct catalog_pending *),
     void *context);
-/*
- * Rows directly in one directory, in path order, at most limit. `from` has room for
- * CATALOG_FROM_BYTES. On entry, `from` is the start position ("" for the beginning). On return,
- * `from` is the next position ("" after the last row).
- */
-enum { CATALOG_FROM_BYTES = PATH_BYTES_MAX + 2 };
-void catalog_pending_in(struct catalog *, uint32_t backup, const char *directory, char *from,
-    size_t limit, void (*each)(void *context, const struct catalog_pending *), void *context);
 /* The number of rows and the sum of their sizes. Cached, O(1). */
 void catalog_pending_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
-
-/* Directories whose OpenViking sync log may list pending paths. */
-enum outcome catalog_sync_log_put(struct catalog *, const char *directory, struct report *);
-void catalog_sync_log_delete(struct catalog *, const char *directory);
-void catalog_sync_logs(struct catalog *, void (*each)(void *context, const char *directory),
-    void *context);
 
 /* The previous content at the path becomes garbage, unless the content id is the same. */
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,

@@ -60,9 +60,6 @@
         "SELECT * FROM pending"                                                                    \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3"                                           \
         " ORDER BY path LIMIT ?4")                                                                 \
-    STATEMENT(PENDING_IN,                                                                          \
-        "SELECT * FROM pending"                                                                    \
-        " WHERE backup = ?1 AND path >= ?2 AND path < ?3 ORDER BY path")                           \
     STATEMENT(PENDING_DELETE,                                                                      \
         "DELETE FROM pending WHERE backup = ?1 AND path = ?2 RETURNING size")                      \
     STATEMENT(PENDING_SUM_BELOW,                                                                   \
@@ -83,9 +80,6 @@
     STATEMENT(HELD_BELOW,                                                                          \
         "SELECT path, size, is_missing FROM held"                                                  \
         " WHERE backup = ?1 AND path > ?2 AND path < ?3 ORDER BY path LIMIT ?4")                   \
-    STATEMENT(SYNC_LOG_PUT, "INSERT OR REPLACE INTO sheet VALUES (?1)")                            \
-    STATEMENT(SYNC_LOG_ALL, "SELECT directory FROM sheet")                                         \
-    STATEMENT(SYNC_LOG_DELETE, "DELETE FROM sheet WHERE directory = ?1")                           \
     STATEMENT(REDIRECTED_PUT,                                                                      \
         "INSERT OR REPLACE INTO redirected VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")               \
     STATEMENT(REDIRECTED_GET, "SELECT * FROM redirected WHERE path = ?1")                          \

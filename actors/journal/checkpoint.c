@@ -14,8 +14,7 @@
  * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
  * clients, some rename always waits.
  *
- * When the router ends, a last checkpoint follows the router's last change. The result is then
- * exported for OpenViking.
+ * When the router ends, a last checkpoint follows the router's last change.
  */
 
 #include "actors/journal/journal_internal.h"
@@ -48,7 +47,6 @@ on_finish(void *arg, struct envelope *envelope)
 
     (void) envelope;
     self->is_finishing = true;
-    self->finish_ms = clock_ms();
 }
 
 void
@@ -58,8 +56,8 @@ checkpoint_consider(struct journal *self)
         !self->renaming && self->offload.recalls == 0;
 
     if (self->is_finishing && (self->is_broken || is_clean)) {
-        if (self->hands_over && !self->is_broken)
-            hand_over(self);
+        if (!self->is_broken)
+            recovery_note_stop(self);
         self->is_finishing = false;
         host_post(self->host, "supervisor",
             &(struct message){ .tag = FINISHED, .finished = { self->next_seq - 1 } }, NULL);

@@ -439,7 +439,6 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
     self->reload = (struct reload){ .describe = a->describe, .context = a->context };
-    self->hands_over = a->hands_over;
     if (recovery_open(self, a, report) == DONE) {
         gates_open(self);
         return DONE;

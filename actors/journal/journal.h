@@ -68,7 +68,7 @@ struct journal_args {
     } backups[BACKUPS_MAX];
     unsigned backup_count;
     uint64_t since;  /* new change numbers start above this number */
-    bool hands_over; /* the primary has metadata files for OpenViking */
+    bool takes_over; /* the primary may have files from before the start */
     journal_describe *describe;
     void *context;
 };
@@ -79,11 +79,13 @@ struct journal_args {
  */
 enum outcome journal_expect_restored(struct catalog *, struct report *);
 
-/*
- * True: a clean stop wrote this global number (global.h), and the catalog knows every redirected
- * file.
- */
-bool journal_has_handed_over(struct catalog *, uint64_t next_seq);
+/* True after a clean stop that left no work on the primary's files for the next start. */
+bool journal_is_at_rest(struct catalog *);
+
+/* False if the catalog may lack a redirected file (takeover.c). */
+bool takeover_is_complete(struct catalog *);
+/* Record that OpenViking may change the files.  The next start takes the files over again. */
+enum outcome takeover_expect(struct catalog *, struct report *);
 
 extern const struct actor_kind journal_actor;
 

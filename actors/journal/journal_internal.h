@@ -231,15 +231,14 @@ struct journal {
     bool is_finishing; /* the supervisor waits for the last checkpoint */
     uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
 
-    uint64_t spared;   /* backups that are not compared or read in this run; see recovery.c */
-    uint64_t returned; /* backups in an unknown state: compare the whole tree */
+    uint64_t spared;       /* backups that are not compared or read in this run; see recovery.c */
+    uint64_t returned;     /* backups in an unknown state: compare the whole tree */
+    bool has_unknown_maps; /* a map may name files for which no target could be asked */
     struct reload reload;
     struct rollback rollback;
     struct offload offload;
     struct migration migration;
-    struct redo *redo;  /* the recovery in progress, or NULL */
-    bool hands_over;    /* the primary has metadata files for OpenViking */
-    uint64_t finish_ms; /* when FINISH arrived */
+    struct redo *redo; /* the recovery in progress, or NULL */
 };
 
 /* journal.c */
@@ -348,9 +347,8 @@ void on_mend(void *, struct envelope *);
 void on_route(void *, struct envelope *);
 size_t routes_fresh(struct journal *, const char *path, uint64_t serials[BACKUPS_MAX]);
 
-/* takeover.c */
-/* After the last checkpoint of a stop: writes the metadata files for OpenViking.  Blocks. */
-void hand_over(struct journal *);
+/* recovery_open.c */
+void recovery_note_stop(struct journal *); /* after the last checkpoint of a stop */
 
 /* redirected.c */
 void redirected_open(struct journal *);
@@ -378,7 +376,6 @@ void on_locate(void *, struct envelope *);
 void on_recall(void *, struct envelope *);
 
 /* maps.c */
-#define MAP_NAME ".redirect.json"
 enum map_state {
     MAP_IS_CURRENT,
     MAP_IS_OLD,
@@ -390,7 +387,7 @@ void map_loses(struct journal *, const char *path);
 void maps_moved(struct journal *, const char *path, const char *to); /* of a directory */
 bool map_is_frozen(const struct journal *, const char *directory);
 void map_freeze(struct journal *, const char *directory); /* keep the map unchanged in this run */
-bool maps_are_frozen(const struct journal *);             /* at least one map */
+bool maps_are_current(struct catalog *);
 bool maps_write(
     struct journal *); /* before the last flush of a checkpoint; false: no map to write */
 void map_noted(struct journal *, const char *path, enum outcome); /* a map's write has ended */
@@ -420,6 +417,7 @@ void offload_inherit(struct journal *, uint32_t id, unsigned backup);
 void garbage_committed(struct journal *);
 
 /* migrate.c */
+bool migrate_is_wished(struct catalog *); /* a migration has begun, and is not complete */
 void migrate_open(struct journal *);
 void migrate_close(struct journal *);
 void migrate_commits(struct journal *); /* before a checkpoint commits */

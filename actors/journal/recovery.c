@@ -256,7 +256,7 @@ enqueue_whole_or_spare(struct journal *self, unsigned b)
 {
     struct report report;
 
-    if (!maps_are_frozen(self)) {
+    if (!self->has_unknown_maps) {
         enqueue_whole(self, b);
         return;
     }
@@ -513,6 +513,8 @@ recovery_applied(struct journal *self, const struct message_applied *m)
             send_serving(self);
         return;
     }
+    if ((m->attempt & OWN_ATTEMPT) && (m->attempt & ~OWN_ATTEMPT) < redo->first_own)
+        return;
     redo->left--;
     if (!is_settled(m) && !redo->is_stopped) {
         redo->is_stopped = true;

@@ -6,7 +6,7 @@
  *
  *     recovery_open.c  opens the catalog, the queues and the journal
  *     recovery.c       replays the journal
- *     takeover.c       takes over OpenViking's state
+ *     takeover.c       takes over files that the catalog does not know
  *     takeover_map.c   takes over OpenViking's redirected files
  */
 
@@ -24,14 +24,13 @@ struct redo {
     uint64_t begin_seq; /* the first change to repeat on the primary */
     uint64_t left;      /* applies not yet answered */
     uint64_t redone;
-    uint64_t clearing;     /* the last attempt, which removes old stages; else 0 */
-    bool forgot;           /* the catalog is new, but the journal is not */
-    bool has_stubs;        /* the stubs are loaded into the primary */
-    bool is_restored;      /* the primary is a copy of a backup: stages are gone */
-    bool is_stopped;       /* a repeated change failed: the program ends */
-    uint64_t last_seq;     /* in the journal; the catalog may be older */
-    uint64_t least_seq;    /* OpenViking has used the lower numbers */
-    uint64_t foretold_seq; /* from OpenViking's global state; 0: none */
+    uint64_t first_own; /* earlier own changes belong to the takeover, and may fail */
+    uint64_t clearing;  /* the last attempt, which removes old stages; else 0 */
+    bool forgot;        /* the catalog is new, but the journal is not */
+    bool has_stubs;     /* the stubs are loaded into the primary */
+    bool is_restored;   /* the primary is a copy of a backup: stages are gone */
+    bool is_stopped;    /* a repeated change failed: the program ends */
+    uint64_t last_seq;  /* in the journal; the catalog may be older */
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */
@@ -57,20 +56,18 @@ void recovery_compare(struct journal *, unsigned backup); /* if necessary */
 /* After all records are read: enqueue pending changes, and repeat changes on the primary. */
 enum outcome recovery_begin(struct journal *, struct report *);
 
-/* Put the paths that OpenViking lists as pending into the catalog. The backups must have ids. */
-enum outcome take_over(struct journal *, const struct metafile_home *primary, struct report *);
+/* The backups must have ids.  `since` as in journal_args. */
+enum outcome take_over(struct journal *, const struct metafile_home *primary, uint64_t since,
+    struct report *);
 /*
- * Take over .redirect.json, directory by directory, also for directories without that file.
- * is_behind: the journal has changes that the catalog does not know yet.
+ * Take over the maps, directory by directory, also for directories without a map.
+ * is_foreign: OpenViking may have written the maps.
  */
 struct maps;
 struct maps *maps_take_over_begin(struct journal *, const struct metafile_home *primary,
-    bool is_behind);
-/* According to its log, OpenViking has changed this name in the next directory. */
-void maps_take_over_changed(struct maps *, const char *name);
-void maps_take_over(struct maps *, const char *directory, bool is_there);
+    bool is_foreign);
+enum { HAS_MAP = 1, HAS_LOST = 2 }; /* the directory has MAP_NAME, LOST_MAP_NAME */
+void maps_take_over(struct maps *, const char *directory, unsigned found);
 bool maps_take_over_end(struct maps **); /* false: the next start must try again */
-/* Before the first change: writes the global number, and removes the logs.  Cannot fail. */
-void takeover_end(struct journal *, const struct metafile_home *primary);
 
 #endif

@@ -20,6 +20,7 @@
 #define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
 
 #define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
+#define STOPPED "stopped"   /* the epoch of the last clean stop */
 
 enum { WHOLE_NAME_BYTES = 32 };
 
@@ -32,6 +33,28 @@ journal_expect_restored(struct catalog *catalog, struct report *report)
         outcome = catalog_set_number(catalog, PRIMARY_SEQ, 0, report);
     return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
                            : outcome;
+}
+
+/* A comparison finds pending paths without a change, so the last checkpoint may lack some paths. */
+void
+recovery_note_stop(struct journal *self)
+{
+    struct report report;
+
+    if (queues_save(self->queues, SIZE_MAX, &report) != DONE ||
+        catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
+        catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
+        journal_break(self, &report);
+}
+
+bool
+journal_is_at_rest(struct catalog *catalog)
+{
+    const uint64_t epoch = catalog_number(catalog, "epoch");
+
+    return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
+        catalog_number(catalog, RESTORED) == 0 && !migrate_is_wished(catalog) &&
+        maps_are_current(catalog);
 }
 
 static void
@@ -331,8 +354,6 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
     self->durable_seq =
         found.last_seq > self->checkpoint_seq ? found.last_seq : self->checkpoint_seq;
     self->next_seq = self->durable_seq + 1;
-    if (self->next_seq < self->redo->least_seq)
-        self->next_seq = self->redo->least_seq;
     LOG(INFO, "journal_read",
         "records=%" PRIu64 " last_seq=%" PRIu64 " checkpoint=%" PRIu64 " torn_bytes=%" PRIu64,
         found.records, self->next_seq - 1, self->checkpoint_seq, found.torn_bytes);
@@ -340,41 +361,31 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
 }
 
 static enum outcome
-open_backups(struct journal *self, const struct metafile_home *primary, struct report *report)
+open_primary(struct journal *self, const struct journal_args *args, struct report *report)
+{
+    struct metafile_home primary = { .backend = NULL };
+    enum outcome outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
+
+    if (outcome == DONE)
+        outcome = take_over(self, &primary, args->since, report);
+    metafile_close(&primary);
+    return outcome;
+}
+
+static enum outcome
+open_backups(struct journal *self, const struct journal_args *args, struct report *report)
 {
     enum outcome outcome = DONE;
 
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = recovery_name_backup(self, b, report);
-    if (outcome == DONE && primary->backend)
-        outcome = take_over(self, primary, report);
+    if (outcome == DONE && args->takes_over)
+        outcome = open_primary(self, args, report);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++) {
         outcome = recovery_know_backup(self, b, report);
         recovery_open_queue(self, b);
     }
     return outcome == DONE ? recovery_retire_others(self, report) : outcome;
-}
-
-/* Open the backups, then the journal. The primary is opened only to read OpenViking's state. */
-static enum outcome
-open_known(struct journal *self, uint64_t epoch, const struct journal_args *args,
-    struct report *report)
-{
-    struct metafile_home primary = { .backend = NULL };
-    enum outcome outcome = DONE;
-
-    if (args->hands_over)
-        outcome = metafile_open(&primary, args->primary_kind, &args->primary, report);
-    if (outcome == DONE)
-        outcome = open_backups(self, &primary, report);
-    if (outcome == DONE)
-        outcome = read_journal(self, epoch, report);
-    if (self->next_seq <= args->since)
-        self->next_seq = args->since + 1;
-    if (outcome == DONE && args->hands_over)
-        takeover_end(self, &primary);
-    metafile_close(&primary);
-    return outcome;
 }
 
 enum outcome
@@ -397,7 +408,12 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     self->epoch = epoch;
     recovery_open_queues(self);
     self->next_own = epoch << 32;
-    outcome = open_known(self, epoch, args, report);
+    outcome = open_backups(self, args, report);
+    self->redo->first_own = self->next_own;
+    if (outcome == DONE)
+        outcome = read_journal(self, epoch, report);
+    if (self->next_seq <= args->since)
+        self->next_seq = args->since + 1;
     redirected_open(self);
     maps_open(self);
     migrate_open(self);

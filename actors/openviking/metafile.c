@@ -9,7 +9,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-enum { DIRECTORY_MODE = 0755, NAME_ROOM = 64 };
+/* Backends hide names with this prefix.  No change has such a high number. */
+#define DRAFT BACKEND_TEMPORARY "ffffffffffffffff"
+
+enum { DIRECTORY_MODE = 0755 };
 
 static int
 open_directory(const struct metafile *self)
@@ -17,14 +20,6 @@ open_directory(const struct metafile *self)
     const char *path = self->directory[1] ? self->directory + 1 : ".";
 
     return disk->openat(self->home->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
-}
-
-/* Backends hide names with this prefix, and remove such files after a crash. */
-static void
-name_draft(const struct metafile *self, char name[NAME_ROOM])
-{
-    /* No change has such a high number. */
-    snprintf(name, NAME_ROOM, BACKEND_TEMPORARY "ffffffffffffff%02x", (unsigned) self->name[1]);
 }
 
 static enum outcome
@@ -182,10 +177,7 @@ begin_encrypting(const struct metafile *self, struct metafile_draft *draft, stru
 enum outcome
 metafile_begin(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
-    char name[NAME_ROOM];
-
-    name_draft(self, name);
-    draft->size_bytes = draft->used = 0;
+    draft->size_bytes = 0;
     draft->encryptor = NULL;
     draft->stored = NULL;
     draft->fd = draft->directory = -1;
@@ -193,15 +185,15 @@ metafile_begin(const struct metafile *self, struct metafile_draft *draft, struct
         return stored_begin(self, &draft->stored, report);
     draft->directory = open_directory(self);
     if (draft->directory >= 0)
-        draft->fd = disk->openat(draft->directory, name,
+        draft->fd = disk->openat(draft->directory, DRAFT,
             O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK | O_CLOEXEC, METAFILE_MODE);
     if (draft->fd < 0)
         return failed(self, "write", report);
     return is_encrypting(&self->home->encrypted) ? begin_encrypting(self, draft, report) : DONE;
 }
 
-static enum outcome
-write_out(struct metafile_draft *draft, struct view bytes, struct report *report)
+enum outcome
+metafile_append(struct metafile_draft *draft, struct view bytes, struct report *report)
 {
     struct bytes encrypted = { NULL, 0, 0 };
 
@@ -213,88 +205,45 @@ write_out(struct metafile_draft *draft, struct view bytes, struct report *report
     return write_bytes(draft, &encrypted, report);
 }
 
-/* Writes the rest of the buffer, and the authentication tag. */
-static enum outcome
-complete(struct metafile_draft *draft, struct report *report)
-{
-    enum outcome outcome = write_out(draft, (struct view){ draft->buffer, draft->used }, report);
-    struct bytes tag = { NULL, 0, 0 };
-
-    draft->used = 0;
-    if (!draft->encryptor)
-        return outcome;
-    encryptor_end(&draft->encryptor, &tag);
-    return outcome == DONE ? write_bytes(draft, &tag, report) : outcome;
-}
-
+/* Syncs the content first, and then the name. */
 enum outcome
-metafile_append(struct metafile_draft *draft, struct view bytes, struct report *report)
+metafile_finish(const struct metafile *self, struct metafile_draft *draft, struct report *report)
 {
-    enum outcome outcome = DONE;
+    struct bytes tag = { NULL, 0, 0 };
+    enum outcome outcome;
 
-    if (draft->used + bytes.length > sizeof draft->buffer) {
-        outcome = write_out(draft, (struct view){ draft->buffer, draft->used }, report);
-        draft->used = 0;
-    }
-    if (outcome == DONE && bytes.length > sizeof draft->buffer)
-        return write_out(draft, bytes, report);
-    if (outcome == DONE) {
-        memcpy(draft->buffer + draft->used, bytes.at, bytes.length);
-        draft->used += bytes.length;
-    }
-    return outcome;
+    if (draft->stored)
+        return stored_end(draft->stored, report);
+    if (draft->encryptor)
+        encryptor_end(&draft->encryptor, &tag);
+    outcome = write_bytes(draft, &tag, report);
+    if (outcome != DONE)
+        return outcome;
+    if (disk->datasync(draft->fd) != 0)
+        return failed(self, "sync", report);
+    if (disk->renameat(draft->directory, DRAFT, draft->directory, self->name) != 0)
+        return failed(self, "write", report);
+    return disk->sync(draft->directory) == 0 ? DONE : failed(self, "sync the name of", report);
 }
 
 void
 metafile_drop(struct metafile_draft *draft)
 {
-    struct bytes tag = { NULL, 0, 0 };
-
-    if (draft->encryptor)
-        encryptor_end(&draft->encryptor, &tag);
-    bytes_free(&tag);
+    encryptor_drop(&draft->encryptor);
     if (draft->fd >= 0)
         disk->close(draft->fd);
-    if (draft->directory >= 0)
+    if (draft->directory >= 0) {
+        disk->unlinkat(draft->directory, DRAFT, 0); /* if unfinished */
         disk->close(draft->directory);
+    }
     draft->fd = draft->directory = -1;
     stored_drop(&draft->stored);
-}
-
-enum outcome
-metafile_end(struct metafile_draft *draft, struct report *report)
-{
-    enum outcome outcome = draft->fd >= 0 || draft->stored ? complete(draft, report) : DONE;
-
-    if (outcome == DONE && draft->stored)
-        outcome = stored_end(draft->stored, report);
-    metafile_drop(draft);
-    return outcome;
-}
-
-enum outcome
-metafile_place(const struct metafile *self, struct report *report)
-{
-    enum outcome outcome = DONE;
-    char name[NAME_ROOM];
-    int directory;
-
-    if (self->home->root < 0)
-        return DONE; /* metafile_end() has created the object */
-    directory = open_directory(self);
-    name_draft(self, name);
-    if (directory < 0 || disk->renameat(directory, name, directory, self->name) != 0)
-        outcome = failed(self, "write", report);
-    if (directory >= 0)
-        disk->close(directory);
-    return outcome;
 }
 
 enum outcome
 metafile_remove(const struct metafile *self, struct report *report)
 {
     enum outcome outcome = DONE;
-    char name[NAME_ROOM];
     int directory;
 
     if (self->home->root < 0)
@@ -302,8 +251,6 @@ metafile_remove(const struct metafile *self, struct report *report)
     directory = open_directory(self);
     if (directory < 0)
         return errno == ENOENT || errno == ENOTDIR ? DONE : failed(self, "remove", report);
-    name_draft(self, name);
-    disk->unlinkat(directory, name, 0);
     if (disk->unlinkat(directory, self->name, 0) != 0 && errno != ENOENT)
         outcome = failed(self, "remove", report);
     disk->close(directory);
@@ -327,32 +274,16 @@ metafile_make_directory(const struct metafile *self, struct report *report)
     return DONE;
 }
 
-/* Syncs the content first, and then the name. */
-static enum outcome
-place_durably(const struct metafile *self, struct metafile_draft *draft, struct report *report)
-{
-    enum outcome outcome = complete(draft, report);
-
-    if (outcome == DONE && disk->datasync(draft->fd) != 0)
-        outcome = failed(self, "sync", report);
-    if (outcome == DONE)
-        outcome = metafile_place(self, report);
-    if (outcome == DONE && disk->sync(draft->directory) != 0)
-        outcome = failed(self, "sync the name of", report);
-    return outcome;
-}
-
 enum outcome
 metafile_put(const struct metafile *self, struct view text, struct report *report)
 {
-    struct metafile_draft *draft = memory_resize(NULL, sizeof *draft);
-    enum outcome outcome = metafile_begin(self, draft, report);
+    struct metafile_draft draft;
+    enum outcome outcome = metafile_begin(self, &draft, report);
 
     if (outcome == DONE)
-        outcome = metafile_append(draft, text, report);
+        outcome = metafile_append(&draft, text, report);
     if (outcome == DONE)
-        outcome = draft->stored ? metafile_end(draft, report) : place_durably(self, draft, report);
-    metafile_drop(draft);
-    free(draft);
+        outcome = metafile_finish(self, &draft, report);
+    metafile_drop(&draft);
     return outcome;
 }

@@ -4,12 +4,12 @@
 /*
  * metafile - a metadata file of OpenViking, in the directory that the file describes.
  *
- *     begin ──▶ append* ──▶ end ──▶ place
+ *     begin ──▶ append* ──▶ finish ──▶ drop
  *
  * The file is written under a temporary name and then renamed, so a reader finds the old or the new
- * version.  The caller syncs.  Writing fails if the directory does not exist.
+ * version.  Writing fails if the directory does not exist.
  *
- * In a bucket, the file is an ordinary object that appears at `end` (metafile_store.c).
+ * In a bucket, the file is an ordinary object that appears at `finish` (metafile_store.c).
  *
  * Existing files are untrusted: reads have a size limit, and refuse links and pipes.  A damaged
  * file gets an internal name, so that an operator can inspect the content.
@@ -20,8 +20,6 @@
 #include "base/view.h"
 
 #include <stdint.h>
-
-#define SYNC_LOG ".sync_log.json"
 
 #define METAFILE_ASIDE ".knarr-unread" /* prefix for the name of a damaged file */
 
@@ -57,18 +55,15 @@ struct metafile_draft {
     struct encryptor *encryptor; /* or NULL */
     uint64_t size_bytes;
     struct stored_draft *stored; /* in a bucket; else NULL */
-    size_t used;
-    char buffer[65536];
 };
 
 enum outcome metafile_begin(const struct metafile *, struct metafile_draft *, struct report *);
 enum outcome metafile_append(struct metafile_draft *, struct view, struct report *);
-/* After metafile_begin(), always end or drop the draft, also after a failure. */
-enum outcome metafile_end(struct metafile_draft *, struct report *);
+/* Gives the draft the final name.  The file is durable after DONE. */
+enum outcome metafile_finish(const struct metafile *, struct metafile_draft *, struct report *);
+/* After metafile_begin(), always drop the draft, also after a failure. */
 void metafile_drop(struct metafile_draft *);
-/* Renames the draft to the final name. */
-enum outcome metafile_place(const struct metafile *, struct report *);
-/* Removes the file and the draft. */
+
 enum outcome metafile_remove(const struct metafile *, struct report *);
 
 /* Creates the directory of the file, if necessary. */

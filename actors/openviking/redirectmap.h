@@ -15,6 +15,10 @@
 
 #include <jansson.h>
 
+#define MAP_NAME ".redirect.json"
+/* A second map, with the entries for which a takeover found no content. */
+#define LOST_MAP_NAME INTERNAL_PREFIX "-lost" MAP_NAME
+
 /*
  * The caller owns the result. NULL and a report: the text is not a map. An empty text has no
  * entries. Names that are not valid for a client's file in `directory` are skipped, and so are

@@ -51,6 +51,13 @@ has_old_key(struct backend *self, const char *path, const char *header)
     return is_old;
 }
 
+/* True if the file is in segments, although the place is to have only OpenViking's layout. */
+static bool
+has_other_layout(const struct backend *self, const char *header)
+{
+    return self->how.segments_from == UINT64_MAX && cipher_has_segments(header);
+}
+
 /* A file without encryption keeps its stored size. */
 static enum outcome
 look_inside(struct backend *self, struct fiber *fiber, const char *path, struct entry *entry,
@@ -72,6 +79,7 @@ look_inside(struct backend *self, struct fiber *fiber, const char *path, struct 
     is_encrypted =
         cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &untold) == DONE;
     entry->is_odd = is_encrypted == self->how.is_plain ||
+        (is_encrypted && has_other_layout(self, header)) ||
         (is_encrypted && keys_count(self->how.keys) > 1 && has_old_key(self, path, header));
     return DONE;
 }
@@ -268,7 +276,7 @@ encrypted_renew(struct backend *self, struct fiber *fiber, const char *path, con
     if (outcome != DONE)
         return outcome;
     is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
-    if (is_encrypted == self->how.is_plain)
+    if (is_encrypted == self->how.is_plain || (is_encrypted && has_other_layout(self, header)))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);
     return is_encrypted ? rewrap(self, path, encrypted_owner(self, path, owner), header,

@@ -115,6 +115,12 @@ cipher_is_encrypted(struct view bytes)
     return bytes.length >= sizeof magic && memcmp(bytes.at, magic, sizeof magic) == 0;
 }
 
+bool
+cipher_has_segments(const char header[CIPHER_HEADER])
+{
+    return header[sizeof magic] == LAYOUT_SEGMENTS;
+}
+
 uint64_t
 cipher_encrypted_size(enum cipher_layout layout, uint64_t plain)
 {

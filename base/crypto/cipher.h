@@ -42,6 +42,8 @@ struct file_key {
 
 /* True for the start of an encrypted file. Four bytes are enough. */
 bool cipher_is_encrypted(struct view bytes);
+/* True if the header of an encrypted file has LAYOUT_SEGMENTS. */
+bool cipher_has_segments(const char header[CIPHER_HEADER]);
 
 /* The size of an encrypted file with `plain_bytes` of content. */
 uint64_t cipher_encrypted_size(enum cipher_layout, uint64_t plain_bytes);

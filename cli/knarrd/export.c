@@ -1,8 +1,8 @@
 #include "cli/knarrd/export.h"
 
 #include "actors/journal/journal.h"
-#include "actors/openviking/global.h"
-#include "actors/openviking/synclog.h"
+#include "actors/openviking/redirectmap.h"
+#include "actors/openviking/state.h"
 #include "actors/worker/remote.h"
 #include "backends/tiered/tiered.h"
 #include "base/memory.h"
@@ -15,18 +15,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STATUS "/_system/.multiwrite.json"
-#define PARTITIONS "/%s/_system/partitions"
-#define SYSTEM_PARTITIONS "/_system/_system/partitions" /* /_system counts as an account */
-
 enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 
 struct exporting {
-    struct restore places;  /* the workspace and the catalog */
-    struct copier_side out; /* the primary, for changes */
+    struct restore places; /* the workspace and the catalog */
+    enum shape shape;      /* of the primary */
     struct metafile_home primary;
-    char **accounts; /* the directories at the primary's root */
-    size_t account_count;
     uint64_t redirected, last_kept;
 };
 
@@ -37,7 +31,8 @@ refuse_unfinished(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "the workspace is not as a clean stop of knarr leaves it. Start knarr while all backups "
-        "are reachable, run `knarr sync wait`, stop knarr, and run `knarr export` again");
+        "are reachable, run `knarr sync wait`, let a `knarr plan --apply` end, stop knarr, and run "
+        "`knarr export` again");
 }
 
 /* Creates no files at the primary's place, because the disk may not be mounted. */
@@ -54,28 +49,26 @@ open_primary(struct exporting *self, struct report *report)
     if (!self->places.catalog || !place.marker.id[0] ||
         strcmp(place.marker.id, self->places.id) != 0)
         return refuse_unfinished(report);
+    self->shape = place.shape;
     backend_args_of(conf, &conf->primary, &args);
     args.wraps = backend_kind_of(conf, &conf->primary);
     return metafile_open(&self->primary, tiered_kind(args.wraps), &args, report);
 }
 
-/* global_read() would rename a file that a wrong key cannot decrypt. */
 static enum outcome
 check_stop(struct exporting *self, struct report *report)
 {
-    const struct metafile global = { &self->primary, "/_system", GLOBAL_NAME };
-    const char *flaw;
-    uint64_t next_seq;
-    size_t length;
-    char *text;
-    enum outcome outcome = metafile_read(&global, GLOBAL_BYTES_MAX, &text, &length, report);
+    bool has_run;
 
-    if (outcome == DONE &&
-        !(text && synclog_read_global((struct view){ text, length }, &next_seq, &flaw) &&
-            journal_has_handed_over(self->places.catalog, next_seq)))
-        outcome = refuse_unfinished(report);
-    free(text);
-    return outcome;
+    if (openviking_has_run(&self->primary, &has_run, report) != DONE)
+        return RETRY;
+    if (!has_run && !takeover_is_complete(self->places.catalog))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the last start has not found the content of every redirected file; the log names the "
+            "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
+            "export` again. To give the files up, remove " LOST_MAP_NAME
+            " from their directories before the start");
+    return has_run || !journal_is_at_rest(self->places.catalog) ? refuse_unfinished(report) : DONE;
 }
 
 static void
@@ -84,7 +77,8 @@ count_redirected(void *context, const struct catalog_redirected *redirected)
     struct exporting *self = context;
 
     self->last_kept = redirected->content_id;
-    self->redirected += redirected->is_stub;
+    if (redirected->is_stub && self->redirected++ < EXPORT_NAMES_MAX)
+        export_print_file(redirected->path, "is redirected");
 }
 
 static enum outcome
@@ -95,91 +89,77 @@ check_redirects(struct exporting *self, struct report *report)
     while (catalog_redirected_files(catalog, false, self->last_kept, PAGE_ROWS, count_redirected,
                self) == PAGE_ROWS)
         ;
-    if (self->redirected == 0) /* a commit reports a failed read of the catalog */
-        return catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report);
+    if (self->redirected == 0)
+        return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "%" PRIu64 " redirected files are only on backups, and OpenViking 0.5.1 or later can "
         "delete them. Remove storage.agfs.redirects from the configuration, start knarr, run "
-        "`knarr plan --apply --wait`, stop knarr, and run `knarr export` again",
+        "`knarr plan --apply --wait` and `knarr sync wait`, stop knarr, and run `knarr export` "
+        "again",
         self->redirected);
 }
 
-/* ---- the old state of OpenViking --------------------------------------------------------- */
-
-static bool
-add_account(void *context, const char *name, const struct entry *entry)
+/* A start gives a place the guard of its files, and OpenViking refuses any other guard. */
+static enum outcome
+check_guard(const struct exporting *self, struct report *report)
 {
-    struct exporting *self = context;
-    char *path = memory_print("/%s", name);
+    const enum shape wanted = self->places.conf->encrypts ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
 
-    if (entry->is_directory && !path_is_internal(view_of(path))) {
-        self->accounts =
-            memory_resize(self->accounts, (self->account_count + 1) * sizeof *self->accounts);
-        self->accounts[self->account_count++] = view_dup(view_of(name));
-    }
-    free(path);
-    return true;
+    return self->shape == wanted ? DONE : refuse_unfinished(report);
 }
 
 static enum outcome
-remove_durably(struct exporting *self, const char *path, struct report *report)
+check_idle(struct catalog *catalog, const struct conf_backend *backup, struct report *report)
 {
-    const struct change change = { .kind = REMOVE_TREE, .path = path, .seq = 1 };
-    struct entry entry;
-    enum outcome outcome = backend_look(self->out.kind, self->out.backend, path, &entry, report);
+    struct catalog_backup row;
+    uint64_t pending, bytes;
 
-    if (outcome != DONE && cause_is_absent(report->cause))
+    if (!place_is_kept(backup) || !backup->receives)
         return DONE;
-    outcome = backend_do(self->out.kind, self->out.backend, &change, NULL, report);
-    return outcome == DONE ? backend_flush(self->out.kind, self->out.backend, report) : outcome;
-}
-
-/* The status goes first, so OpenViking never trusts the partitions of an interrupted export. */
-static enum outcome
-remove_old_state(struct exporting *self, struct report *report)
-{
-    const struct conf *conf = self->places.conf;
-    enum outcome outcome = restore_open(conf, &conf->primary, backend_kind_of(conf, &conf->primary),
-        &self->out, report);
-
-    if (outcome == DONE)
-        outcome = backend_each(self->out.kind, self->out.backend, "/", add_account, self, report);
-    if (outcome == DONE)
-        outcome = remove_durably(self, STATUS, report);
-    if (outcome == DONE)
-        outcome = remove_durably(self, SYSTEM_PARTITIONS, report);
-    for (size_t i = 0; i < self->account_count && outcome == DONE; i++) {
-        char *path = memory_print(PARTITIONS, self->accounts[i]);
-
-        outcome = remove_durably(self, path, report);
-        free(path);
-    }
-    return outcome;
+    if (!catalog_backup_find(catalog, backup->name, &row) || row.retired)
+        return refuse_unfinished(report);
+    catalog_pending_sum(catalog, row.id, &pending, &bytes);
+    if (pending == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "'%s' has %" PRIu64 " pending paths, and OpenViking would not know of them. Start knarr, "
+        "run `knarr sync wait`, stop knarr, and run `knarr export` again. Or remove the backup "
+        "from the configuration",
+        backup->name, pending);
 }
 
 /* ---- warnings ------------------------------------------------------------------------------ */
 
+static bool
+warn_of_account(void *context, const char *name, const struct entry *entry)
+{
+    const json_t *accounts = context;
+
+    if (!entry->is_directory || name_is_internal(view_of(name), true) ||
+        json_object_get(accounts, name))
+        return true;
+    fprintf(stderr, "warning: /_system/accounts.json does not name the account '");
+    text_print(stderr, name);
+    fprintf(stderr,
+        "'. OpenViking 0.5.1 or later can delete the account's files on all backups. Create "
+        "the account in OpenViking before you configure backups there.\n");
+    return true;
+}
+
 /* A registry that cannot be read names no account. */
 static void
-warn_of_accounts(const struct exporting *self)
+warn_of_accounts(const struct metafile_home *primary)
 {
-    const struct metafile file = { &self->primary, "/_system", "accounts.json" };
+    const struct metafile file = { primary, "/_system", "accounts.json" };
     json_t *registry = NULL;
-    struct report report;
+    struct report untold;
     size_t length;
     char *text;
 
-    if (metafile_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &report) == DONE && text)
+    if (metafile_read(&file, ACCOUNTS_BYTES_MAX, &text, &length, &untold) == DONE && text)
         registry = json_loadb(text, length, 0, NULL);
-    for (size_t i = 0; i < self->account_count; i++) {
-        if (json_object_get(json_object_get(registry, "accounts"), self->accounts[i]))
-            continue;
-        fprintf(stderr, "warning: /_system/accounts.json does not name the account '");
-        text_print(stderr, self->accounts[i]);
-        fprintf(stderr,
-            "'. OpenViking 0.5.1 or later can delete the account's files on all backups. Create "
-            "the account in OpenViking before you configure backups there.\n");
-    }
+    backend_each(primary->kind, primary->backend, "/", warn_of_account,
+        json_object_get(registry, "accounts"), &untold);
     json_decref(registry);
     free(text);
 }
@@ -187,20 +167,13 @@ warn_of_accounts(const struct exporting *self)
 static void
 warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
 {
-    uint64_t pending = 0, bytes, held = 0, missing = 0;
+    uint64_t held = 0, missing = 0;
     struct catalog_backup row;
 
     if (!place_is_kept(backup))
         return;
-    if (catalog_backup_find(catalog, backup->name, &row)) {
-        catalog_pending_sum(catalog, row.id, &pending, &bytes);
+    if (catalog_backup_find(catalog, backup->name, &row))
         catalog_held_count(catalog, row.id, &held, &missing);
-    }
-    if (pending > 0)
-        fprintf(stderr,
-            "warning: '%s' has %" PRIu64 " pending paths. To complete the backup first: start "
-            "knarr, run `knarr sync wait`, stop knarr, and export again.\n",
-            backup->name, pending);
     if (held + missing > 0)
         fprintf(stderr,
             "warning: '%s' has %" PRIu64 " files that the primary does not have. OpenViking 0.5.1 "
@@ -211,6 +184,20 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
             "warning: knarr does not write to '%s'. OpenViking 0.5.1 or later writes to every "
             "backup, and can delete other files there.\n",
             backup->name);
+    if (backup->keep_days > 0)
+        fprintf(stderr,
+            "warning: '%s' keeps versions. OpenViking keeps no versions, and version 0.5.1 or "
+            "later can delete the kept versions.\n",
+            backup->name);
+    if (backup->has_former_place)
+        fprintf(stderr,
+            "warning: OpenViking can ignore the directory of '%s', and use _backups/%s in the "
+            "workspace instead. Give the backup these parameters, which every version reads: "
+            "\"backend\": \"local\", \"local\": {\"workspace\": \"%s\"}\n",
+            backup->name, backup->name, backup->place);
+    if (strcmp(backup->kind, "remote") == 0)
+        fprintf(stderr, "warning: OpenViking has no workers. Remove '%s' from the configuration.\n",
+            backup->name);
 }
 
 static void
@@ -219,7 +206,7 @@ print_result(const struct exporting *self)
     const struct conf *conf = self->places.conf;
 
     if (conf->backup_count > 0)
-        warn_of_accounts(self);
+        warn_of_accounts(&self->primary);
     for (size_t b = 0; b < conf->backup_count; b++)
         warn_of_backup(self->places.catalog, &conf->backups[b]);
     printf("The workspace is exported: the primary has every file.\n");
@@ -238,6 +225,7 @@ print_result(const struct exporting *self)
 static enum outcome
 run(struct exporting *self, struct report *report)
 {
+    const struct conf *conf = self->places.conf;
     enum outcome outcome = restore_become_owner(&self->places, false, report);
 
     if (outcome == DONE)
@@ -253,7 +241,13 @@ run(struct exporting *self, struct report *report)
     if (outcome == DONE)
         outcome = check_redirects(self, report);
     if (outcome == DONE)
-        outcome = remove_old_state(self, report);
+        outcome = export_check_files(conf, &self->primary, report);
+    if (outcome == DONE)
+        outcome = check_guard(self, report);
+    for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++)
+        outcome = check_idle(self->places.catalog, &conf->backups[b], report);
+    if (outcome == DONE) /* the commit also reports a failed read of the catalog */
+        outcome = takeover_expect(self->places.catalog, report);
     if (outcome == DONE)
         print_result(self);
     return outcome;
@@ -272,10 +266,6 @@ export_workspace(const struct conf *conf, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in the memory of the server, so there are no files to export");
     outcome = run(&self, report);
-    for (size_t i = 0; i < self.account_count; i++)
-        free(self.accounts[i]);
-    free(self.accounts);
-    restore_close(&self.out);
     metafile_close(&self.primary);
     restore_leave(&self.places);
     return outcome;

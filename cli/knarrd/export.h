@@ -4,21 +4,27 @@
 /*
  * export - prepares the workspace for OpenViking of any version.  Works only without a server.
  *
- * OpenViking up to 0.5.0 needs only the files of a clean stop (actors/openviking/handover.h).  Later versions
- * have no redirects, and keep the state of their backups in other files on the primary:
+ * OpenViking knows nothing of knarr's pending changes, and its later versions have no redirects.
+ * So the export refuses, with the necessary commands, unless
  *
- *     /_system/.multiwrite.json      "stable": the partitions list every pending change
- *     /ACCOUNT/_system/partitions    the changes, and the progress of each backup
+ *     the last stop was clean, and every backup was idle
+ *     the primary has the content of every file
+ *     OpenViking can read every file (export_files.c)
  *
- * These files do not list the changes of knarr, so the export removes them.  OpenViking then begins
- * with the files of the primary.  The export removes no other file, and never opens a backup.
- *
- * The server moves redirected files (`knarr plan --apply`).  While a redirected file exists, the
- * export changes nothing and prints the necessary commands.
+ * The server moves and converts files (`knarr plan --apply`).  The export never opens a backup.
+ * After an export, the next start takes the files over again (actors/journal/takeover.c).
  */
 
+#include "actors/openviking/metafile.h"
 #include "conf/conf.h"
 
 enum outcome export_workspace(const struct conf *, struct report *);
+
+enum { EXPORT_NAMES_MAX = 20 }; /* of the files that a refusal names */
+
+/* export_files.c: REFUSED if OpenViking cannot read a file of the primary.  Prints the names. */
+enum outcome export_check_files(const struct conf *, const struct metafile_home *primary,
+    struct report *);
+void export_print_file(const char *path, const char *flaw);
 
 #endif

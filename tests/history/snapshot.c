@@ -67,7 +67,7 @@ bool
 snapshot_skips(const char *name)
 {
     static const char *const whole[] = { ".", "..", "backend_meta.json", "_system",
-        ".sync_log.json", ".redirect.json" };
+        ".redirect.json" };
 
     for (size_t i = 0; i < sizeof whole / sizeof *whole; i++)
         if (strcmp(name, whole[i]) == 0)

@@ -324,8 +324,6 @@ hear_answer(const struct client *client, const struct message_answer *m)
     const bool is_unsure = m->outcome != DONE && m->seq == 0 &&
         (m->cause == CAUSE_TIMEOUT || m->cause == CAUSE_NETWORK);
 
-    if (m->seq > world->last_seq)
-        world->last_seq = m->seq;
     if (deed->kind == DEED_ASK && !is_unsure)
         acks_told(client->deed, m->acked);
     if (deed->kind == DEED_READ && m->cause == CAUSE_NOT_FOUND)

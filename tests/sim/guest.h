@@ -4,8 +4,8 @@
 /*
  * guest - OpenViking, which runs while the server is stopped.
  *
- * OpenViking writes one file, which no client changes. So the next start relies only on the
- * information that our files gave to OpenViking.
+ * OpenViking leaves only its state file.  So the next start takes the files and the maps over
+ * again, and must find the same files as before.
  */
 
 #include "conf/conf.h"

@@ -48,10 +48,9 @@ struct simulation {
     char visit_after[1024];
     struct snapshot cached[1 + SCRIPT_BACKUPS_MAX]; /* the final content of memory backups */
     unsigned lives;
-    bool has_guest;    /* OpenViking runs before the next life */
-    uint64_t last_seq; /* the highest seq in any answer */
-    bool is_calm;      /* the deeds are done, and the faults have ended */
-    bool is_at_rest;   /* and every backup is complete */
+    bool has_guest;  /* OpenViking runs before the next life */
+    bool is_calm;    /* the deeds are done, and the faults have ended */
+    bool is_at_rest; /* and every backup is complete */
 
     uint64_t changes_left; /* changes of disks until the planned crash; 0: none is planned */
     bool is_kill;

@@ -170,13 +170,20 @@ redirectmaps_are_old(struct catalog *catalog)
     catalog_kept(catalog, make_old, catalog);
 }
 
-bool
-maps_are_frozen(const struct journal *self)
+static void
+note_old(void *is_current, const char *directory)
 {
-    for (const struct map *map = self->offload.maps; map; map = map->hh.next)
-        if (map->is_frozen)
-            return true;
-    return false;
+    (void) directory;
+    *(bool *) is_current = false;
+}
+
+bool
+maps_are_current(struct catalog *catalog)
+{
+    bool is_current = true;
+
+    catalog_numbers(catalog, OLD, note_old, &is_current);
+    return is_current;
 }
 
 /* Pending maps at and below the old name are also pending under the new name. */

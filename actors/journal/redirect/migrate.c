@@ -11,7 +11,7 @@
  *                               also on other backups     the other backups release it
  *     on the primary            kept by backups           recall the content
  *     encrypted, or not         the opposite, or with     write the file again
- *                                 a retired key
+ *                                 a retired key or layout
  *     also on a backup          missing or different      enqueue the path, unless the backup is
  *                                                           a cache that may omit the file
  *     a directory               not on a backup           the same
@@ -49,20 +49,23 @@ enum {
 
 #define WISH "arrange" /* a number in the catalog: 1 until the migration is complete */
 
+/* Files may have an old form: a retired key, or the layout that OpenViking cannot read. */
 static bool
-has_retired_key(const struct journal *self)
+has_old_forms(const struct journal *self)
 {
-    return self->conf->keys && keys_count(self->conf->keys) > 1;
+    const struct conf *conf = self->conf;
+
+    return conf->keys && (keys_count(conf->keys) > 1 || conf->encrypts_whole);
 }
 
 /*
- * Content in transit to a backup may have been read before it got the new key. So after a key
- * change, the first pass is never the last.
+ * Content in transit to a backup may have been read before it got the new form. So with old
+ * forms, the first pass is never the last.
  */
 static struct migration
 first_time(const struct journal *self)
 {
-    return (struct migration){ .is_on = true, .is_right = !has_retired_key(self) };
+    return (struct migration){ .is_on = true, .is_right = !has_old_forms(self) };
 }
 
 /* The request is answered after a checkpoint has saved the wish. */
@@ -79,11 +82,17 @@ begin(struct journal *self, uint64_t request)
         self->dirty_ms = clock_ms(); /* a client waits, so a checkpoint is due */
 }
 
+bool
+migrate_is_wished(struct catalog *catalog)
+{
+    return catalog_number(catalog, WISH) > 0;
+}
+
 void
 migrate_open(struct journal *self)
 {
     self->migration = first_time(self);
-    self->migration.is_on = catalog_number(self->catalog, WISH) > 0;
+    self->migration.is_on = migrate_is_wished(self->catalog);
 }
 
 void
@@ -268,13 +277,13 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
 
 /* ---- one file: backups ------------------------------------------------------------------- */
 
-/* The id of the file's kept content, if the content may need a retired key; otherwise 0. */
+/* The id of the file's kept content, if the content may have an old form; otherwise 0. */
 static uint64_t
-id_with_old_key(const struct journal *self, const char *path)
+id_with_old_form(const struct journal *self, const char *path)
 {
     struct catalog_redirected redirected;
 
-    if (!has_retired_key(self) || !catalog_redirected_get(self->catalog, path, &redirected) ||
+    if (!has_old_forms(self) || !catalog_redirected_get(self->catalog, path, &redirected) ||
         !redirected.is_stub)
         return 0;
     return redirected.content_id;
@@ -289,7 +298,7 @@ ask_store(struct journal *self, uint64_t store, const char *path, const struct m
             .size = place->size,
             .mtime_ns = place->mtime_ns,
             .inlined = true,
-            .content_id = store > 0 ? id_with_old_key(self, path) : 0 },
+            .content_id = store > 0 ? id_with_old_form(self, path) : 0 },
         NULL);
 
     task->store = store;
@@ -308,8 +317,8 @@ ask_backup(struct journal *self, unsigned backup, const char *path,
     if (!self->backups[backup].receives)
         return;
     if (queue_target(self->queues, backup, path, &pending)) { /* already pending */
-        if (has_retired_key(self) && pending.is_sent && pending.seq <= self->migration.since)
-            self->migration.is_right = false; /* but maybe with the old key */
+        if (has_old_forms(self) && pending.is_sent && pending.seq <= self->migration.since)
+            self->migration.is_right = false; /* but maybe in the old form */
         return;
     }
     /* A pending parent may stand for that directory alone, without this path. */
@@ -356,8 +365,8 @@ migrate_checked(struct journal *self, const struct offload_task *task,
     is_wanted = !plan_rule(self->conf, backup, task->path, task->size);
     if (is_wanted ? m->outcome == DONE || (!is_there && may_lack(self, backup)) : !is_there)
         return;
-    if (is_wanted && is_there && id_with_old_key(self, task->path)) {
-        write_again(self, task->path); /* a new copy would need the old key, too */
+    if (is_wanted && is_there && id_with_old_form(self, task->path)) {
+        write_again(self, task->path); /* a new copy would have the old form, too */
         return;
     }
     note_wrong(self);
@@ -374,7 +383,7 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
     struct catalog_redirected redirected;
     bool is_stub = catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub;
 
-    if (is_stub && has_retired_key(self))
+    if (is_stub && has_old_forms(self))
         map_changes(self, path); /* rewrite the map, so it needs no retired key */
     if (is_stub && is_redirected)
         change_keepers(self, &redirected, targets->set);

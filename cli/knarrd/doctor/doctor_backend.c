@@ -5,6 +5,7 @@
 #include "cli/knarrd/doctor/doctor_checks.h"
 
 #include "actors/openviking/metafile.h"
+#include "actors/openviking/redirectmap.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
 #include "actors/worker/remote.h"
@@ -72,6 +73,7 @@ enum { DEPTH_MAX = 200, LOOK_MS = 3000 };
 struct leftovers {
     uint64_t temporaries, stages, looked_at;
     uint64_t unread; /* metadata of OpenViking that a server could not read, and renamed */
+    uint64_t lost;   /* directories with redirected files whose content a start has not found */
     uint64_t until_ms;
     bool is_cut_short;
 };
@@ -90,6 +92,7 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
             self->is_cut_short = true;
         self->temporaries += name_is_temporary(name);
         self->unread += strncmp(name, METAFILE_ASIDE, strlen(METAFILE_ASIDE)) == 0;
+        self->lost += strcmp(name, LOST_MAP_NAME) == 0;
         if (name_is_temporary(name))
             continue; /* its content is removed with the directory */
         self->stages += is_stage;
@@ -107,13 +110,25 @@ count_below(struct leftovers *self, int directory, bool is_stage, unsigned depth
 static void
 report_unread(struct patient *patient, const char *place, const char *label, uint64_t count)
 {
-    char *fix =
-        memory_print("nothing is lost: the backups were compared. Look at them if you like, "
-                     "and remove them: find '%s' -name '" METAFILE_ASIDE "*'",
-            place);
+    char *fix = memory_print("the backups hold the files that these maps named: see knarr prune. "
+                             "Then remove the maps: find '%s' -name '" METAFILE_ASIDE "*'",
+        place);
 
     check_warn(patient->checks, label, fix,
         "metadata of OpenViking that nobody could read: %" PRIu64, count);
+    free(fix);
+}
+
+static void
+report_lost(struct patient *patient, const char *place, const char *label, uint64_t count)
+{
+    char *fix = memory_print("the server's log names the files (redirect_lost). Configure and "
+                             "mount their targets, and start the server again. To give the files "
+                             "up, remove these lists: find '%s' -name " LOST_MAP_NAME,
+        place);
+
+    check_fail(patient->checks, label, fix,
+        "directories with redirected files whose content was not found: %" PRIu64, count);
     free(fix);
 }
 
@@ -131,6 +146,10 @@ look_for_leftovers(struct patient *patient, const struct conf_backend *backend, 
     disk->close(directory);
     if (found.unread > 0)
         report_unread(patient, backend->place, label, found.unread);
+    if (found.lost > 0)
+        report_lost(patient, backend->place, label, found.lost);
+    if (patient->is_running)
+        return; /* the temporary files are in use */
     part = found.is_cut_short ? ", as far as three seconds went" : "";
     if (found.temporaries + found.stages == 0) {
         check_pass(patient->checks, label, "none in %" PRIu64 " names%s", found.looked_at, part);
@@ -358,7 +377,8 @@ look_further(struct tested *self)
     }
     count_bytes(self->patient, self->number, self->kind, self->backend);
     label_of(self, "leftovers", label);
-    if (is_directory_of_ours(self) && !self->is_new && !self->patient->is_running)
+    if (is_directory_of_ours(self) && !self->is_new &&
+        (self->number == 0 || !self->patient->is_running))
         look_for_leftovers(self->patient, self->conf, label);
 }
 

@@ -17,8 +17,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAP_NAME ".redirect.json"
-
 enum { PAGE = 1024 };
 
 static bool

@@ -112,7 +112,7 @@ start_journal(struct server *s, struct report *report)
     args->primary = s->primary;
     args->is_marked = s->places.primary.id[0];
     args->backup_count = (unsigned) s->conf->backup_count;
-    args->hands_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
+    args->takes_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
     args->since = s->since;
     args->describe = describe_next;
     args->context = s;

@@ -261,26 +261,17 @@ def restores(place):
     same(files(place, PRIMARY, "pics"), expected, "the whole primary")
 
 
-def no_logs(place):
-    store = started(place, items=[flaky("b1", place.path("b1"), place.say("control", ""))])
-    store.mkdir("s3://pics", wait=True)
-    place.say("control", "all down")
-    for uri in ("s3://pics/d/a", "s3://other/a", "a"):
-        put(store, uri)
+def exported(place):
+    store = started(place)
+    put(store, "s3://pics/_system/partitions/a")
+    place.in_sync()
     same(place.stop(), 0)
-    same([os.path.relpath(here, place.path("data/viking")) for here, _, names in os.walk(place.path("data/viking"))
-          if ".sync_log.json" in names], ["default/resources"])
     with_s3(place)
     has(place.knarr("export"), "Remove s3_api")
-    with open(place.path("data/viking/_system/.multiwrite.global.json"), "r+") as file:  # OpenViking has run
-        state = json.load(file)
-        file.seek(0)
-        json.dump({**state, "next_seq": state["next_seq"] + 5}, file)
-    place.say("control", "")
     place.start()
     place.in_sync()
     same(place.said().count("adopted directories"), 2)
-    same(files(place, BACKUP), {b"pics/d/a": b"x", b"other/a": b"x"})
+    same(place.knarr("read", "s3://pics/_system/partitions/a"), "x")
 
 
 def over_http(place):
@@ -367,7 +358,7 @@ stories = [
     ("unfinished uploads stay on the primary, and no check complains", uploads_stay),
     ("commands take s3:// URIs with odd keys", commands),
     ("every kind of restore covers buckets", restores),
-    ("buckets get no logs for OpenViking, and keep their pending paths", no_logs),
+    ("buckets stay through an export and a takeover", exported),
     ("the HTTP API has the buckets, but packages do not", over_http),
     ("share prints a link, or says what is missing", links),
     ("the S3 API accepts the links", downloads),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A workspace goes from OpenViking to knarr and back: nobody loses track of what a backup lacks."""
+"""knarr takes a workspace of OpenViking over.  real_openviking_story.py has the same with OpenViking itself."""
 
 import glob
 import json
@@ -8,13 +8,16 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 
 import paths  # noqa: F401
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until
+from envelope import seal
+from support import backup, content_of, flaky, has, main, same, tree, until
 
 QUICK = {"checkpoint_interval_ms": 100}
-STEP = 1 << 20
+ROOT = "viking://resources/"
+ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
+STATE = {"0.5.0": ("_system/.multiwrite.global.json", "default/resources/.sync_log.json"),
+         "0.5.2": ("_system/.multiwrite.json", "_system/_system/partitions", "default/_system/partitions")}
 
 
 def in_primary(place, *parts):
@@ -27,112 +30,53 @@ def put(path, content):
         file.write(content if isinstance(content, bytes) else content.encode())
 
 
-def entry(seq, op, acked, committed=True, failures=0, quarantined=False):
-    """As OpenViking writes it, byte for byte once it is dumped."""
-    return {"latest_seq": seq, "primary_committed": committed, "op": op,
-            "backends": {name: {"acked_seq": to, "retry_failures": failures,
-                                "quarantined": quarantined} for name, to in acked.items()}}
+def openviking_ran(place, version="0.5.0"):
+    for name in STATE[version]:
+        put(in_primary(place, name + ("" if name.endswith(".json") else "/0/manifest.json")), "{}")
 
 
-def put_log(place, directory, entries):
-    put(in_primary(place, directory, ".sync_log.json"),
-        json.dumps({"entries": entries}, separators=(",", ":"), ensure_ascii=False))
+def put_map(place, *names, target="b1"):
+    put(in_primary(place, "default/resources/.redirect.json"),
+        json.dumps({"version": 1, "entries": {name: {"targets": [target]} for name in names}}))
 
 
-def put_next(place, seq):
-    put(in_primary(place, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":%d}' % seq)
+def restart(place):
+    same(place.stop(), 0)
+    place.start()
 
 
-def next_seq(place):
-    text = content_of(in_primary(place, "_system/.multiwrite.global.json")).decode()
-    found = json.loads(text)
-    same(text, '{"version":1,"next_seq":%d}' % found["next_seq"])
-    return found["next_seq"]
-
-
-def logs(place):
-    """What OpenViking would read: {directory: {name: (op, the backups that lack it)}}."""
-    found = {}
-    root = in_primary(place)
-    for here, _, files in os.walk(root):
-        if ".sync_log.json" not in files:
-            continue
-        entries = json.loads(content_of(os.path.join(here, ".sync_log.json")))["entries"]
-        found[os.path.relpath(here, root)] = {
-            name: (said["op"]["type"], [backend for backend, copy in sorted(said["backends"].items())
-                                        if copy["acked_seq"] < said["latest_seq"]])
-            for name, said in entries.items()}
-    return found
-
-
-def comes(what, expected, seconds=30):
-    end = time.monotonic() + seconds
-    while what() != expected and time.monotonic() < end:
-        time.sleep(0.05)
-    same(what(), expected)
-
-
-def size(text):
-    return {"type": "SyncFile", "size": len(text)}
-
-
-# ---- from OpenViking ----------------------------------------------------------------------
+# ---- the comparison -----------------------------------------------------------------------------
 
 
 def an_openviking_workspace(place):
-    """Files as they were left, b1 behind with some of them."""
-    for name in ("had", "lagging", "quarantined", "prepared", "unheard"):
+    """b1 is behind."""
+    for name in ("had", "lagging", "unheard"):
         put(in_primary(place, "default/resources", name + ".txt"), name)
-        put(place.path("b1/default/resources", name + ".txt"), "b1's")
-    os.utime(place.path("b1/default/resources/had.txt"), (1, 1))  # a newer version would be set aside
-    put(place.path("b1/default/resources/removed.txt"), "b1's")
-    put(place.path("b1/default/resources/old/x.txt"), "b1's")
-    put(in_primary(place, "default/resources/new/x.txt"), "moved")
-    put_log(place, "default/resources", {
-        "had.txt": entry(3, size("had"), {"b1": 3}),
-        "lagging.txt": entry(4, size("lagging"), {"b1": 2}, failures=1),
-        "quarantined.txt": entry(5, size("quarantined"), {"b1": 0}, failures=9, quarantined=True),
-        "prepared.txt": entry(6, size("prepared"), {}, committed=False),
-        "unheard.txt": entry(7, size("unheard"), {}),
-        "removed.txt": entry(8, {"type": "Remove"}, {"b1": 1}),
-        "old": entry(9, {"type": "Rename", "to": "/default/resources/new"}, {"b1": 0})})
+    put(place.path("b1/default/resources/had.txt"), "had")
+    put(place.path("b1/default/resources/lagging.txt"), "older")
+    os.utime(place.path("b1/default/resources/lagging.txt"), (1, 1))
     put(in_primary(place, "backend_meta.json"), "")
-    put_next(place, 10)
+    openviking_ran(place)
 
 
 def it_starts_as_it_is(place):
     an_openviking_workspace(place)
+    put(place.path("b1/default/resources/removed.txt"), "b1's")
     place.configure(knarr=QUICK)
     place.start()
-    same(place.knarr("read", "viking://resources/had.txt"), "had")
-    receipt = json.loads(place.knarr("write", "viking://resources/next.txt", "--content", "next",
-                                     "--json"))
-    same(receipt["seq"], 11)  # 10 is the comparison of b1
-    comes(lambda: place.status()["pending"], 1)
-    same(logs(place), {})
-    same(place.status()["quarantined"], 1)
-    theirs = tree(place.path("b1/default/resources"))
-    same(theirs, {b"had.txt": b"had",  # b1 had acked another one: the comparison finds that
-                  b"lagging.txt": b"lagging", b"quarantined.txt": b"b1's",
-                  b"prepared.txt": b"prepared", b"unheard.txt": b"unheard", b"next.txt": b"next",
-                  b"new": None, b"new/x.txt": b"moved"})
-    place.knarr("sync", "retry", "--wait")
-    same(content_of(place.path("b1/default/resources/quarantined.txt")), b"quarantined")
-    same(place.stop(), 0)
-    same(logs(place), {})
-    same(next_seq(place), 12)
+    same(place.knarr("read", ROOT + "had.txt"), "had")
+    place.in_sync()
+    same(tree(place.path("b1/default/resources")),
+         {b"had.txt": b"had", b"lagging.txt": b"lagging", b"unheard.txt": b"unheard", b"removed.txt": b"b1's"})
+    same(place.status()["held"], 1)
+    restart(place)
+    same(place.said().count("adopted directories"), 1)
 
 
-def what_it_took_over_outlives_a_crash(place):
+def the_comparison_outlives_a_crash(place):
     an_openviking_workspace(place)
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "change fail retry io"))],
-                    knarr=QUICK)
-    # The number is ours from then on, and nothing else was done yet.
-    place.server_environment = {"KNARR_FAULT": "call=rename path=.multiwrite do=kill-after"}
-    same(place.spawn().wait(PATIENCE_SECONDS), -signal.SIGKILL)
-    place.server_environment = {}
-    same(next_seq(place) % STEP, 0)
-    for _ in range(3):
+    place.configure([flaky("b1", place.path("b1"), place.say("control", "change fail retry io"))], knarr=QUICK)
+    for _ in range(2):
         place.start()
         place.stop(signal.SIGKILL)
     place.say("control", "")
@@ -141,123 +85,22 @@ def what_it_took_over_outlives_a_crash(place):
     same(tree(place.path("b1/default")), tree(in_primary(place, "default")))
 
 
-# ---- and back -----------------------------------------------------------------------------------
-
-
-def openviking_finds_what_is_lacked(place):
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control), backup("b2", place.path("b2"))],
-                    knarr=QUICK)
-    place.start()
-    assert next_seq(place) % STEP == 0 and next_seq(place) > 1
-    place.write("viking://resources/a.txt", "a")
-    place.write("viking://resources/d/b.txt", "b")
-    place.in_sync()
-    same(logs(place), {})
-    place.say("control", "change fail retry io")
-    place.write("viking://resources/a.txt", "changed")
-    place.knarr("mv", "viking://resources/d", "viking://resources/e")
-    place.write("viking://resources/c.txt", "c")
-    place.knarr("rm", "viking://resources/c.txt")
-    place.knarr("sync", "wait", "--on", "b2")
-    same(logs(place), {})
-    same(place.stop(), 0)
-    same(next_seq(place), 9)
-    # A removal that was sent and has failed is pending for the path and for all paths below.
-    removal = "RemoveAll" if logs(place)["default/resources"]["c.txt"][0] == "RemoveAll" else "Remove"
-    same(logs(place), {
-        "default/resources": {"a.txt": ("SyncFile", ["b1"]), "c.txt": (removal, ["b1"]),
-                              "d": ("RemoveAll", ["b1"]), "e": ("Mkdir", ["b1"])},
-        "default/resources/e": {"b.txt": ("SyncFile", ["b1"])}})
-    text = content_of(in_primary(place, "default/resources/e/.sync_log.json")).decode()
-    same(text, '{"entries":{"b.txt":{"latest_seq":6,"primary_committed":true,'
-               '"op":{"type":"SyncFile","size":1},"backends":{'
-               '"b1":{"acked_seq":0,"retry_failures":0,"quarantined":false},'
-               '"b2":{"acked_seq":6,"retry_failures":0,"quarantined":false}}}}}')
-
-
-def a_tree_that_was_compared_is_told_at_the_stop(place):
-    """Its names were found, and no change came by which they would have been saved."""
-    control = place.say("control", "")
-    place.configure([flaky("b1", place.path("b1"), control)])
-    place.start()  # b1 becomes this server's, and is not heard of again
-    same(place.stop(), 0)
-    shutil.rmtree(place.path("data/.knarr"))
-    place.say("control", "change fail retry io path=/default")  # it can be seen whose it is
-    put(in_primary(place, "default/resources/d/a.txt"), "a")
-    put(in_primary(place, "default/resources/d/.sync_log.json"), "torn")
-    place.start()
-    comes(lambda: place.status()["pending"], 4)  # three directories and the file
-    same(place.stop(), 0)
-    same(logs(place)["default/resources/d"], {"a.txt": ("SyncFile", ["b1"])})
-
-
 def what_openviking_did_meanwhile_is_taken_over(place):
+    """Its record of pending changes is removed: knarr's changes would make that record wrong."""
+    put(in_primary(place, "default/_system/users.json"), "{}")
     place.configure(knarr=QUICK)
     place.start()
-    place.write("viking://resources/a.txt", "a")
-    place.write("viking://resources/b.txt", "b")
-    place.in_sync()
-    same(place.stop(), 0)
-    same(next_seq(place), 4)  # 1 is the comparison of b1
-    put(in_primary(place, "default/resources/a.txt"), "OpenViking's")
-    put(in_primary(place, "default/resources/b.txt"), "not told")
-    put_log(place, "default/resources", {"a.txt": entry(4, size("OpenViking's"), {})})
-    put_next(place, 5)
-    place.start()
-    place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a.txt": b"OpenViking's",
-                                                    b"b.txt": b"not told"})
-    same(json.loads(place.knarr("write", "viking://resources/c", "--content", "c", "--json"))["seq"],
-         6)  # 5 is another one
-
-
-def a_stop_after_a_crash_writes_the_logs(place):
-    control = place.say("control", "change fail retry io")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    place.write("viking://resources/x/a.txt", "a")
-    place.write("viking://resources/y/b.txt", "b")
-    place.knarr("mv", "viking://resources/x", "viking://resources/z")
-    place.stop(signal.SIGKILL)
-    place.start()
-    same(place.stop(), 0)
-    same(sorted(logs(place)["default/resources/y"]), ["b.txt"])
-    same(sorted(logs(place)["default/resources/z"]), ["a.txt"])
-    place.say("control", "")
-    place.start()
-    place.knarr("sync", "retry", "--wait")
-    same(logs(place), {})
-    same(tree(place.path("b1")), tree(in_primary(place)))
-
-
-def a_running_server_has_no_logs(place):
-    control = place.say("control", "change fail retry io")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    place.write("viking://resources/x/a.txt", "a")
-    same(place.stop(), 0)
-    assert "default/resources/x" in logs(place)
-    place.start()
-    same(logs(place), {})
-    place.configure([flaky("b1", place.path("b1"), control)], knarr={"checkpoint_interval_ms": 200})
-    place.knarr("reload")
-    same((logs(place), next_seq(place) % STEP), ({}, 0))
-
-
-def a_stop_that_cannot_write_a_log_says_so(place):
-    control = place.say("control", "change fail retry io")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    place.write("viking://resources/x/a.txt", "a")
-    for name in (".sync_log.json", ".knarr-unread.sync_log.json"):  # no rename can replace these
-        put(in_primary(place, "default/resources/x", name, "inside"), "x")
-    same(place.stop(), 0)
-    has(place.said(), "handover_not_finished")
-    same(next_seq(place) % STEP, 0)
-    place.start()  # and cannot remove the log
-    has(place.said(), "interchange_behind")
-    same(place.knarr("read", "viking://resources/x/a.txt"), "a")
+    place.write(ROOT + "a.txt", "a")
+    for version in STATE:
+        place.in_sync()
+        same(place.stop(), 0)
+        put(in_primary(place, "default/resources/a.txt"), version)
+        openviking_ran(place, version)
+        place.start()
+        place.in_sync()
+        same(content_of(place.path("b1/default/resources/a.txt")), version.encode())
+        same([name for name in STATE[version] if os.path.exists(in_primary(place, name))], [])
+        same(os.listdir(place.path("b1/default/_system")), ["users.json"])
 
 
 def what_is_lacked_is_known_without_our_own_files(place):
@@ -269,15 +112,106 @@ def what_is_lacked_is_known_without_our_own_files(place):
     place.say("control", "change fail retry io")
     for how in (signal.SIGTERM, signal.SIGKILL):
         place.start()
-        place.write("viking://resources/%d/a.txt" % how, "a")
+        place.write(ROOT + "%d/a.txt" % how, "a")
         place.stop(how)
         shutil.rmtree(place.path("data/.knarr"))
     place.say("control", "")
     place.start()
     place.in_sync()
     same(tree(place.path("b1")), tree(in_primary(place)))
-    same(json.loads(place.knarr("write", "viking://resources/b", "--content", "b", "--json"))["seq"]
-         >= STEP, True)
+
+
+# ---- redirected files ---------------------------------------------------------------------------
+
+
+def local_dir_was_ignored(place):
+    """OpenViking's backup is in _backups.  knarr only reads there, and does not need the directory afterwards."""
+    former = place.path("data/_backups/b1/default/resources")
+    large = os.urandom(3 << 20)
+    put(former + "/a.zip", large)
+    put(former + "/b.zip", "grown")
+    put(former + "/c.zip", "older")
+    put(in_primary(place, "default/resources/b.zip"), "small")
+    put(in_primary(place, "default/resources/c.zip"), "newer")
+    for path in former + "/c.zip", in_primary(place, "default/resources/b.zip"):
+        os.utime(path, (1, 1))
+    put_map(place, "a.zip", "b.zip", "c.zip")
+    openviking_ran(place)
+    before = tree(place.path("data/_backups"))
+    place.configure(agfs=ZIP, knarr=QUICK)
+    place.start()
+    place.in_sync()
+    same(tree(place.path("data/_backups")), before)
+    expected = {b"a.zip": large, b"b.zip": b"grown", b"c.zip": b"newer"}
+    assert tree(place.path("b1/default/resources")) == expected
+    place.knarr("rm", ROOT + "b.zip")
+    same(place.stop(), 0)
+    put(former + "/d.zip", "the second time")
+    put_map(place, "d.zip")
+    openviking_ran(place)
+    place.start()
+    shutil.rmtree(place.path("data/_backups"))
+    place.knarr("get", "-r", ROOT, "got")
+    assert tree(place.path("got")) == {b"a.zip": large, b"c.zip": b"newer", b"d.zip": b"the second time"}
+
+
+def params_were_ignored(place):
+    """By OpenViking 0.5.0.  The backup is plain, and the primary is encrypted."""
+    root = os.urandom(32)
+    put(place.path("master.key"), root.hex())
+    os.chmod(place.path("master.key"), 0o600)
+    put(place.path("data/_backups/b1/default/resources/a.zip"), "the only copy")
+    put_map(place, "a.zip")
+    path = in_primary(place, "default/resources/.redirect.json")
+    put(path, seal(root, "/default/resources/.redirect.json", content_of(path)))
+    place.configure([{"name": "b1", "backend": "local", "params": {"workspace": place.path("b1")},
+                      "encryption": {"enabled": False}}], agfs=ZIP)
+    place.write_conf(json.dumps({**json.loads(content_of(place.conf)),
+                                 "encryption": {"enabled": True, "local": {"key_file": place.path("master.key")}}}))
+    place.start()
+    same(place.knarr("read", ROOT + "a.zip"), "the only copy")
+    place.in_sync()
+    same(content_of(place.path("b1/default/resources/a.zip")), b"the only copy")
+    assert b"only copy" not in content_of(in_primary(place, "default/resources/a.zip"))
+
+
+def a_redirect_without_content_is_reported(place):
+    """At every start, until the content is back or the operator gives the file up."""
+    put(in_primary(place, "default/resources/a.txt"), "a")
+    put(place.path("b1/default/resources/here.zip"), "here")
+    put_map(place, "here.zip", "late.zip", "never.zip")
+    openviking_ran(place)
+    place.configure(agfs=ZIP, knarr=QUICK)
+    place.start()
+    place.write(ROOT + "new.zip", "the map is written again")
+    place.in_sync()
+    same(content_of(place.path("b1/default/resources/a.txt")), b"a")
+    restart(place)
+    same([place.said().count('redirect_lost path="/default/resources/' + name) for name in ("here", "late", "never")], [0, 2, 2])
+    has(place.knarr("doctor", name="knarrd", code=1), "redirected files whose content was not found")
+    same(place.stop(), 0)
+    has(place.refused("export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
+    put(place.path("b1/default/resources/late.zip"), "late")
+    place.start()
+    same(place.knarr("read", ROOT + "late.zip"), "late")
+    os.remove(in_primary(place, "default/resources/.knarr-lost.redirect.json"))
+    restart(place)
+    same(place.said().count("redirect_lost"), 5)
+    same([place.knarr("read", ROOT + name) for name in ("here.zip", "late.zip")], ["here", "late"])
+    place.in_sync()
+    place.knarr("doctor", name="knarrd")
+
+
+def a_target_that_is_not_configured_is_reported(place):
+    put(place.path("b2/default/resources/a.zip"), "the only copy")
+    put_map(place, "a.zip", target="b2")
+    place.configure(knarr=QUICK)
+    place.start()
+    has(place.said(), 'redirect_lost path="/default/resources/a.zip"', "b2")
+    place.configure([backup("b1", place.path("b1")), backup("b2", place.path("b2"))], knarr=QUICK)
+    restart(place)
+    same(place.knarr("read", ROOT + "a.zip"), "the only copy")
+    same(os.path.exists(in_primary(place, "default/resources/.knarr-lost.redirect.json")), False)
 
 
 # ---- what cannot be read ---------------------------------------------------------------------------
@@ -304,34 +238,14 @@ def plant_hostile(place, where, name):
     return directories
 
 
-def hostile_metadata_stops_nothing(place):
-    where = "default/resources"
-    directories = plant_hostile(place, where, ".sync_log.json")
-    os.makedirs(in_primary(place, where, "names"))
-    strange = ["../../secret", "..", ".", "", "/etc/passwd", ".sync_log.json", ".knarr-place", "a/b"]
-    put_log(place, where + "/names", {name: entry(5, size("x"), {}) for name in strange} | {
-        "gone": entry(6, {"type": "Rename", "to": "/backend_meta.json"}, {}),
-        "away": entry(7, {"type": "Rename", "to": "../../../x"}, {})})
-    put(in_primary(place, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":18446744')
+def hostile_logs_stop_nothing(place):
+    directories = plant_hostile(place, "default/resources", ".sync_log.json")
+    os.makedirs(in_primary(place, "_system/.multiwrite.global.json"))
     place.configure(knarr=QUICK)
     place.start()
     place.in_sync()
     same(tree(place.path("b1")), tree(in_primary(place)))
-    same(sorted(os.listdir(place.path("b1"))), [".knarr-keeps", ".knarr-place", "backend_meta.json",
-                                               "default"])
-    for name in directories:
-        place.write("viking://resources/%s/b.txt" % name, "b")
-    place.in_sync()
-    same(place.said().count("metadata_unread") > 0, True)
-    same(place.stop(), 0)
-    aside = glob.glob(in_primary(place, where, "*", ".knarr-unread.sync_log.json"))
-    same(sorted(os.path.basename(os.path.dirname(path)) for path in aside),
-         sorted(directories))
-    same(logs(place), {})
-    said = place.run("doctor", name="knarrd").stdout.decode()
-    assert "nobody could read: 11" in said, said
-    place.start()
-    same(place.knarr("read", "viking://resources/torn/a.txt"), "torn")
+    same([os.listdir(in_primary(place, "default/resources", name)) for name in directories], [["a.txt"]] * len(directories))
 
 
 def hostile_maps_stop_nothing(place):
@@ -350,40 +264,7 @@ def hostile_maps_stop_nothing(place):
     place.start()
     for name in directories:
         same(place.knarr("read", "viking://resources/%s/b.zip" % name), "b")
-
-
-# ---- many files --------------------------------------------------------------------------------------
-
-
-def a_large_directory_is_written_of_by_its_lag(place):
-    """Also while b1 is compared as a whole, file by file."""
-    count = 100000
-    there = place.path("b1/default/resources/many")
-    directory = in_primary(place, "default/resources/many")
-    os.makedirs(directory)
-    os.makedirs(there)
-    for i in range(count):
-        for path in [directory, there] if i % 1000 else [directory]:
-            os.close(os.open("%s/%d" % (path, i), os.O_CREAT | os.O_WRONLY, 0o644))
-            os.utime("%s/%d" % (path, i), (1, 1))
-    put_log(place, "default/resources/many",
-            {str(i): entry(i + 1, size(""), {"b1": i + 1 if i % 1000 else 0}) for i in range(count)})
-    put_next(place, count + 1)
-    control = place.say("control", "change fail retry io")
-    place.configure([flaky("b1", place.path("b1"), control)], knarr=QUICK)
-    place.start()
-    same(logs(place), {})
-    for i in range(20):
-        place.write("viking://resources/many/%d" % i, "changed")
-    same(place.stop(), 0)
-    lacked = logs(place)["default/resources/many"]
-    same([str(i) in lacked for i in range(20)], [True] * 20)
-    assert count // 1000 + 19 <= len(lacked) < 1000, len(lacked)
-    place.say("control", "")
-    place.start()
-    place.in_sync()
-    same(logs(place), {})
-    same(len(os.listdir(there)), count)
+    has(place.run("doctor", name="knarrd").stdout.decode(), "nobody could read: 9")  # "number" is an empty map
 
 
 # ---- names ---------------------------------------------------------------------------------------------
@@ -397,13 +278,14 @@ def nobody_sees_the_bookkeeping(place):
     place.in_sync()
     place.say("control", "change fail retry io")
     place.write("viking://resources/d/a.txt", "latest_seq")
-    put_log(place, "default/resources/d", {"a.txt": entry(2, size("latest_seq"), {})})
     log = in_primary(place, "default/resources/d/.sync_log.json")
+    put(log, "latest_seq")
+    put(in_primary(place, "_system/.multiwrite.global.json"), "next_seq")
     before = content_of(log)
     for name in (".path.ovlock", ".exact.ovlock.a.txt.0123", ".redirect.json"):
         put(in_primary(place, "default/resources/d", name), "latest_seq")
     names = [".sync_log.json", ".SYNC_LOG.json", ".redirect.json", ".path.ovlock",
-             ".exact.ovlock.a.txt.0123", ".knarr-unread.sync_log.json"]
+             ".exact.ovlock.a.txt.0123", ".knarr-lost.redirect.json"]
     inside = "viking://resources/d/"
     uris = [inside + name for name in names] + [
         inside + "/.sync_log.json", inside + "./.sync_log.json", inside + "../d/.sync_log.json",
@@ -445,17 +327,15 @@ def nothing_internal_is_put_or_sent(place):
 
 main([
     ("a workspace of OpenViking starts as it is", it_starts_as_it_is),
-    ("what it took over outlives a crash", what_it_took_over_outlives_a_crash),
-    ("OpenViking finds what its backups lack", openviking_finds_what_is_lacked),
-    ("a tree that was compared is told at the stop", a_tree_that_was_compared_is_told_at_the_stop),
+    ("the comparison outlives a crash", the_comparison_outlives_a_crash),
     ("what OpenViking did meanwhile is taken over", what_openviking_did_meanwhile_is_taken_over),
-    ("a stop after a crash writes the logs", a_stop_after_a_crash_writes_the_logs),
-    ("a running server has no logs", a_running_server_has_no_logs),
-    ("a stop that cannot write a log says so", a_stop_that_cannot_write_a_log_says_so),
     ("what is lacked is known without our own files", what_is_lacked_is_known_without_our_own_files),
-    ("hostile metadata stops nothing", hostile_metadata_stops_nothing),
+    ("redirected files are found although OpenViking ignored local_dir", local_dir_was_ignored),
+    ("redirected files are found although OpenViking ignored params", params_were_ignored),
+    ("a redirect without content is reported", a_redirect_without_content_is_reported),
+    ("a target that is not configured is reported", a_target_that_is_not_configured_is_reported),
+    ("hostile logs stop nothing", hostile_logs_stop_nothing),
     ("nor do hostile maps of redirects", hostile_maps_stop_nothing),
-    ("a large directory is written of by its lag", a_large_directory_is_written_of_by_its_lag),
     ("nobody sees the bookkeeping", nobody_sees_the_bookkeeping),
     ("nothing internal is put or sent", nothing_internal_is_put_or_sent),
 ])

@@ -340,7 +340,7 @@ def mended(place):
 
 
 def from_openviking(place):
-    """Its encrypted workspace starts as it is: files, sync logs, the number, the guard."""
+    """Its encrypted workspace starts as it is: files, metadata, the guard."""
     os.makedirs(place.path("keys"))
     root = os.urandom(32)
     with open(place.path("keys/master.key"), "w") as file:
@@ -355,9 +355,6 @@ def from_openviking(place):
 
     write("/default/resources/a", b"as it was")
     write("/default/resources/large", b"z" * 20 * MIB)
-    write("/default/resources/.sync_log.json",
-          b'{"entries":{"a":{"latest_seq":7,"primary_committed":true,"op":{"type":"SyncFile","size":9},'
-          b'"backends":{"sealed":{"acked_seq":0,"retry_failures":0,"quarantined":false}}}}}')
     write("/_system/.multiwrite.global.json", b'{"version":1,"next_seq":8}')
     stage = "/default/temp/.encrypt_stage/571a25aab6e6bca05a60a6e4aec646389a9ac38237daf55ceda4f72f3d1b4afe.encrypt"
     write(stage, b"half")  # of /default/resources/note.md
@@ -369,10 +366,7 @@ def from_openviking(place):
     place.knarr("get", ROOT + "large", place.path("got"))
     same(content_of(place.path("got")), b"z" * 20 * MIB)
     same(place.stop(), 0)
-    for path in ("/backend_meta.json", "/_system/.multiwrite.global.json"):
-        same(opens(root, path, content_of(place.path("data/viking" + path))), True)
-    state = unseal(root, "/_system/x", content_of(place.path("data/viking/_system/.multiwrite.global.json")))
-    same(json.loads(state)["next_seq"] >= 8, True)
+    same(opens(root, "/backend_meta.json", content_of(place.path("data/viking/backend_meta.json"))), True)
 
 
 def checked(place):

@@ -114,7 +114,7 @@ def files_are_taken_over(place):
         file.write("old")
     place.configure([backup("b", place.path("b"))])
     place.start()
-    has(place.said(), "took_over", "adopted directories=3 files=1 ")
+    has(place.said(), "took_over", "adopted directories=3 files=1")
     same(place.knarr("read", ROOT + "old"), "old")
 
 

@@ -125,16 +125,10 @@ def from_openviking(place):
     seen(place, **{"a.zip": "old", "b.zip": "new"})
 
 
-def number(place):
-    with open(place.path("data/viking/_system/.multiwrite.global.json")) as file:
-        return json.load(file)["next_seq"]
-
-
 def openviking_runs(place):
-    """It takes the next number, for a change elsewhere."""
-    taken = number(place)
-    with open(place.path("data/viking/_system/.multiwrite.global.json"), "w") as file:
-        file.write('{"version":1,"next_seq":%d}' % (taken + 1))
+    """It makes a change elsewhere."""
+    os.makedirs(place.path("data/viking/_system"), exist_ok=True)
+    replace(place.path("data/viking/_system/.multiwrite.global.json"), '{"version":1,"next_seq":2}')
 
 
 def left_a_full_disk(place, disk):
@@ -168,7 +162,7 @@ def that_could_not_be_written(place):
 
 
 def behind_a_crash(place):
-    """Nor was there room to say that somebody runs: a start does not take that for OpenViking's work."""
+    """A start does not take the outdated map for OpenViking's work."""
     with Mounted(place, "data/viking", MIB) as disk:
         redirecting(place, ZIP, knarr=QUICK)
         left_a_full_disk(place, disk)

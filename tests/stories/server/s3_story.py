@@ -607,39 +607,27 @@ def by_two_addresses(place, service):
 
 
 def interchange(place, service):
-    """What OpenViking is told of what a backup lacks is in the bucket, and what it left there is taken over."""
-    place.configure([flaky("b1", place.path("b1"), place.say("control", "change fail retry io"))],
-                    agfs={"backend": "s3", "s3": store(service)["s3"]}, knarr={"checkpoint_interval_ms": 100})
+    """A primary in a bucket is taken over, with a file that OpenViking redirected to _backups, and exported."""
+    state = ("_system/.multiwrite.global.json", "default/resources/.sync_log.json", "default/_system/partitions/manifest.json")
+    place.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
     place.start()
-    place.write(ROOT + "a", "hello")
+    place.write(ROOT + "a", "hello", "--wait")
     same(place.stop(), 0)
-    entry = json.loads(content(service, ".sync_log.json"))["entries"]["a"]
-    same((entry["op"], entry["backends"]["b1"]["acked_seq"]), ({"type": "SyncFile", "size": 5}, 0))
-    place.say("control", "")
-    place.start()
-    assert ".sync_log.json" not in objects(service)
-    place.in_sync()
-    same(place.stop(), 0)
-
-    number = json.loads(content(service, ".multiwrite.global.json", "openviking/_system/"))["next_seq"]
-    entry["latest_seq"] = number
-    for key, text in (("default/resources/a", "theirs"), ("default/resources/.sync_log.json", {"entries": {"a": entry}}),
-                      ("_system/.multiwrite.global.json", {"version": 1, "next_seq": number + 1})):
-        text = text if isinstance(text, str) else json.dumps(text)
+    large = os.urandom(20 << 20)
+    os.makedirs(place.path("data/_backups/b1/default/resources"))
+    with open(place.path("data/_backups/b1/default/resources/b"), "wb") as file:
+        file.write(large)
+    for key, text in {**dict.fromkeys(state, "{}"), "default/resources/a": "theirs",
+                      "default/resources/.redirect.json": '{"entries":{"b":{"targets":["b1"]}}}'}.items():
         same(service.ask("PUT", "/knarr/openviking/" + key, body=text.encode())[0], 200)
+    has(place.refused("export"), "Start knarr")
     place.start()
     place.in_sync()
     same(content_of(place.path("b1/default/resources/a")), b"theirs")
+    assert content_of(place.path("b1/default/resources/b")) == large
     same(place.stop(), 0)
-
-    old_state = ("_system/.multiwrite.json", "default/_system/partitions/manifest.json")
-    for key in old_state:
-        same(service.ask("PUT", "/knarr/openviking/" + key, body=b"{}")[0], 200)
+    same([service.ask("GET", "/knarr/openviking/" + key)[0] for key in state], [404] * 3)
     place.knarr("export")
-    same([service.ask("GET", "/knarr/openviking/" + key)[0] for key in old_state], [404, 404])
-
-
-KILLS = 12
 
 
 def killed_backup(place, service):
@@ -904,7 +892,7 @@ stories = [
     ("but enough to see what is in a directory's place", on(Ceph, in_its_place)),
     ("what is small is got in one go", on(Ceph, whole)),
     ("a bucket behind two addresses is one place", on(Ceph, by_two_addresses)),
-    ("OpenViking's bookkeeping is in the bucket with it", on(Ceph, interchange)),
+    ("a primary in a bucket is taken over from OpenViking", on(Ceph, interchange)),
     ("kill -9 loses nothing with the store as a backup", on(Ceph, killed_backup)),
     ("nor with the other one", on(Swift, killed_backup)),
     ("nor with the primary in the store", on(Ceph, killed_primary)),
