@@ -3,6 +3,7 @@
     command_line(directory)     "ov" of npm
     sdk(directory)              a directory for PYTHONPATH with openviking_sdk of PyPI
     boto3(directory)            a directory for PYTHONPATH with the newest boto3 of PyPI
+    openviking_server(version, directory)   the server of that version of PyPI; some minutes, and a gigabyte
 
 None, and a word on standard output, where a registry cannot be reached.
 """
@@ -11,15 +12,16 @@ import glob
 import os
 import subprocess
 import tarfile
+import venv
 
 COMMAND_LINE = "@openviking/cli-linux-x64@0.4.20"
 SDK = "openviking-sdk"
 SECONDS = 120
 
 
-def fetched(what, command, directory):
+def fetched(what, command, directory, seconds=SECONDS):
     try:
-        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, timeout=SECONDS)
+        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds)
         if done.returncode == 0:
             return True
         reason = done.stderr.decode(errors="replace").strip().splitlines()[-1:]
@@ -50,3 +52,10 @@ def sdk(directory):
 
 def boto3(directory):
     return from_pypi("boto3", directory)
+
+
+def openviking_server(version, directory):
+    name, target = "openviking==" + version, os.path.join(directory, "openviking-" + version)
+    venv.create(target, symlinks=True)
+    command = ["/usr/bin/python3", "-m", "pip", "--python", target + "/bin/python", "install", "--quiet", "--no-compile", name]
+    return target + "/bin/openviking-server" if fetched(name, command, directory, 8 * SECONDS) else None

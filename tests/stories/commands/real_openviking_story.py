@@ -1,0 +1,157 @@
+#!/usr/bin/python3
+"""A workspace goes from a real OpenViking to knarr, back, and to knarr again.
+
+Each version comes from PyPI, unless $KNARR_OPENVIKING_0_5_0 or $KNARR_OPENVIKING_0_5_2 names its openviking-server.
+"""
+
+import functools
+import json
+import os
+import subprocess
+
+import paths  # noqa: F401
+import real_openviking as openviking
+import registries
+from http_support import ask
+from support import LeftOut, backup, content_of, has, main, same, tree, until
+
+TOP = "viking://resources/work"
+ROOT_KEY = "a root key"
+YAML = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["yaml"], "target": ["b"]}]}
+LARGE = "0123456789abcdef" * (1 << 17)  # knarr encrypts this size in segments
+
+SETTINGS = """
+import json
+from openviking.server.config import ServerConfig
+from openviking_cli.utils.config.open_viking_config import OpenVikingConfig
+def defaults(model):
+    return model.model_construct().model_dump(mode="json", warnings=False)
+print(json.dumps({**defaults(OpenVikingConfig), "server": defaults(ServerConfig)}))
+"""
+
+
+class Journey:
+    def __init__(self, place, version):
+        self.place = place
+        self.program = (os.environ.get("KNARR_OPENVIKING_" + version.replace(".", "_"))
+                        or registries.openviking_server(version, place.directory))
+        if not self.program:
+            raise LeftOut("PyPI does not give OpenViking " + version)
+        self.files = {}  # what clients have written
+        self.server = self.user_key = None
+
+    def configure(self, item, agfs=None, **knarr):
+        """Both servers get this configuration."""
+        self.place.configure([item], agfs=agfs, knarr={"envelope_segments_from_bytes": 1 << 20, **knarr},
+                             server={"root_api_key": ROOT_KEY})
+        self.conf = json.loads(content_of(self.place.conf))
+        self.conf["encryption"] = {"enabled": True, "local": {"key_file": self.place.path("master.key")}}
+        self.place.write_conf(json.dumps(self.conf))
+
+    def start_openviking(self):
+        self.server = openviking.start(self.place, self.program, self.place.path("openviking"), self.conf)
+        if not self.user_key:  # 0.5.2 copies only the files of a registered account
+            self.server.headers = {"X-API-Key": ROOT_KEY}
+            self.user_key = openviking.when_free(self.server, "POST", "admin/accounts/default/users",
+                                                 {"user_id": "ann", "role": "admin"})["user_key"]
+        self.server.headers = {"X-API-Key": self.user_key}
+
+    def stop_openviking(self):
+        openviking.settle(self.server)
+        openviking.stop(self.server)
+
+    def openviking_writes(self, files):
+        for name, text in files.items():
+            if text is None:
+                openviking.when_free(self.server, "DELETE", "fs", uri=TOP + "/" + name)
+                del self.files[name]
+                continue
+            mode = "replace" if name in self.files else "create"
+            openviking.when_free(self.server, "POST", "content/write", {"uri": TOP + "/" + name, "content": text, "mode": mode})
+            self.files[name] = text
+
+    def openviking_reads_all(self):
+        same(openviking.listed(self.server, TOP), sorted({name.split("/")[0] for name in self.files}))
+        for name, text in self.files.items():
+            answer = ask(self.server, "GET", "/api/v1/content/download", query={"uri": TOP + "/" + name},
+                         headers=self.server.headers)
+            assert answer.body == text.encode(), (name, answer.status, answer.body[:300])
+
+    def knarr_reads_all(self):
+        found = self.place.knarr("glob", "**/*.*", "-u", TOP).split()
+        same(sorted(uri for uri in found if "/." not in uri), sorted(TOP + "/" + name for name in self.files))
+        for name, text in self.files.items():
+            assert self.place.knarr("read", TOP + "/" + name) == text, name
+
+    def knarr_takes_over(self):
+        self.place.start()
+        self.knarr_reads_all()
+        self.place.in_sync()
+        self.place.knarr("verify")
+
+    def knarr_changes_files(self):
+        for name, text in {"a.md": "by knarr", "large.md": LARGE, "new.yaml": "by: knarr"}.items():
+            self.place.knarr("put", "-", TOP + "/" + name, stdin=text.encode())
+            self.files[name] = text
+        self.place.knarr("rm", TOP + "/gone.md")
+        self.place.knarr("mv", TOP + "/d", TOP + "/e")
+        self.files = {name.replace("d/", "e/"): text for name, text in self.files.items() if name != "gone.md"}
+        self.place.in_sync()
+
+    def knarr_exports(self, item):
+        """With a new key, and by the steps that the export names."""
+        same(self.place.stop(), 0)
+        self.place.knarr("key", "rotate")
+        has(self.place.refused("export"), "knarr plan --apply --wait")
+        self.configure(item, envelope="v1")
+        self.place.start()
+        self.place.knarr("plan", "--apply", "--wait")
+        self.place.in_sync()
+        same(self.place.stop(), 0)
+        done = self.place.run("export")
+        same((done.returncode, done.stderr), (0, b""))
+
+    def every_setting_loads(self):
+        python = os.path.join(os.path.dirname(self.program), "python")
+        settings = subprocess.run([python, "-c", SETTINGS], cwd=self.place.directory, check=True, stdout=subprocess.PIPE,
+                                  env={"HOME": self.place.directory, "LITELLM_LOCAL_MODEL_COST_MAP": "True"}).stdout
+        self.place.write_conf(settings.decode().splitlines()[-1])
+        said = self.place.run("doctor", name="knarrd").stdout.decode()
+        assert "not known here" not in said and "Config: FAIL" not in " ".join(said.split()), said
+
+
+def journey(version, place):
+    has_redirects = version == "0.5.0"
+    self = Journey(place, version)
+    self.every_setting_loads()
+    if has_redirects:  # as in OpenViking's guide
+        first, later = backup("b", place.path("b")), {"name": "b", "backend": "local", "local": {"workspace": place.path("b")}}
+    else:
+        first = later = {"name": "b", "backend": "local", "params": {"workspace": place.path("b")}}
+    self.configure(first, YAML)
+    place.knarr("key", "init")
+    self.start_openviking()
+    self.openviking_writes({"a.md": "a", "b.md": "b", "gone.md": "gone", "r.yaml": "r: 1", "d/c.md": "c", "d/s.yaml": "s: 1"})
+    self.stop_openviking()
+    same("work/r.yaml" in place.on_primary(), not has_redirects)
+
+    self.knarr_takes_over()
+    self.knarr_changes_files()
+    self.knarr_exports(later if has_redirects else {"name": "b", "backend": "local", "local": later["params"]})
+
+    self.configure(later, YAML)
+    self.start_openviking()
+    self.openviking_reads_all()
+    self.openviking_writes({"a.md": "by OpenViking again", "b.md": None, "e/later.md": "later", "e/later.yaml": "l: 1"})
+    self.openviking_reads_all()
+    until(lambda: b"e/later.md" in tree(place.path("b/default/resources/work")) or self.openviking_writes({"wake.md": "up"}),
+          "OpenViking goes on with the backup")
+    self.stop_openviking()
+    same("work/e/later.yaml" in place.on_primary(), not has_redirects)
+
+    self.knarr_takes_over()
+    same(place.status("b")["held"], 0)
+
+
+main([("OpenViking %s hands its workspace to knarr, and gets it back" % version, functools.partial(journey, version))
+      for version in ("0.5.0", "0.5.2")])

@@ -1,0 +1,99 @@
+"""real_openviking - a real OpenViking server, with a stand-in for its language models.
+
+    server = start(place, PROGRAM, HOME, CONFIGURATION)     server.url is for http_support.ask()
+    stop(server)
+"""
+
+import functools
+import http.server
+import json
+import os
+import subprocess
+import threading
+import time
+import types
+
+from http_support import ask
+from services import free_ports
+from support import PATIENCE_SECONDS, content_of, until
+
+
+class Models(http.server.BaseHTTPRequestHandler):
+    """Constant embeddings and summaries, in the format of OpenAI's API."""
+
+    def do_POST(self):
+        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        count = len(asked["input"]) if isinstance(asked.get("input"), list) else 1
+        body = json.dumps({
+            "model": "none", "usage": {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2},
+            "data": [{"index": i, "embedding": [0.5] * 8} for i in range(count)],
+            "choices": [{"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": "A summary."}}],
+        }).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+@functools.cache
+def models():
+    """The sections of a configuration that name the stand-in."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Models)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    model = {"provider": "openai", "api_base": "http://127.0.0.1:%d/v1" % server.server_port, "api_key": "none",
+             "model": "none"}
+    return {"vlm": model, "embedding": {"dense": {**model, "dimension": 8}}}
+
+
+def is_ready(server):
+    assert server.process.poll() is None, last_words(server)
+    try:
+        return ask(server, "GET", "/ready").status == 200
+    except ConnectionError:
+        time.sleep(0.5)  # the start takes many seconds
+        return False
+
+
+def start(place, program, home, conf):
+    port, = free_ports(1)
+    os.makedirs(home, exist_ok=True)
+    with open(home + "/ov.conf", "w") as out:
+        json.dump({**conf, **models(), "server": {**conf.get("server", {}), "host": "127.0.0.1", "port": port}}, out)
+    with open(home + "/log", "w") as log:
+        process = subprocess.Popen(
+            [program, "--config", home + "/ov.conf"], cwd=home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            env={"PATH": os.environ["PATH"], "HOME": home, "LITELLM_LOCAL_MODEL_COST_MAP": "True"})
+    place.clients.append(process)
+    server = types.SimpleNamespace(url="http://127.0.0.1:%d" % port, process=process, log=home + "/log", headers={})
+    until(lambda: is_ready(server), "OpenViking is ready")
+    return server
+
+
+def stop(server):
+    server.process.terminate()
+    server.process.wait(PATIENCE_SECONDS)
+
+
+def last_words(server):
+    return content_of(server.log).decode(errors="replace")[-4000:]
+
+
+def when_free(server, method, path, body=None, **query):
+    """The result. OpenViking refuses a change while a server holds a lock on the path."""
+    def attempt():
+        answer = ask(server, method, "/api/v1/" + path, body, query, server.headers)
+        return answer.status != 409 and answer
+    return until(attempt, "%s %s gets its lock" % (method, path)).result()
+
+
+def listed(server, uri):
+    return sorted(entry["name"] for entry in when_free(server, "GET", "fs/ls", uri=uri, output="original"))
+
+
+def settle(*servers):
+    for server in servers:
+        when_free(server, "POST", "system/wait", {})
