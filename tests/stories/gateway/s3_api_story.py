@@ -552,7 +552,7 @@ def the_api_has_tls(place):
     same((s3.url[:6], s3.do("GET", "/photos/a").body == content), ("https:", True))
 
 
-main([
+stories = [
     ("objects are plain files on the primary and on the backup", objects_are_plain_files),
     ("reads have ranges and conditions", reads_have_ranges_and_conditions),
     ("cached objects follow every change", cached_objects_follow_every_change),
@@ -574,4 +574,7 @@ main([
     ("a bucket stands for a directory of OpenViking", a_bucket_stands_for_a_directory),
     ("bad requests get their errors and store nothing", bad_requests_store_nothing),
     ("the API has TLS", the_api_has_tls),
-])
+]
+
+if __name__ == "__main__":
+    main(stories)
