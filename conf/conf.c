@@ -189,10 +189,10 @@ read_plain(struct reader *reader, struct view text)
     if (plain)
         expanded = expand(reader, (struct view){ plain, length }, &reader->text.length);
     free(plain);
-    if (!expanded)
-        return;
     reader->text.at = expanded;
-    read_json(reader);
+    if (expanded)
+        read_json(reader);
+    bytes_free(&reader->unset);
     free(expanded);
 }
 

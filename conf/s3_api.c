@@ -1,5 +1,6 @@
 #include "conf/s3_api.h"
 
+#include "base/bucket/credentials.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "conf/text/schema.h"
@@ -39,14 +40,6 @@ conf_s3_fini(struct conf_s3 *self)
     free(self->tls_key_file);
 }
 
-bool
-conf_is_unset_variable(const char *secret)
-{
-    static const char signs[] = "{}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-
-    return secret && secret[0] == '$' && secret[1 + strspn(secret + 1, signs)] == '\0';
-}
-
 /* The first line of the file. */
 static char *
 read_secret(const struct conf_s3_key *key, struct report *report)
@@ -75,7 +68,7 @@ conf_s3_secret(const struct conf_s3_key *key, struct report *report)
 {
     if (key->secret_file)
         return read_secret(key, report);
-    if (!conf_is_unset_variable(key->secret_key))
+    if (!secret_is_unset(key->secret_key))
         return memory_print("%s", key->secret_key);
     report_set(report, REFUSED, CAUSE_CONFIG, "the secret of '%s' names a variable that is not set",
         key->access_key);

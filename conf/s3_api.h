@@ -58,7 +58,4 @@ char *conf_s3_url(const struct conf_s3 *);
 
 bool conf_s3_is_loopback(const struct conf_s3 *); /* only this machine can connect */
 
-/* A variable that is not set stays in the text as $NAME, and anybody can guess that secret. */
-bool conf_is_unset_variable(const char *secret);
-
 #endif

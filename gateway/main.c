@@ -7,6 +7,7 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
+#include "base/bucket/credentials.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
@@ -154,7 +155,7 @@ run(const struct options *options, poptContext words)
 {
     const char *command = poptGetArg(words), *user = command ? poptGetArg(words) : NULL;
     struct conf *conf;
-    int status;
+    int status = EXIT_USAGE;
 
     if (command && (strcmp(command, "key") != 0 || !user || poptPeekArg(words))) {
         fprintf(stderr, "usage: knarr-gateway [--config FILE] [--s3 | key USER]\n");
@@ -163,7 +164,11 @@ run(const struct options *options, poptContext words)
     conf = load(options->config);
     if (!conf)
         return EXIT_USAGE;
-    status = command ? print_key(conf, options, user) : serve(conf, options);
+    if ((command || !options->is_s3) && secret_is_unset(conf->http.root_key))
+        fprintf(stderr, "knarr-gateway: %s: server.root_api_key names a variable that is not set\n",
+            conf->file);
+    else
+        status = command ? print_key(conf, options, user) : serve(conf, options);
     conf_free(&conf);
     return status;
 }

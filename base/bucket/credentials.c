@@ -72,6 +72,14 @@ secret_free(char *secret)
     free(secret);
 }
 
+bool
+secret_is_unset(const char *secret)
+{
+    static const char signs[] = "{}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+
+    return secret && secret[0] == '$' && secret[1 + strspn(secret + 1, signs)] == '\0';
+}
+
 void
 credentials_forget(struct credentials *self)
 {

@@ -22,4 +22,10 @@ bool credentials_read(const char *file, const char *profile, struct credentials 
 void credentials_forget(struct credentials *);
 void secret_free(char *); /* overwrites the memory first */
 
+/*
+ * A variable that is not set stays in the configuration as $NAME, and anybody can guess that text.
+ * Clients read the configuration without the variables, so only the user of a secret checks.
+ */
+bool secret_is_unset(const char *secret_or_null);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
+#include "conf/text/expand.h"
 
 static const char *const provider_words[] = { "local", "vault", "volcengine_kms", NULL };
 
@@ -28,7 +29,7 @@ read_token(struct reader *self, json_t *json, const struct spot *spot, void *tar
     if (!json_is_string(json))
         complain(self, spot, "the value is not a text");
     else
-        into->token = memory_print("%s", json_string_value(json));
+        into->token = expand_secret(self, json_string_value(json));
 }
 
 static const struct key vault_keys[] = {

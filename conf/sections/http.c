@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "conf/sections/sections.h"
+#include "conf/text/expand.h"
 
 /* The table would show the secret in messages about changes. */
 static void
@@ -17,7 +18,7 @@ read_root_key(struct reader *self, json_t *value, const struct spot *spot, void 
     else if (json_string_length(value) == 0)
         complain(self, spot, "the key is empty; give one, or leave the setting out");
     else
-        conf->http.root_key = memory_print("%s", json_string_value(value));
+        conf->http.root_key = expand_secret(self, json_string_value(value));
 }
 
 static void

@@ -6,6 +6,7 @@
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "conf/sections/sections.h"
+#include "conf/text/expand.h"
 
 #include <stdlib.h>
 
@@ -46,7 +47,7 @@ read_secret(struct reader *self, json_t *value, const struct spot *spot, void *t
 
     if (json_string_length(value) == 0)
         complain(self, spot, "the secret is empty, or not a text in quotes");
-    key->secret_key = memory_print("%s", json_is_string(value) ? json_string_value(value) : "");
+    key->secret_key = expand_secret(self, json_is_string(value) ? json_string_value(value) : "");
 }
 
 static void

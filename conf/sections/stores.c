@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "conf/places.h"
+#include "conf/text/expand.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@ read_secret(struct reader *self, json_t *json, const struct spot *spot, char **i
         return;
     }
     free(*into); /* the secret key has two names */
-    *into = memory_print("%s", json_string_value(json));
+    *into = expand_secret(self, json_string_value(json));
 }
 
 static void
@@ -78,7 +79,7 @@ read_headers(struct reader *self, json_t *json, const struct spot *spot, void *t
             into->headers[count] = memory_print("%s", name);
             for (char *at = into->headers[count]; *at; at++)
                 *at = (char) tolower((unsigned char) *at);
-            into->headers[count + 1] = memory_print("%s", json_string_value(value));
+            into->headers[count + 1] = expand_secret(self, json_string_value(value));
             count += 2;
         }
     }

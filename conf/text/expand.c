@@ -5,7 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-enum { NAME_MAX_BYTES = 128 };
+enum { NAME_MAX_BYTES = 128, SURE_NAME_BYTES = 3 };
 
 struct expansion {
     struct reader *reader;
@@ -107,6 +107,13 @@ checked_value(struct expansion *self, struct view reference, const char *value)
     return value;
 }
 
+static void
+note_unset(struct expansion *self, struct view reference)
+{
+    bytes_add(&self->reader->unset, reference);
+    bytes_add(&self->reader->unset, (struct view){ "", 1 });
+}
+
 static bool
 put_variable(struct expansion *self, struct view reference, struct view name)
 {
@@ -117,6 +124,7 @@ put_variable(struct expansion *self, struct view reference, struct view name)
     self->at += reference.length;
     if (value)
         return put_value(self, checked_value(self, reference, value));
+    note_unset(self, reference);
     warn_line(self->reader, self->line,
         "%.*s is not set in the environment and stays as it is written", VIEW(reference));
     return put(self, reference);
@@ -129,6 +137,8 @@ put_byte(struct expansion *self)
     size_t length = self->in_string && *self->at == '\\' && self->at + 1 < self->end ? 2 : 1;
     struct view bytes = { self->at, length };
 
+    if (view_begins((struct view){ self->at, (size_t) (self->end - self->at) }, "${"))
+        note_unset(self, view_of("${")); /* a form of the shell, such as ${NAME:-} */
     if (*self->at == '"')
         self->in_string = !self->in_string;
     self->line += *self->at == '\n' || (length == 2 && self->at[1] == '\n');
@@ -161,4 +171,27 @@ expand(struct reader *reader, struct view text, size_t *length)
     expansion.into[expansion.length] = '\0';
     *length = expansion.length;
     return expansion.into;
+}
+
+/* False: the reference may be a part of a password. */
+static bool
+is_surely_meant(const char *reference)
+{
+    const char *name = reference + 1;
+
+    return *name == '{' ||
+        (strlen(name) >= SURE_NAME_BYTES && !isdigit((unsigned char) *name) &&
+            !strpbrk(name, "abcdefghijklmnopqrstuvwxyz"));
+}
+
+char *
+expand_secret(const struct reader *reader, const char *secret)
+{
+    for (size_t at = 0; at < reader->unset.length; at += strlen(reader->unset.at + at) + 1) {
+        const char *reference = reader->unset.at + at;
+
+        if (is_surely_meant(reference) && strstr(secret, reference))
+            return view_dup(view_of(reference));
+    }
+    return view_dup(view_of(secret));
 }

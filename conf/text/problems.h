@@ -10,7 +10,7 @@
  *     storage.agfs.backups.items[1].name
  */
 
-#include "base/view.h"
+#include "base/bytes.h"
 #include "conf/conf.h"
 
 #include <jansson.h>
@@ -24,7 +24,8 @@ struct spot {
 /* The state during the reading of a configuration. */
 struct reader {
     struct conf *conf;
-    struct view text; /* valid JSON, variables expanded */
+    struct view text;   /* valid JSON, variables expanded */
+    struct bytes unset; /* the references that stay in the text, each with a NUL */
     struct conf_problems *problems;
     void (*read_top)(struct reader *, json_t *); /* reads the outermost object */
     size_t errors;                               /* problems that are not warnings */

@@ -200,12 +200,29 @@ identity_missing(const struct backend *self, struct report *report)
         self->name);
 }
 
+/* The name of a setting, or NULL.  A header may have an encryption key. */
+static const char *
+unset_secret(const struct bucket *bucket)
+{
+    for (char *const *header = bucket->headers; header && *header; header += 2)
+        if (secret_is_unset(header[1]))
+            return header[0];
+    return secret_is_unset(bucket->access_key)   ? "access_key"
+        : secret_is_unset(bucket->secret_key)    ? "secret_key"
+        : secret_is_unset(bucket->session_token) ? "session_token"
+                                                 : NULL;
+}
+
 /* Keys are renewed only while requests are sent. No request waits while the old keys are valid. */
 enum outcome
 identity_await(struct job *job)
 {
     struct backend *self = job->place;
+    const char *unset = unset_secret(self->bucket);
 
+    if (unset)
+        return report_set(&job->report, RETRY, CAUSE_PERMISSION_DENIED,
+            "%s: %s names a variable that is not set", self->name, unset);
     if (identity_is_known(self) && is_due(self) && self->renewal.state == JOB_IDLE)
         job_start(self, &self->renewal, search_if_due, NULL);
     if (!identity_is_known(self))

@@ -16,6 +16,7 @@
 #include "cli/knarrd/keys/keyring.h"
 
 #include "backends/s3/request/http.h"
+#include "base/bucket/credentials.h"
 #include "base/memory.h"
 
 #include <jansson.h>
@@ -95,6 +96,15 @@ refused(const struct vault *self, int status, const json_t *answer, const char *
         complaint(answer));
 }
 
+static enum outcome
+send_call(const struct vault *self, struct http_call *call, struct report *report)
+{
+    if (secret_is_unset(self->conf->token))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "encryption.vault.token names a variable that is not set");
+    return http_do(self->http, call, report);
+}
+
 /*
  * Sends a request.  `data` is the answer's `data`, or NULL; json_decref() it.  Requests and answers
  * may contain keys, so the function wipes both.
@@ -114,7 +124,7 @@ ask(const struct vault *self, const char *path, json_t *take_sent, json_t **data
         .headers = headers,
         .body = view_of(body ? body : ""),
         .answer_max = ANSWER_MAX };
-    enum outcome outcome = http_do(self->http, &call, report);
+    enum outcome outcome = send_call(self, &call, report);
     json_t *answer = json_loadb(call.answer.at ? call.answer.at : "", call.answer.length, 0, NULL);
 
     *data = json_incref(json_object_get(answer, "data"));

@@ -1,5 +1,6 @@
 #include "cli/knarrd/server/http.h"
 
+#include "base/bucket/credentials.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -126,7 +127,7 @@ keep(struct http *self, const struct conf *conf)
         close_listener(self);
         return -1;
     }
-    if (!self->is_s3 && conf_is_unset_variable(conf->http.root_key)) {
+    if (!self->is_s3 && secret_is_unset(conf->http.root_key)) {
         log_failure(self, "server.root_api_key names a variable that is not set for the server");
         close_listener(self);
         return -1;
