@@ -50,3 +50,9 @@ clock_wall_ns(void)
 {
     return clock_source->wall_ns();
 }
+
+uint64_t
+clock_thread_ns(void)
+{
+    return clock_source == &real_clock ? read_clock(CLOCK_THREAD_CPUTIME_ID) : clock_ns();
+}

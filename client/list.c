@@ -2,6 +2,7 @@
  * stat, list, glob and grep.
  */
 
+#include "client/confine.h"
 #include "client/pages.h"
 
 struct finder {
@@ -9,6 +10,12 @@ struct finder {
     void *context;
     uint64_t limit, count; /* limit 0: all entries */
 };
+
+void
+session_confine(struct knarr *session, bool is_confined)
+{
+    session->is_confined = is_confined;
+}
 
 /* An absent text stays valid after the callback, so a caller may keep a copy of a plain entry. */
 static const char *
@@ -104,7 +111,8 @@ knarr_list(struct knarr *session, const char *uri, uint64_t depth, bool hidden, 
             .list = { .uri = view_of(uri),
                 .limit = PAGE_ENTRIES,
                 .depth = depth,
-                .hidden = hidden } } };
+                .hidden = hidden,
+                .confined = session->is_confined } } };
 
     return find(&pages, &pages.request.list.after, (struct finder){ found, context, .limit = 0 },
         result);
@@ -130,7 +138,10 @@ knarr_glob(struct knarr *session, const char *uri, const char *pattern, knarr_fo
 {
     struct pages pages = { session,
         .request = { .tag = GLOB,
-            .glob = { .uri = view_of(uri), .pattern = view_of(pattern), .limit = PAGE_ENTRIES } } };
+            .glob = { .uri = view_of(uri),
+                .pattern = view_of(pattern),
+                .limit = PAGE_ENTRIES,
+                .confined = session->is_confined } } };
 
     return find(&pages, &pages.request.glob.after, (struct finder){ found, context, .limit = 0 },
         result);
@@ -174,6 +185,7 @@ knarr_grep(struct knarr *session, const char *uri, const char *pattern, bool ign
                 .ignore_case = ignore_case,
                 .limit = grepper.left < PAGE_ENTRIES ? grepper.left : PAGE_ENTRIES,
                 .depth = depth,
+                .confined = session->is_confined,
             },
         },
         .after = &pages.request.grep.after,

@@ -29,6 +29,7 @@ enum {
 };
 
 struct knarr {
+    bool is_confined; /* client/confine.h */
     char *endpoint, *account, *user, *client;
     char *server_key, *public_key, *secret_key; /* empty: no encryption */
     uint64_t timeout_ms;

@@ -9,32 +9,28 @@
  *
  * A partial match decides whether a path below a directory can match. "src/" may lead to "src/a.c"
  * if the expression has not failed at the end of the text.
+ *
+ * Only stars and braces can backtrack, so only these signs get a callout (pattern.h).
  */
-
-#define PCRE2_CODE_UNIT_WIDTH 8
 
 #include "actors/reader/glob.h"
 
 #include "base/memory.h"
 #include "base/names/path.h"
 
-#include <pcre2.h>
 #include <stdio.h>
 #include <string.h>
 
 #define CHARACTER "(?:[^/\\x80-\\xff]|[\\xc0-\\xff][\\x80-\\xbf]*+|[\\x80-\\xbf])"
+#define CALLOUT "(?C)"
 
 enum {
-    MATCH_LIMIT = 200000,
-    HEAP_LIMIT = 4096, /* KiB */
     BRACES_MAX = 32,
     PIECE_BYTES = 160, /* longest translation of one pattern character */
 };
 
 struct glob {
-    pcre2_code *code;
-    pcre2_match_data *found;
-    pcre2_match_context *limits;
+    struct pattern *pattern;
     bool gave_up;
 };
 
@@ -196,16 +192,16 @@ translate_stars(struct translation *t)
 
     if (!is_next(t, "**")) {
         t->at++;
-        add_text(t, "[^/]*");
+        add_text(t, "[^/]*" CALLOUT);
         return;
     }
     while (is_next(t, "*"))
         t->at++;
     if (is_part && is_next(t, "/")) {
         t->at++;
-        add_text(t, "(?:[^/]+/)*");
+        add_text(t, "(?:[^/]+/)*" CALLOUT);
     } else {
-        add_text(t, is_part ? ".+" : ".*");
+        add_text(t, is_part ? ".+" CALLOUT : ".*" CALLOUT);
     }
 }
 
@@ -221,7 +217,7 @@ translate_brace(struct translation *t, struct report *report)
     t->at++;
     t->depth += c == '{';
     t->depth -= c == '}';
-    add_text(t, c == '{' ? "(?:" : c == '}' ? ")" : "|");
+    add_text(t, c == '{' ? "(?:" : c == '}' ? ")" CALLOUT : "|");
     return DONE;
 }
 
@@ -268,30 +264,24 @@ translate(struct translation *t, struct report *report)
 }
 
 static enum outcome
-compile(struct glob *self, const struct translation *t, struct report *report)
+compile(struct glob *self, const struct translation *t, struct pause pause, struct report *report)
 {
     int error;
     size_t offset;
     unsigned char why[128];
-
-    self->code =
+    pcre2_code *code =
         pcre2_compile((PCRE2_SPTR) t->regex, t->length, PCRE2_DOTALL, &error, &offset, NULL);
-    if (!self->code) {
+
+    if (!code) {
         pcre2_get_error_message(error, why, sizeof why);
         return invalid(t->pattern.length, (const char *) why, report);
     }
-    pcre2_jit_compile(self->code, PCRE2_JIT_COMPLETE | PCRE2_JIT_PARTIAL_HARD);
-    self->found = pcre2_match_data_create(1, NULL);
-    self->limits = pcre2_match_context_create(NULL);
-    if (!self->found || !self->limits)
-        abort();
-    pcre2_set_match_limit(self->limits, MATCH_LIMIT);
-    pcre2_set_heap_limit(self->limits, HEAP_LIMIT);
+    self->pattern = pattern_new(code, PCRE2_JIT_COMPLETE | PCRE2_JIT_PARTIAL_HARD, pause);
     return DONE;
 }
 
 enum outcome
-glob_open(struct glob **glob, struct view pattern, struct report *report)
+glob_open(struct glob **glob, struct view pattern, struct pause pause, struct report *report)
 {
     struct translation t = { .pattern = pattern };
     struct glob *self = memory_new(sizeof *self);
@@ -304,7 +294,7 @@ glob_open(struct glob **glob, struct view pattern, struct report *report)
     else
         outcome = translate(&t, report);
     if (outcome == DONE)
-        outcome = compile(self, &t, report);
+        outcome = compile(self, &t, pause, report);
     free(t.regex);
     if (outcome != DONE)
         glob_close(&self);
@@ -317,28 +307,24 @@ glob_close(struct glob **glob)
 {
     if (!*glob)
         return;
-    pcre2_code_free((*glob)->code);
-    pcre2_match_data_free((*glob)->found);
-    pcre2_match_context_free((*glob)->limits);
+    pattern_free(&(*glob)->pattern);
     free(*glob);
     *glob = NULL;
 }
 
-static int
-match(struct glob *self, const char *path, size_t length, uint32_t options)
+static enum pattern_result
+match(struct glob *self, struct view path, uint32_t options)
 {
-    int result =
-        pcre2_match(self->code, (PCRE2_SPTR) path, length, 0, options, self->found, self->limits);
+    const enum pattern_result result = pattern_match(self->pattern, path, options);
 
-    if (result < 0 && result != PCRE2_ERROR_NOMATCH && result != PCRE2_ERROR_PARTIAL)
-        self->gave_up = true;
+    self->gave_up = self->gave_up || result == PATTERN_GAVE_UP;
     return result;
 }
 
 bool
 glob_matches(struct glob *self, struct view path)
 {
-    return match(self, path.at, path.length, 0) >= 0;
+    return match(self, path, 0) == PATTERN_MATCHES;
 }
 
 bool
@@ -350,7 +336,8 @@ glob_reaches(struct glob *self, struct view directory)
         return false;
     memcpy(path, directory.at, directory.length);
     path[directory.length] = '/';
-    return match(self, path, directory.length + 1, PCRE2_PARTIAL_HARD) != PCRE2_ERROR_NOMATCH;
+    return match(self, (struct view){ path, directory.length + 1 }, PCRE2_PARTIAL_HARD) !=
+        PATTERN_FAILS;
 }
 
 bool

@@ -13,9 +13,10 @@
  *     \x       x itself
  *
  * A leading dot in a name is not special. A character is a UTF-8 sequence, or a single byte of
- * invalid UTF-8. PCRE2 does the matching, with limits.
+ * invalid UTF-8. PCRE2 does the matching, with the limits of pattern.h.
  */
 
+#include "actors/reader/pattern.h"
 #include "base/outcome.h"
 #include "base/view.h"
 
@@ -24,7 +25,7 @@ enum { GLOB_BYTES_MAX = 4096 };
 struct glob;
 
 /* INVALID_ARGUMENT: the report names the error in the pattern and its position. */
-enum outcome glob_open(struct glob **, struct view pattern, struct report *);
+enum outcome glob_open(struct glob **, struct view pattern, struct pause, struct report *);
 void glob_close(struct glob **);
 
 bool glob_matches(struct glob *, struct view path); /* relative: "src/a.c" */

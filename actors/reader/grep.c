@@ -1,35 +1,49 @@
-#define PCRE2_CODE_UNIT_WIDTH 8
-
 #include "actors/reader/grep.h"
 
 #include "base/memory.h"
 
-#include <pcre2.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    MATCH_LIMIT = 200000, /* a few milliseconds per line */
-    DEPTH_LIMIT = 10000,
-    HEAP_LIMIT = 4096, /* KiB */
-    JIT_STACK_LEAST = 32 << 10,
-    JIT_STACK_MOST = 1 << 20,
     PARENTHESES_MAX = 100,
     PAUSE_LINES = 64,
     BINARY_BYTES = 8 << 10,
+    CHARACTERS = 0x110000, /* of Unicode */
+    FOLDED_MAX = 2 * CHARACTERS,
 };
 
-struct grep {
-    pcre2_code *code;
-    pcre2_match_data *found;
-    pcre2_match_context *limits;
-    pcre2_jit_stack *stack;
-};
+/* An upper bound for the character that ends a range.  PCRE2 may skip blanks, \Q and \E before. */
+static size_t
+range_end(const char *at)
+{
+    at += strspn(at, " \t\\QE");
+    if (at[0] == 'x' && at[1] == '{')
+        return strcspn(at + 2, "}") <= strlen("ffff") ? 0x10000 : CHARACTERS;
+    if ((unsigned char) *at >= 0xf0 || ((at[0] == 'o' || at[0] == 'N') && at[1] == '{'))
+        return CHARACTERS;
+    return (unsigned char) *at >= 0xe0 ? 0x10000 : (unsigned char) *at >= 0x80 ? 0x800 : 0;
+}
+
+/* To ignore case, the compiler visits every character of every range, and cannot pause. */
+static bool
+folds_too_much(struct view text, bool ignore_case)
+{
+    char *copy = view_dup(text);
+    size_t folded = 0;
+
+    if (ignore_case || memmem(text.at, text.length, "(?", 2))
+        for (size_t i = 0; i < text.length; i++)
+            folded += copy[i] == '-' ? range_end(copy + i + 1) : 0;
+    free(copy);
+    return folded > FOLDED_MAX;
+}
 
 static enum outcome
-compile(struct grep *self, struct view pattern, bool ignore_case, struct report *report)
+compile(pcre2_code **code, struct view text, bool ignore_case, struct report *report)
 {
-    uint32_t options = PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_NEVER_BACKSLASH_C;
+    const uint32_t options =
+        PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_NEVER_BACKSLASH_C | PCRE2_AUTO_CALLOUT;
     pcre2_compile_context *context = pcre2_compile_context_create(NULL);
     int error;
     size_t offset;
@@ -38,69 +52,41 @@ compile(struct grep *self, struct view pattern, bool ignore_case, struct report 
     if (!context)
         abort();
     pcre2_set_parens_nest_limit(context, PARENTHESES_MAX);
-    self->code = pcre2_compile((PCRE2_SPTR) pattern.at, pattern.length,
+    *code = pcre2_compile((PCRE2_SPTR) text.at, text.length,
         options | (ignore_case ? PCRE2_CASELESS : 0), &error, &offset, context);
     pcre2_compile_context_free(context);
-    if (self->code)
+    if (*code)
         return DONE;
     pcre2_get_error_message(error, why, sizeof why);
     return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
         "the pattern is not valid at byte %zu: %s", offset, (const char *) why);
 }
 
-static void
-set_limits(struct grep *self)
-{
-    pcre2_jit_compile(self->code, PCRE2_JIT_COMPLETE);
-    self->found = pcre2_match_data_create(1, NULL);
-    self->limits = pcre2_match_context_create(NULL);
-    self->stack = pcre2_jit_stack_create(JIT_STACK_LEAST, JIT_STACK_MOST, NULL);
-    if (!self->found || !self->limits || !self->stack)
-        abort();
-    pcre2_jit_stack_assign(self->limits, NULL, self->stack);
-    pcre2_set_match_limit(self->limits, MATCH_LIMIT);
-    pcre2_set_depth_limit(self->limits, DEPTH_LIMIT);
-    pcre2_set_heap_limit(self->limits, HEAP_LIMIT);
-}
-
 enum outcome
-grep_open(struct grep **grep, struct view pattern, bool ignore_case, struct report *report)
+grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struct pause pause,
+    struct report *report)
 {
-    struct grep *self = memory_new(sizeof *self);
-    enum outcome outcome;
+    pcre2_code *code;
 
-    if (pattern.length == 0 || pattern.length > GREP_PATTERN_MAX)
-        outcome = report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "a pattern has 1 to %d bytes, not %zu", GREP_PATTERN_MAX, pattern.length);
-    else
-        outcome = compile(self, pattern, ignore_case, report);
-    if (outcome == DONE)
-        set_limits(self);
-    else
-        grep_close(&self);
-    *grep = self;
-    return outcome;
-}
-
-void
-grep_close(struct grep **grep)
-{
-    if (!*grep)
-        return;
-    pcre2_code_free((*grep)->code);
-    pcre2_match_data_free((*grep)->found);
-    pcre2_match_context_free((*grep)->limits);
-    pcre2_jit_stack_free((*grep)->stack);
-    free(*grep);
-    *grep = NULL;
+    *pattern = NULL;
+    if (text.length == 0 || text.length > GREP_PATTERN_MAX)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "a pattern has 1 to %d bytes, not %zu", GREP_PATTERN_MAX, text.length);
+    if (folds_too_much(text, ignore_case))
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "the pattern takes too long; use fewer ranges of characters beyond ASCII");
+    if (compile(&code, text, ignore_case, report) != DONE)
+        return REFUSED;
+    *pattern = pattern_new(code, PCRE2_JIT_COMPLETE, pause);
+    return DONE;
 }
 
 /* ---- scanning ------------------------------------------------------------------------ */
 
 void
-scan_init(struct scan *self, struct grep *grep, const struct position *position)
+scan_init(struct scan *self, struct pattern *pattern, const struct position *position)
 {
-    *self = (struct scan){ .position = *position, .grep = grep };
+    *self = (struct scan){ .position = *position, .pattern = pattern };
     self->bytes = memory_resize(NULL, SCAN_BYTES);
 }
 
@@ -163,17 +149,15 @@ cut(struct view line)
 static enum scan_step
 search(struct scan *self, struct view line)
 {
-    const struct grep *grep = self->grep;
-    int result;
+    enum pattern_result result;
 
     if (line.length > 0 && line.at[line.length - 1] == '\r')
         line.length--;
-    result =
-        pcre2_match(grep->code, (PCRE2_SPTR) line.at, line.length, 0, 0, grep->found, grep->limits);
+    result = pattern_match(self->pattern, line, 0);
     self->text = cut(line);
-    if (result >= 0)
+    if (result == PATTERN_MATCHES)
         return SCAN_MATCH;
-    return result == PCRE2_ERROR_NOMATCH ? SCAN_PAUSE : SCAN_GAVE_UP;
+    return result == PATTERN_FAILS ? SCAN_PAUSE : SCAN_GAVE_UP;
 }
 
 /* Process one line, or the part that is available. */

@@ -13,9 +13,10 @@
  * has no lines.
  *
  * The expression is Perl-compatible and uses UTF-8. Invalid UTF-8 never matches, but is harmless.
- * The work per line is limited.
+ * The work is limited: see pattern.h.
  */
 
+#include "actors/reader/pattern.h"
 #include "base/outcome.h"
 #include "base/view.h"
 
@@ -27,11 +28,9 @@ enum {
     GREP_PATTERN_MAX = 4096, /* bytes */
 };
 
-struct grep;
-
 /* INVALID_ARGUMENT: the report has PCRE2's message and the position. */
-enum outcome grep_open(struct grep **, struct view pattern, bool ignore_case, struct report *);
-void grep_close(struct grep **);
+enum outcome grep_compile(struct pattern **, struct view text, bool ignore_case, struct pause,
+    struct report *);
 
 /* A position in a file; all zeros at the start. */
 struct position {
@@ -55,13 +54,13 @@ struct scan {
     struct position match; /* of the line */
     struct view text;
 
-    struct grep *grep;
+    struct pattern *pattern;
     char *bytes;
     size_t at, used;
     bool is_at_end;
 };
 
-void scan_init(struct scan *, struct grep *, const struct position *);
+void scan_init(struct scan *, struct pattern *, const struct position *);
 void scan_fini(struct scan *);
 enum scan_step scan_next(struct scan *);
 /* Returns the buffer and its size for the next read. Read the file at scan_offset(). */

@@ -5,6 +5,8 @@
  * slices, round robin, and the reader drains its mailbox between two turns. A large tree then
  * delays no other request. A search that has used its share of time ends its page early and returns
  * the position to continue from.
+ *
+ * Users take turns, not searches. So many searches of one user delay only this user.
  */
 
 #include "actors/reader/reader.h"
@@ -18,6 +20,7 @@
 
 #include <assert.h>
 #include <utlist.h>
+#include <xxhash.h>
 
 enum {
     SEARCHES_MAX = 256,       /* in progress; further searches get RETRY */
@@ -30,12 +33,14 @@ enum {
 struct task {
     struct reader *reader;
     uint64_t number; /* the number of the READ_REQUEST or WALK */
+    uint64_t caller; /* a hash of the account and the user */
     struct search_args args;
     char *texts; /* the bytes of the views in `args` */
     struct fiber *fiber;
     uint64_t slice_ns, used_ns; /* the start of the current slice; the time of all slices */
     bool has_turn;
-    struct task *prev, *next; /* in `ready` */
+    struct task *prev, *next;   /* in `ready` */
+    struct task *older, *newer; /* in `tasks` */
 };
 
 struct reader {
@@ -46,6 +51,7 @@ struct reader {
     struct transfers *transfers;
     struct browse *browses;
     struct fibers searches;
+    struct task *tasks; /* all searches */
     struct task *ready; /* searches that can continue, the next one first */
 };
 
@@ -115,9 +121,9 @@ has_time(void *context)
     const uint64_t ns = clock_ns() - task->slice_ns;
 
     if (ns < SLICE_NS)
-        return true;
+        return task->used_ns <= SHARE_NS;
     task->used_ns += task->reader->kind->traits & ENDS_AT_ONCE ? ns : SLICE_NS;
-    return task->used_ns <= SHARE_NS && await_turn(task);
+    return await_turn(task) && task->used_ns <= SHARE_NS;
 }
 
 static enum outcome
@@ -139,9 +145,26 @@ search(struct fiber *fiber, void *owner, void *arg, struct report *report)
     }
     if (!fiber_is_cancelled(fiber))
         send_page(self, task->args.kind == SEARCH_WALK, task->number, outcome, report, &page);
+    DL_DELETE2(self->tasks, task, older, newer);
     free(task->texts);
     free(task);
     return outcome;
+}
+
+/* The other users come first. */
+static void
+move_back(struct reader *self, uint64_t caller)
+{
+    struct task *moved = NULL, *task, *next;
+
+    DL_FOREACH_SAFE(self->ready, task, next)
+    {
+        if (task->caller != caller)
+            continue;
+        DL_DELETE(self->ready, task);
+        DL_APPEND(moved, task);
+    }
+    DL_CONCAT(self->ready, moved);
 }
 
 static void
@@ -152,8 +175,11 @@ woken(void *state)
 
     fallbacks_woken(self->fallbacks);
     while (self->ready && clock_ns() - begun < TURN_NS) {
+        const uint64_t caller = self->ready->caller;
+
         self->ready->has_turn = true;
         fiber_wake(self->ready->fiber);
+        move_back(self, caller);
     }
     keep_awake(self);
 }
@@ -162,8 +188,9 @@ woken(void *state)
 static char *
 keep_texts(struct search_args *args)
 {
-    struct view *const views[] = { &args->path, &args->pattern, &args->after };
-    char *texts = memory_new(args->path.length + args->pattern.length + args->after.length);
+    struct view *const views[] = { &args->path, &args->pattern, &args->after, &args->user };
+    char *texts = memory_new(
+        args->path.length + args->pattern.length + args->after.length + args->user.length);
     size_t used = 0;
 
     for (size_t i = 0; i < sizeof views / sizeof *views; used += views[i++]->length)
@@ -172,19 +199,44 @@ keep_texts(struct search_args *args)
     return texts;
 }
 
+static uint64_t
+caller_of(const struct search_args *args)
+{
+    struct view rest = args->path, account = { "", 0 };
+
+    path_next(&rest, &account);
+    return XXH3_64bits_withSeed(args->user.at, args->user.length,
+        XXH3_64bits(account.at, account.length));
+}
+
+/* A user's patterns leave at least as many places free as they take. */
+static bool
+has_room(const struct reader *self, uint64_t caller, enum search_kind kind)
+{
+    size_t taken = self->searches.running_count;
+
+    if (kind == SEARCH_GLOB || kind == SEARCH_GREP)
+        for (const struct task *task = self->tasks; task; task = task->newer)
+            taken += task->caller == caller;
+    return taken < SEARCHES_MAX;
+}
+
 static enum outcome
 begin_search(struct reader *self, uint64_t number, const struct search_args *args,
     struct report *report)
 {
     struct task *task;
+    uint64_t caller;
 
     if (readable_path(args->path, report) != DONE)
         return REFUSED;
-    if (self->searches.running_count == SEARCHES_MAX)
-        return report_set(report, RETRY, CAUSE_BUSY, "%d searches are under way already",
-            SEARCHES_MAX);
+    caller = caller_of(args);
+    if (!has_room(self, caller, args->kind))
+        return report_set(report, RETRY, CAUSE_BUSY, "%zu searches are under way already",
+            self->searches.running_count);
     task = memory_new(sizeof *task);
-    *task = (struct task){ .reader = self, .number = number, .args = *args };
+    *task = (struct task){ .reader = self, .number = number, .caller = caller, .args = *args };
+    DL_APPEND2(self->tasks, task, older, newer);
     task->args.has_time = has_time;
     task->args.context = task;
     task->texts = keep_texts(&task->args);
@@ -223,6 +275,8 @@ on_read_request(void *state, struct envelope *envelope)
         .path = asked->path,
         .pattern = asked->pattern,
         .after = asked->after,
+        .user = asked->user,
+        .is_confined = asked->confined,
         .limit = asked->limit,
         .depth = asked->depth,
         .hidden = asked->hidden,

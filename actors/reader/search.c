@@ -22,7 +22,7 @@ struct search {
     char *path;
     struct walk walk;
     struct glob *glob;
-    struct grep *grep;
+    struct pattern *grep;
     char last[PATH_BYTES_MAX + 1]; /* the last processed path, relative */
 };
 
@@ -30,13 +30,23 @@ static enum outcome
 give_up(struct search *self)
 {
     return report_set(self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
-        "the pattern takes too long on what is below; a simpler one may not");
+        "the pattern takes too long; use a simpler pattern, or search fewer files");
 }
 
 static bool
 has_time(const struct search *self)
 {
     return self->args->has_time(self->args->context);
+}
+
+/* A page cannot end in the middle of a match. */
+static bool
+pause_match(void *context)
+{
+    const struct search *self = context;
+
+    has_time(self);
+    return !self->place.fiber || !fiber_is_cancelled(self->place.fiber);
 }
 
 /* The next page begins after the last processed entry. */
@@ -177,6 +187,19 @@ unless_gone(const struct search *self, enum outcome outcome)
 /* ---- entries of the tree --------------------------------------------------------------------- */
 
 static bool
+is_closed(const struct search *self)
+{
+    const struct view path = view_of(self->walk.path);
+    struct view rest = path, account, scope, owner;
+
+    if (!self->args->is_confined)
+        return false;
+    return path_is_in_uploads(path) ||
+        (path_next(&rest, &account) && path_next(&rest, &scope) && view_is(scope, "user") &&
+            path_next(&rest, &owner) && !view_equal(owner, self->args->user));
+}
+
+static bool
 is_hidden(const struct search *self)
 {
     return !self->args->hidden && !self->walk.entry.is_directory &&
@@ -228,6 +251,11 @@ visit(struct search *self)
 {
     struct walk *walk = &self->walk;
 
+    if (is_closed(self)) {
+        walk_prune(walk);
+        has_time(self); /* the page must not end here: the next page would enter the directory */
+        return DONE;
+    }
     if (self->args->is_exact && walk->entry.is_dated_late && !walk->entry.is_directory) {
         struct lookup lookup = { .path = walk->path };
         const enum outcome outcome = blocking_lookup(self->place, &lookup, self->report);
@@ -345,13 +373,14 @@ search_run(struct blocking place, const struct search_args *args, struct page *p
     struct report *report)
 {
     struct search search = { args, place, page, report, .path = view_dup(args->path) };
+    const struct pause pause = { pause_match, &search };
     enum outcome outcome = DONE;
 
     *page = (struct page){ 0 };
     if (args->kind == SEARCH_GLOB)
-        outcome = glob_open(&search.glob, args->pattern, report);
+        outcome = glob_open(&search.glob, args->pattern, pause, report);
     if (args->kind == SEARCH_GREP)
-        outcome = grep_open(&search.grep, args->pattern, args->ignore_case, report);
+        outcome = grep_compile(&search.grep, args->pattern, args->ignore_case, pause, report);
     if (outcome == DONE)
         outcome = args->after.length > 0 ? later_page(&search, args->after) : first_page(&search);
     /* A scope without files is an empty directory for clients. */
@@ -360,7 +389,7 @@ search_run(struct blocking place, const struct search_args *args, struct page *p
         outcome = DONE;
     walk_fini(&search.walk);
     glob_close(&search.glob);
-    grep_close(&search.grep);
+    pattern_free(&search.grep);
     free(search.path);
     return outcome;
 }

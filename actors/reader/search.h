@@ -23,6 +23,8 @@ enum search_kind { SEARCH_LIST, SEARCH_GLOB, SEARCH_GREP, SEARCH_WALK };
 struct search_args {
     enum search_kind kind;
     struct view path, pattern, after;
+    struct view user;
+    bool is_confined;      /* leave out the directories of other users, and unfinished uploads */
     uint64_t limit, depth; /* 0: no limit */
     bool hidden, ignore_case;
     bool is_exact; /* WALK: get each file's exact time, even if a listing lacks it */

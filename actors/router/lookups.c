@@ -35,6 +35,7 @@ asked(struct request *r, const struct message_read_request *asked)
 
     message.read_request.request = r->number;
     message.read_request.path = view_of(r->path);
+    message.read_request.user = view_of(r->session->user);
     host_post(r->router->host, "reader", &message, NULL);
 }
 
@@ -96,7 +97,8 @@ begin_list(struct request *r, const struct message *message)
             .after = m->after,
             .limit = m->limit,
             .depth = m->depth,
-            .hidden = m->hidden });
+            .hidden = m->hidden,
+            .confined = m->confined });
 }
 
 static void
@@ -108,7 +110,8 @@ begin_glob(struct request *r, const struct message *message)
         &(struct message_read_request){ .kind = READER_GLOB,
             .pattern = m->pattern,
             .after = m->after,
-            .limit = m->limit });
+            .limit = m->limit,
+            .confined = m->confined });
 }
 
 static void
@@ -122,7 +125,8 @@ begin_grep(struct request *r, const struct message *message)
             .after = m->after,
             .limit = m->limit,
             .depth = m->depth,
-            .ignore_case = m->ignore_case });
+            .ignore_case = m->ignore_case,
+            .confined = m->confined });
 }
 
 static void

@@ -16,7 +16,6 @@ enum { MATCHES_MAX = 100000 };
 /* ---- glob -------------------------------------------------------------------------------- */
 
 struct globbing {
-    const struct request *request;
     struct entry *at;
     size_t count, limit;
     bool wants_hidden; /* a part of the pattern begins with a dot */
@@ -28,7 +27,7 @@ add_match(void *context, const struct knarr_entry *entry)
     struct globbing *self = context;
     const bool is_hidden = !entry->is_directory && strrchr(entry->uri, '/')[1] == '.';
 
-    if (!access_shows(self->request, entry->uri) || (is_hidden && !self->wants_hidden))
+    if (is_hidden && !self->wants_hidden)
         return true;
     if (self->count == self->limit)
         return false;
@@ -75,13 +74,14 @@ void
 search_glob(struct request *request)
 {
     const char *uri = "viking://", *pattern;
-    struct globbing found = { .request = request };
+    struct globbing found = { 0 };
     struct knarr_result result;
 
     if (!request_text(request, "pattern", &pattern) || !request_option(request, "uri", &uri) ||
         !read_limit(request, &found.limit) || !request_has_no_tags(request, request->json))
         return;
     found.wants_hidden = *pattern == '.' || strstr(pattern, "/.");
+    access_confine(request, request->knarr);
     if (knarr_glob(request->knarr, uri, pattern, add_match, &found, &result) == KNARR_DONE) {
         answer_result(request,
             json_pack("{s:o, s:I}", "matches", matches_of(request, &found), "count",
@@ -98,7 +98,6 @@ search_glob(struct request *request)
 /* ---- grep -------------------------------------------------------------------------------- */
 
 struct grepping {
-    const struct request *request;
     json_t *matches;
     size_t limit;
     char *excluded, *last; /* URIs: to skip; of the last match */
@@ -119,7 +118,7 @@ add_line(void *context, const char *uri, uint64_t line, const char *text)
 {
     struct grepping *self = context;
 
-    if (is_excluded(self, uri) || !access_shows(self->request, uri))
+    if (is_excluded(self, uri))
         return true;
     if (!self->last || strcmp(self->last, uri) != 0) {
         free(self->last);
@@ -161,7 +160,7 @@ void
 search_grep(struct request *request)
 {
     const char *uri, *pattern, *excluded = NULL;
-    struct grepping found = { .request = request };
+    struct grepping found = { 0 };
     struct knarr_result result;
     bool ignores_case = false;
     int64_t levels = 10;
@@ -174,9 +173,9 @@ search_grep(struct request *request)
         return;
     found.matches = json_array();
     found.excluded = excluded ? request_canonical(request, excluded) : NULL;
+    access_confine(request, request->knarr);
     /* The server's limit would also count the matches that add_line() skips. */
-    if (knarr_grep(request->knarr, uri, pattern, ignores_case,
-            excluded || access_is_limited(request) ? MATCHES_MAX : found.limit,
+    if (knarr_grep(request->knarr, uri, pattern, ignores_case, excluded ? MATCHES_MAX : found.limit,
             levels > 0 ? (uint64_t) levels : 0, add_line, &found, &result) == KNARR_DONE) {
         answer_lines(request, &found);
         knarr_result_clear(&result);

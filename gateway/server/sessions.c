@@ -1,6 +1,7 @@
 #include "gateway/server/sessions.h"
 
 #include "base/memory.h"
+#include "client/confine.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -85,6 +86,7 @@ session_return(struct sessions *self, struct knarr **knarr, const char *account,
 
     if (!*knarr)
         return;
+    session_confine(*knarr, false);
     pthread_mutex_lock(&self->mutex);
     if (self->count == IDLE_MAX)
         oldest = take_at(self, 0);

@@ -2,6 +2,7 @@
 
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "client/confine.h"
 #include "gateway/http/exchange.h"
 #include "gateway/text.h"
 #include "gateway/webdav/webdav.h"
@@ -78,27 +79,16 @@ access_admits(struct request *request)
     return true;
 }
 
-/* ---- listings ---------------------------------------------------------------------------- */
-
-struct filter {
-    const struct request *request;
-    knarr_found *found;
-    void *context;
-};
-
-static bool
-filter_entry(void *context, const struct knarr_entry *entry)
-{
-    const struct filter *self = context;
-
-    return !access_shows(self->request, entry->uri) || self->found(self->context, entry);
-}
-
 enum knarr_outcome
 access_list(const struct request *request, struct knarr *knarr, const char *uri, uint64_t depth,
     bool with_hidden, knarr_found *found, void *context, struct knarr_result *result)
 {
-    struct filter filter = { request, found, context };
+    access_confine(request, knarr);
+    return knarr_list(knarr, uri, depth, with_hidden, found, context, result);
+}
 
-    return knarr_list(knarr, uri, depth, with_hidden, filter_entry, &filter, result);
+void
+access_confine(const struct request *request, struct knarr *knarr)
+{
+    session_confine(knarr, access_is_limited(request));
 }

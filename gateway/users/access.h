@@ -9,9 +9,9 @@
  * administrators, such as backup and restore, which cover the whole account.
  *
  * access_admits() checks the URIs of a request before the handler runs.  A handler has two duties:
- * to check URIs from other sources with access_allows(), and to filter the entries below a
- * directory with access_list() or access_shows().  The server refuses to move or remove
- * viking://user itself.
+ * to check URIs from other sources with access_allows(), and to search below a directory only with
+ * access_list() or after access_confine().  A filter of the results is not enough: errors and times
+ * would still depend on closed files.  The server refuses to move or remove viking://user itself.
  */
 
 #include "gateway/request.h"
@@ -30,5 +30,7 @@ bool access_admits(struct request *);
 /* knarr_list() without the entries of other users. */
 enum knarr_outcome access_list(const struct request *, struct knarr *, const char *uri,
     uint64_t depth, bool with_hidden, knarr_found *, void *context, struct knarr_result *);
+/* The same for knarr_glob() and knarr_grep(), until the session is returned. */
+void access_confine(const struct request *, struct knarr *);
 
 #endif

@@ -2,6 +2,7 @@
 #include "tests/check.h"
 
 static struct report report;
+static const struct pause no_pause;
 
 static bool
 matches(const char *pattern, const char *path)
@@ -9,7 +10,7 @@ matches(const char *pattern, const char *path)
     struct glob *glob;
     bool is_match;
 
-    check(glob_open(&glob, view_of(pattern), &report) == DONE);
+    check(glob_open(&glob, view_of(pattern), no_pause, &report) == DONE);
     is_match = glob_matches(glob, view_of(path));
     glob_close(&glob);
     return is_match;
@@ -107,7 +108,7 @@ a_directory_is_entered_only_if_something_below_can_match(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct glob *glob;
 
-        check(glob_open(&glob, view_of(rows[i].pattern), &report) == DONE);
+        check(glob_open(&glob, view_of(rows[i].pattern), no_pause, &report) == DONE);
         if (glob_reaches(glob, view_of(rows[i].directory)) != rows[i].reaches)
             fprintf(stderr, "%s into %s\n", rows[i].pattern, rows[i].directory);
         check(glob_reaches(glob, view_of(rows[i].directory)) == rows[i].reaches);
@@ -135,14 +136,14 @@ what_is_wrong_is_told_and_where(void)
     struct glob *glob;
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        check(glob_open(&glob, view_of(rows[i].pattern), &report) == REFUSED);
+        check(glob_open(&glob, view_of(rows[i].pattern), no_pause, &report) == REFUSED);
         check(!glob && report.cause == CAUSE_INVALID_ARGUMENT);
         if (!strstr(report.text, rows[i].told))
             fprintf(stderr, "%s: %s\n", rows[i].pattern, report.text);
         check(strstr(report.text, rows[i].told));
     }
     memset(braces, '{', sizeof braces);
-    check(glob_open(&glob, (struct view){ braces, sizeof braces }, &report) == REFUSED);
+    check(glob_open(&glob, (struct view){ braces, sizeof braces }, no_pause, &report) == REFUSED);
     check(strstr(report.text, "braces too deep"));
 }
 
@@ -156,14 +157,14 @@ a_pattern_made_to_hang_does_not(void)
         pattern[i] = "**a"[i % 3];
     memset(path, 'a', sizeof path);
     path[sizeof path - 1] = 'b';
-    check(glob_open(&glob, (struct view){ pattern, 600 }, &report) == DONE);
+    check(glob_open(&glob, (struct view){ pattern, 600 }, no_pause, &report) == DONE);
     check(!glob_gave_up(glob));
     check(!glob_matches(glob, (struct view){ path, sizeof path }));
     check(glob_gave_up(glob));
     glob_close(&glob);
     memset(pattern, '?', sizeof pattern);
-    check(glob_open(&glob, (struct view){ pattern, sizeof pattern }, &report) == REFUSED);
-    check(glob_open(&glob, (struct view){ pattern, 255 }, &report) == DONE);
+    check(glob_open(&glob, (struct view){ pattern, sizeof pattern }, no_pause, &report) == REFUSED);
+    check(glob_open(&glob, (struct view){ pattern, 255 }, no_pause, &report) == DONE);
     check(glob_matches(glob, (struct view){ path, 255 }));
     glob_close(&glob);
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 static struct report report;
+static const struct pause no_pause;
 
 /* Every match as "LINE:TEXT|". The content arrives `step` bytes at a time. */
 static char told[1 << 20];
@@ -12,12 +13,12 @@ static enum scan_step
 run(const char *pattern, bool ignore_case, struct view content, size_t step,
     struct position position)
 {
-    struct grep *grep;
+    struct pattern *grep;
     struct scan scan;
     enum scan_step said;
     size_t used = 0;
 
-    check(grep_open(&grep, view_of(pattern), ignore_case, &report) == DONE);
+    check(grep_compile(&grep, view_of(pattern), ignore_case, no_pause, &report) == DONE);
     scan_init(&scan, grep, &position);
     for (said = SCAN_PAUSE; said < SCAN_OVER;) {
         said = scan_next(&scan);
@@ -38,7 +39,7 @@ run(const char *pattern, bool ignore_case, struct view content, size_t step,
     }
     told[used] = '\0';
     scan_fini(&scan);
-    grep_close(&grep);
+    pattern_free(&grep);
     return said;
 }
 
@@ -151,13 +152,13 @@ what_is_wrong_with_a_pattern_is_told_and_where(void)
 {
     static const char *const wrong[] = { "", "a(b", "[z-a]", "*a", "a\\", "\\C", "(?<n>a)(?<n>b)",
         "\xff" };
-    struct grep *grep;
+    struct pattern *grep;
 
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        check(grep_open(&grep, view_of(wrong[i]), false, &report) == REFUSED);
+        check(grep_compile(&grep, view_of(wrong[i]), false, no_pause, &report) == REFUSED);
         check(!grep && report.cause == CAUSE_INVALID_ARGUMENT);
     }
-    check(grep_open(&grep, view_of("a(b"), false, &report) == REFUSED);
+    check(grep_compile(&grep, view_of("a(b"), false, no_pause, &report) == REFUSED);
     check(strstr(report.text, "at byte 3: missing closing parenthesis"));
 }
 
@@ -172,6 +173,42 @@ a_pattern_made_to_hang_gives_up(void)
         SCAN_GAVE_UP);
 }
 
+static bool
+count_pause(void *left)
+{
+    return --*(int *) left > 0;
+}
+
+static void
+a_match_pauses_within_a_line(void)
+{
+    static char line[SCAN_BYTES];
+    struct pattern *pattern;
+    int left = 10;
+
+    memset(line, 'a', sizeof line);
+    check(grep_compile(&pattern, view_of("(?=a*+$)a\\b\\B"), false,
+              (struct pause){ count_pause, &left }, &report) == DONE);
+    check(pattern_match(pattern, (struct view){ line, sizeof line }, 0) == PATTERN_GAVE_UP);
+    check(left == 0);
+    pattern_free(&pattern);
+}
+
+static void
+many_wide_ranges_are_refused(void)
+{
+    static const char *const wide[] = { "(?i)[!-\\x{10ffff}!-\\x{10ffff}!-\\x{10ffff}]",
+        "(?i)[!-\xf4\x8f\xbf\xbf!-\\E\\o{4177777}!-\\N{U+10ffff}]" };
+    struct pattern *pattern;
+
+    for (size_t i = 0; i < sizeof wide / sizeof *wide; i++) {
+        check(grep_compile(&pattern, view_of(wide[i]), false, no_pause, &report) == REFUSED);
+        check(strstr(report.text, "fewer ranges"));
+    }
+    check(finds("(?i)[\\x{4e00}-\\x{9fff}\\x{3040}-\\x{30ff}\\x{ac00}-\\x{d7af}a-z]-", "B-\n",
+        "1:B-|"));
+}
+
 static const struct test tests[] = {
     { "matching lines are told with their numbers", matching_lines_are_told_with_their_numbers },
     { "letters match in either case if wished", letters_match_in_either_case_if_wished },
@@ -183,6 +220,8 @@ static const struct test tests[] = {
     { "what is wrong with a pattern is told, and where",
         what_is_wrong_with_a_pattern_is_told_and_where },
     { "a pattern made to hang gives up", a_pattern_made_to_hang_gives_up },
+    { "a match pauses within a line", a_match_pauses_within_a_line },
+    { "many wide ranges are refused", many_wide_ranges_are_refused },
 };
 
 TEST_MAIN(tests)

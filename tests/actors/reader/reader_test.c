@@ -294,6 +294,24 @@ it_stops_though_requests_never_end(void)
     end_reader();
 }
 
+/* The backend never answers, so only refusals arrive, in the order of the requests. */
+static void
+the_patterns_of_a_user_leave_room_for_others(void)
+{
+    struct message search = { .tag = READ_REQUEST,
+        .read_request = grep("/default/resources", "x") };
+
+    begin_late(true);
+    for (uint64_t i = 0; i <= 130; i++) {
+        search.read_request.request = i;
+        search.read_request.user = view_of(i == 129 ? "ann" : "eve");
+        tell_reader(&search);
+    }
+    check(hear(router_inbox)->read_response.request == 128);
+    check(hear(router_inbox)->read_response.request == 130);
+    end_reader();
+}
+
 static void
 a_place_that_cannot_be_opened_is_told(void)
 {
@@ -316,6 +334,8 @@ static const struct test tests[] = {
     { "more than it can bear are told to come again",
         more_than_it_can_bear_are_told_to_come_again },
     { "it stops though requests never end", it_stops_though_requests_never_end },
+    { "the patterns of a user leave room for others",
+        the_patterns_of_a_user_leave_room_for_others },
     { "a place that cannot be opened is told", a_place_that_cannot_be_opened_is_told },
 };
 

@@ -2,6 +2,7 @@
 """Who may use HTTP: keys, roles, headers; and which web pages."""
 
 import base64
+import concurrent.futures
 import io
 import json
 import os
@@ -11,7 +12,7 @@ import sys
 import zipfile
 
 import paths  # noqa: F401
-from http_support import ask, gateway_of, on_primary, serve
+from http_support import addresses, ask, gateway_of, on_primary, serve
 from ovpack_story import package, upload
 from services import free_ports
 from support import flaky, has, main, needs_root, same, tree, until
@@ -156,14 +157,44 @@ def without_a_key(place):
 
 def unset_variable(place):
     """The text of the reference would be the key."""
-    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}")):
+    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}", "$unset", "a-$KNARR_UNSET", "${unset}-a", "${KNARR_UNSET:-}")):
         place.configure(server={"port": 0, "root_api_key": reference}, knarr={"http": True})
         place.start()
         until(lambda: place.said().count("http_off") > told, "HTTP stays off")
         same(gateway_of(place), None)
         has(place.said(), "names a variable that is not set")
         place.write(A, "other clients are served")
+        has(place.run("key", "ann", name="knarr-gateway").stderr.decode(), "names a variable that is not set")
         same(place.stop(), 0)
+    serve(place, server={"root_api_key": "pass$word"})
+    same(ask(place, "POST", STATUS, {"uri": A}, headers={"X-API-Key": "pass$word"}).status, 200)
+
+
+def unset_after_a_crash(place):
+    """The next gateway reads the file again, although the server has not."""
+    serve(place, server={"root_api_key": ROOT})
+    place.configure(server={"port": 0, "root_api_key": "$KNARR_UNSET"}, knarr={"http": True})
+    os.kill(gateway_of(place), signal.SIGKILL)
+    until(lambda: "root_api_key names a variable that is not set" in place.said(), "the next gateway refuses")
+    same(len(addresses(place)), 1)
+
+
+def unset_for_services(place):
+    """No request goes to a bucket or to Vault.  Their port is closed, which would be another failure."""
+    url = "http://127.0.0.1:%d" % free_ports(1)[0]
+    rows = {"access_key": {"access_key": "$KNARR_UNSET"}, "secret_key": {"secret_key": "a${KNARR_UNSET}"},
+            "session_token": {"session_token": "$KNARR_UNSET"}, "x-key": {"headers": {"x-key": "$KNARR_UNSET"}}}
+    place.configure(items=[{"name": name, "backend": "s3", "s3": {"bucket": "b%d" % i, "endpoint": url, "access_key": "a", "secret_key": "b", **row}}
+                           for i, (name, row) in enumerate(rows.items())])
+    place.start()
+    place.write(A, "a")
+    for name in rows:
+        until(lambda: name + " names a variable that is not set" in json.dumps(place.status(name)), name)
+    place.stop()
+    place.write_conf(json.dumps({"storage": {"workspace": place.path("other")}, "encryption": {
+        "enabled": True, "provider": "vault", "vault": {"address": url, "token": "${KNARR_UNSET}"}}}))
+    same(place.spawn().wait(), 1)
+    has(place.said(), "encryption.vault.token names a variable that is not set")
 
 
 RAW_PUT = """
@@ -264,6 +295,42 @@ def filtered_listings(place):
         same(("bo/mine" in names, "bob" in names), (True, has_bob), names)
 
 
+def closed_files_have_no_effect(place):
+    """The patterns are too costly for a line and for a name of bob.  The server cannot list a directory of bob."""
+    place.nobody() if os.geteuid() == 0 else None
+    two_users(place)
+    place.write(BOB + "/" + "a" * 200, "a")
+    place.write("s3://.uploads/part", "secret")
+    searches = [("search/grep", "(?=^secret of bob)(?:|){30}(?!)"), ("search/glob", "**/" + "*a" * 12 + "[bc]")]
+    bo, bob = key(place, "bo"), key(place, "bob")
+    for route, pattern in searches:
+        has(api(place, bob, "POST", route, uri=USERS, pattern=pattern).error(400, "INVALID_ARGUMENT")["message"], "takes too long")
+        for uri in (USERS, "viking://"):
+            same(api(place, bo, "POST", route, uri=uri, pattern=pattern).result()["count"], 0)
+    same(api(place, bo, "POST", "search/grep", uri="s3://", pattern="secret").result()["count"], 0)
+    os.chmod(place.path("data/viking/default/user/bob/notes"), 0)
+    for method, route, more in (("GET", "fs/ls", {"recursive": "true"}), ("GET", "fs/tree", {}), ("POST", "pack/export", {}),
+                                ("POST", "search/glob", {"pattern": "**"}), ("POST", "search/grep", {"pattern": "a"})):
+        same(api(place, bo, method, route, uri=USERS, **more).status, 200, route)
+    same(api(place, bob, "GET", "fs/tree", uri=USERS).status, 403)
+    os.chmod(place.path("data/viking/default/user/bob/notes"), 0o700)
+
+
+def costly_patterns(place):
+    """Each line is within the limits of PCRE2, and the whole file would take minutes."""
+    serve(place, server={"root_api_key": ROOT})
+    place.knarr("--account", "other", "write", A, "-", stdin=(b"a" * 65000 + b"\n") * 100)
+    place.write(A, "a")
+    ann, eve = key(place, "ann"), key(place, "eve", "--account", "other")
+    with concurrent.futures.ThreadPoolExecutor(3) as clients:
+        costly = [clients.submit(api, place, eve, "POST", "search/grep", uri=A, pattern=pattern)
+                  for pattern in (r"(?=[a-z]*+$)[a-z]\b\B", r"(*NO_JIT)a*+\d", r"(?=a{30000})\b\B")]
+        same(api(place, ann, "POST", "search/grep", uri=A, pattern="a").result()["count"], 1)
+        for answer in costly:
+            has(answer.result().error(400, "INVALID_ARGUMENT")["message"], "takes too long")
+    same(api(place, eve, "POST", "search/grep", uri=A, pattern="^a+$").result()["count"], 100)
+
+
 def no_users_yet(place):
     """A directory cannot become viking://user, and so bring files for other users."""
     serve(place, server={"root_api_key": ROOT})
@@ -297,9 +364,13 @@ stories = [
     ("HTTP is no way around the keys of a TCP endpoint", other_endpoints),
     ("without a key a server is for its own machine", without_a_key),
     ("a root key from a variable that is not set opens nothing", unset_variable),
+    ("a variable that is not set opens nothing after a crash", unset_after_a_crash),
+    ("a variable that is not set is no secret for a service", unset_for_services),
     ("no trick with a socket hides another user", hidden_users),
     ("the directory of another user is closed on every route", closed_directories),
     ("listings, searches, copies and exports leave out other users", filtered_listings),
+    ("the files of other users have no effect on a search", closed_files_have_no_effect),
+    ("a costly pattern is refused", costly_patterns),
     ("a user cannot replace the scope of all users", no_users_yet),
     ("accounts do not see or disturb each other", other_accounts),
 ]

@@ -1,0 +1,117 @@
+#include "actors/reader/pattern.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+
+enum {
+    DEPTH_LIMIT = 10000,
+    HEAP_LIMIT = 4096, /* KiB */
+    JIT_STACK_LEAST = 32 << 10,
+    JIT_STACK_MOST = 1 << 20,
+
+    LOOK_BYTES = 2 << 20,       /* that the steps can scan between two looks at the clock */
+    SET_BYTES = 8,              /* of a long [set] cost as much as one more scan */
+    ALLOWED_NS = 100 * 1000000, /* less than the time of a page, which begins a new count */
+    ALLOWED_NS_PER_BYTE = 2000,
+};
+
+struct pattern {
+    pcre2_code *code;
+    pcre2_match_data *found;
+    pcre2_match_context *limits;
+    pcre2_jit_stack *stack;
+    struct pause pause;
+    uint64_t used_ns, allowed_ns;
+    bool is_timed;     /* the current match has had a callout */
+    uint64_t began_ns; /* of the current match, or of its part after a pause */
+
+    /* Since the last look. */
+    size_t scanned_bytes; /* an upper bound */
+    uint64_t matching_ns;
+    uint64_t thread_ns; /* the thread's clock at that look */
+};
+
+/*
+ * Both clocks give upper bounds.  The monotonic clock includes other threads of a busy machine, and
+ * the thread's clock includes the work between two matches.  False: give up.
+ */
+static bool
+look(struct pattern *self)
+{
+    const uint64_t matching_ns = self->matching_ns + clock_ns() - self->began_ns;
+    const uint64_t thread_ns = clock_thread_ns() - self->thread_ns;
+
+    self->used_ns += matching_ns < thread_ns ? matching_ns : thread_ns;
+    if (self->used_ns > self->allowed_ns ||
+        (self->pause.take && !self->pause.take(self->pause.context)))
+        return false;
+    self->scanned_bytes = 0;
+    self->matching_ns = 0;
+    self->thread_ns = clock_thread_ns();
+    self->began_ns = clock_ns();
+    return true;
+}
+
+static int
+on_callout(pcre2_callout_block *step, void *context)
+{
+    struct pattern *self = context;
+
+    if (!self->is_timed)
+        self->began_ns = clock_ns();
+    self->is_timed = true;
+    self->scanned_bytes += (step->subject_length + 1) * (step->next_item_length / SET_BYTES + 1);
+    return self->scanned_bytes < LOOK_BYTES || look(self) ? 0 : PCRE2_ERROR_CALLOUT;
+}
+
+struct pattern *
+pattern_new(pcre2_code *take_code, uint32_t modes, struct pause pause)
+{
+    struct pattern *self = memory_new(sizeof *self);
+
+    *self = (struct pattern){ .code = take_code,
+        .found = pcre2_match_data_create(1, NULL),
+        .limits = pcre2_match_context_create(NULL),
+        .stack = pcre2_jit_stack_create(JIT_STACK_LEAST, JIT_STACK_MOST, NULL),
+        .pause = pause,
+        .allowed_ns = ALLOWED_NS,
+        .thread_ns = clock_thread_ns() };
+    if (!self->found || !self->limits || !self->stack)
+        memory_exhausted();
+    pcre2_jit_compile(self->code, modes);
+    pcre2_jit_stack_assign(self->limits, NULL, self->stack);
+    pcre2_set_match_limit(self->limits, UINT32_MAX); /* the time is the limit */
+    pcre2_set_depth_limit(self->limits, DEPTH_LIMIT);
+    pcre2_set_heap_limit(self->limits, HEAP_LIMIT);
+    pcre2_set_callout(self->limits, on_callout, self);
+    return self;
+}
+
+void
+pattern_free(struct pattern **self)
+{
+    if (!*self)
+        return;
+    pcre2_code_free((*self)->code);
+    pcre2_match_data_free((*self)->found);
+    pcre2_match_context_free((*self)->limits);
+    pcre2_jit_stack_free((*self)->stack);
+    free(*self);
+    *self = NULL;
+}
+
+enum pattern_result
+pattern_match(struct pattern *self, struct view text, uint32_t options)
+{
+    int result;
+
+    self->allowed_ns += (text.length + 1) * ALLOWED_NS_PER_BYTE;
+    self->is_timed = false;
+    result = pcre2_match(self->code, (PCRE2_SPTR) text.at, text.length, 0, options, self->found,
+        self->limits);
+    if (self->is_timed)
+        self->matching_ns += clock_ns() - self->began_ns;
+    if (result >= 0 || result == PCRE2_ERROR_PARTIAL)
+        return PATTERN_MATCHES;
+    return result == PCRE2_ERROR_NOMATCH ? PATTERN_FAILS : PATTERN_GAVE_UP;
+}
