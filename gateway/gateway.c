@@ -20,6 +20,8 @@
 
 enum {
     JOB_THREADS = 512,
+    CHECK_THREADS = 8,
+    HASH_THREADS_MAX = 4, /* a hash of OpenViking takes 64 MiB */
     CONNECTIONS_MAX = 12000,
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
     BUFFER_BYTES = 1 << 20,
@@ -50,6 +52,15 @@ connections_max(void)
                                                   : (unsigned) limit.rlim_cur / 2;
 }
 
+/* Wrong keys must not take all processors. */
+static size_t
+hash_threads(void)
+{
+    const long half = sysconf(_SC_NPROCESSORS_ONLN) / 2;
+
+    return half < 1 ? 1 : half < HASH_THREADS_MAX ? (size_t) half : HASH_THREADS_MAX;
+}
+
 static void
 api_start(struct gateway *self, const struct knarr_identity *identity)
 {
@@ -71,6 +82,9 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     if (own_keys_load(conf, &identity, report) != DONE)
         return REFUSED;
     self->jobs = jobs_new(JOB_THREADS);
+    self->checks = jobs_new(CHECK_THREADS);
+    self->hashes = jobs_new(hash_threads());
+    self->connections_max = connections_max() / HTTP_THREADS * HTTP_THREADS;
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
     self->root = plain_root(conf);
@@ -79,7 +93,8 @@ gateway_start(struct gateway *self, const struct conf *conf, bool is_s3, int lis
     else if (s3_start(self, report) != DONE)
         return REFUSED;
     for (size_t i = 0; i < HTTP_THREADS; i++) {
-        self->loops[i] = loop_start(self, listener, connections_max() / HTTP_THREADS);
+        self->loops[i] =
+            loop_start(self, listener, (unsigned) self->connections_max / HTTP_THREADS);
         if (!self->loops[i] && self->tls_key)
             return report_set(report, REFUSED, CAUSE_CONFIG,
                 "%s and %s are not a certificate and its key in PEM", conf->s3.tls_certificate_file,

@@ -11,6 +11,9 @@
  * While a job works for a connection, the connection is suspended.  So a slow client occupies no
  * job thread, and a slow disk no HTTP thread.  Cached files and small writes need no job
  * (gateway/server/plain.h, gateway/quick.h).
+ *
+ * Before authentication, a request stores no body, takes no thread from other requests, and has a
+ * deadline (gateway/http/lobby.h).
  */
 
 #include "base/system/listener.h"
@@ -29,6 +32,7 @@ struct gateway {
     struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
     char *tls_certificate, *tls_key; /* in PEM; NULL: plain HTTP */
     struct jobs *jobs;
+    struct jobs *checks, *hashes; /* a few threads for requests before authentication */
     struct sessions *sessions;
     char *uploads;       /* directory for bodies that are too large for memory */
     struct watch *watch; /* the state of the backups */
@@ -38,9 +42,11 @@ struct gateway {
     int listener;
     struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
     atomic_bool is_leaving;           /* every answer ends its connection */
-    atomic_size_t requests;           /* under way */
-    atomic_size_t waits;              /* requests that wait for backups */
-    atomic_size_t buffered;           /* bytes of content in memory, of all requests */
+    size_t connections_max;
+    atomic_size_t connections; /* open */
+    atomic_size_t requests;    /* under way */
+    atomic_size_t waits;       /* requests that wait for backups */
+    atomic_size_t buffered;    /* bytes of content in memory, of all requests */
 };
 
 /*

@@ -12,6 +12,8 @@ enum {
     JSON_WEIGHT_MAX = 4 << 20, /* more than ten times the largest batch */
     BUFFERED_MS_MAX = 10000,
     QUICK_BYTES_MAX = 16 << 10, /* of a body that the HTTP thread handles */
+    WAITING_PARTS =
+        4, /* the strangers of an address that wait for a job, as a part of all connections */
 };
 
 /* ---- creation and end ---------------------------------------------------------------------- */
@@ -26,6 +28,8 @@ exchange_begin(void *context, const char *target, struct MHD_Connection *connect
     atomic_fetch_add(&gateway->requests, 1);
     self->protocol = gateway->protocol;
     self->connection = connection;
+    self->visitor = visitor_of(connection);
+    visitor_asks(self->visitor);
     self->loop = loop_own();
     self->users = 1;
     self->began_ns = clock_ns();
@@ -68,6 +72,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     if (!self)
         return;
     atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
+    visitor_is_answered(self->visitor);
     if (self->has_begun && self->protocol->has_metrics)
         traffic_end(self->route, self->status, clock_ns() - self->began_ns);
     exchange_drop(self);
@@ -76,15 +81,51 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
+static bool
+is_stranger(const struct exchange *self)
+{
+    return self->request.identity.role == ROLE_ANYONE;
+}
+
+static void
+refuse_as_busy(struct exchange *self)
+{
+    answer_error(&self->request, CAUSE_BUSY, NULL,
+        "too many requests wait for the check of their key; try again later");
+    self->is_answered = true;
+    loop_resume(self->loop, self->connection);
+}
+
+static void
+run_for_stranger(struct job *job)
+{
+    struct exchange *self = EXCHANGE_OF(job);
+
+    if ((clock_ns() - self->began_ns) / 1000000 > STRANGER_MS)
+        refuse_as_busy(self);
+    else
+        self->run(job);
+}
+
 /*
  * Suspends the connection before the job starts, because a fast job resumes the connection at once.
  */
 static void
 sleep_for(struct exchange *self, void (*run)(struct job *))
 {
+    const struct gateway *gateway = self->request.gateway;
+
     MHD_suspend_connection(self->connection);
-    self->job.run = run;
-    jobs_add(self->request.gateway->jobs, &self->job);
+    self->job.run = self->run = run;
+    if (!is_stranger(self)) {
+        jobs_add(gateway->jobs, &self->job);
+        return;
+    }
+    self->job.run = run_for_stranger;
+    self->visitor->is_served = true;
+    if (!jobs_add_fairly(self->needs_hash ? gateway->hashes : gateway->checks, &self->job,
+            self->visitor->address, gateway->connections_max / WAITING_PARTS))
+        refuse_as_busy(self);
 }
 
 bool
@@ -261,6 +302,8 @@ begin(struct exchange *self, const char *method, const char *version)
         return MHD_YES;
     }
     self->has_begun = true;
+    if (!is_stranger(self))
+        visitor_is_known(self->visitor);
     self->request.upload.expected = framing_length(self->connection);
     if (self->protocol->has_metrics)
         traffic_begin(self->route);
@@ -299,7 +342,8 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
         self->is_answered = true;
     }
-    if (self->is_answered) { /* the upload has failed */
+    /* The upload has failed, or is useless.  No route for strangers takes a body. */
+    if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY))) {
         *length = 0;
         return MHD_YES;
     }
@@ -321,6 +365,7 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     (void) gateway;
     (void) connection;
     (void) url;
+    self->visitor->is_served = false;
     if (!self->has_begun)
         return begin(self, method, version);
     if (*length > 0)

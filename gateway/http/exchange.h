@@ -14,6 +14,7 @@
 
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
+#include "gateway/http/lobby.h"
 #include "gateway/http/loop.h"
 #include "gateway/http/protocol.h"
 #include "gateway/routes.h"
@@ -38,17 +39,20 @@ struct answer {
 struct exchange {
     struct request request;
     struct MHD_Connection *connection;
+    struct visitor *visitor;
     struct loop *loop;
     const struct protocol *protocol;
     struct target target;
     char *rest;
     const struct route *route;
     struct job job;
-    struct quick *quick; /* a write under way, or NULL: loop.c */
+    void (*run)(struct job *); /* the job of a stranger, if its turn comes in time */
+    struct quick *quick;       /* a write under way, or NULL: loop.c */
     struct answer answer;
     size_t buffered;      /* bytes that count in the gateway's sum */
     uint64_t buffered_ms; /* arrival of the first of these bytes */
     bool drains;          /* after a refusal, read the body to its end before the answer */
+    bool needs_hash;      /* the next look checks a password hash */
     bool has_begun;       /* the headers are checked */
     bool is_answered;     /* by the handler */
     int status;           /* the sent status, or 0 */

@@ -13,6 +13,7 @@ struct jobs {
     size_t threads, threads_max;
     size_t idle;    /* threads that wait */
     size_t waiting; /* jobs without a thread */
+    uint64_t round; /* of the last job that has begun */
 };
 
 struct jobs *
@@ -41,6 +42,7 @@ next_job(struct jobs *self)
     if (!self->first)
         self->end = &self->first;
     self->waiting--;
+    self->round = job->round;
     return job;
 }
 
@@ -77,16 +79,47 @@ start_thread(struct jobs *self)
     pthread_attr_destroy(&how);
 }
 
+static void
+insert(struct jobs *self, struct job **at, struct job *job)
+{
+    job->next = *at;
+    *at = job;
+    if (!job->next)
+        self->end = &job->next;
+    self->waiting++;
+    if (self->waiting > self->idle && self->threads < self->threads_max)
+        start_thread(self);
+}
+
 void
 jobs_add(struct jobs *self, struct job *job)
 {
     pthread_mutex_lock(&self->mutex);
-    job->next = NULL;
-    *self->end = job;
-    self->end = &job->next;
-    self->waiting++;
-    if (self->waiting > self->idle && self->threads < self->threads_max)
-        start_thread(self);
+    insert(self, self->end, job);
     pthread_mutex_unlock(&self->mutex);
     pthread_cond_signal(&self->added);
+}
+
+/* The jobs wait in the order of their rounds.  A round has at most one job of each owner. */
+bool
+jobs_add_fairly(struct jobs *self, struct job *job, uint64_t owner, size_t waiting_max)
+{
+    struct job **at = &self->first;
+    size_t waiting = 0;
+
+    pthread_mutex_lock(&self->mutex);
+    job->owner = owner;
+    job->round = self->round + 1;
+    for (const struct job *other = self->first; other; other = other->next)
+        if (other->owner == owner) {
+            job->round = other->round + 1;
+            waiting++;
+        }
+    while (*at && (*at)->round <= job->round)
+        at = &(*at)->next;
+    if (waiting < waiting_max)
+        insert(self, at, job);
+    pthread_mutex_unlock(&self->mutex);
+    pthread_cond_signal(&self->added);
+    return waiting < waiting_max;
 }

@@ -6,7 +6,6 @@
 #include "client/put.h"
 #include "gateway/http/exchange.h"
 #include "gateway/quick.h"
-#include "gateway/users/peer.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -31,6 +30,7 @@ struct quick {
 
 struct loop {
     struct MHD_Daemon *daemon;
+    struct lobby lobby;
     int epoll;        /* of the library */
     int bell;         /* an eventfd, for jobs */
     bool has_resumed; /* the library has work without an event */
@@ -136,23 +136,23 @@ loop_resume(struct loop *self, struct MHD_Connection *connection)
 
 /* The limit also lets the library accept again after its connection limit, without an event. */
 static int
-sleep_ms(struct loop *self)
+sleep_ms(struct loop *self, int most_ms)
 {
     MHD_UNSIGNED_LONG_LONG timeout_ms;
 
     if (self->has_resumed)
         return 0;
-    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < SILENCE_MS
+    return MHD_get_timeout(self->daemon, &timeout_ms) == MHD_YES && timeout_ms < (unsigned) most_ms
         ? (int) timeout_ms
-        : SILENCE_MS;
+        : most_ms;
 }
 
 static void
-await_events(struct loop *self)
+await_events(struct loop *self, int most_ms)
 {
     struct pollfd all[2 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->bell, POLLIN, 0 } };
     struct pollfd *answers = all + 2;
-    const int timeout_ms = sleep_ms(self);
+    const int timeout_ms = sleep_ms(self, most_ms);
     eventfd_t rings;
 
     if (timeout_ms == 0 && self->count == 0)
@@ -173,7 +173,9 @@ work(void *context)
 
     own_loop = self;
     for (;;) {
-        await_events(self);
+        const int sweep_ms = lobby_sweep(&self->lobby);
+
+        await_events(self, sweep_ms < SILENCE_MS ? sweep_ms : SILENCE_MS);
         settle_all(self);
         self->has_resumed = false;
         MHD_run(self->daemon);
@@ -202,21 +204,24 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
         { MHD_OPTION_HTTPS_MEM_CERT, 0, gateway->tls_certificate },
         { MHD_OPTION_END, 0, NULL },
     };
+    struct loop *self = memory_new(sizeof *self);
     struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME |
             MHD_USE_ERROR_LOG | (gateway->tls_key ? MHD_USE_TLS : 0),
         0, NULL, NULL, exchange_continue, gateway, MHD_OPTION_EXTERNAL_LOGGER, log_library, NULL,
         MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_URI_LOG_CALLBACK, exchange_begin, gateway,
-        MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION, peer_note,
-        gateway, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_CONNECTION_LIMIT, connections_max,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t) HEADER_BYTES, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+        MHD_OPTION_NOTIFY_COMPLETED, exchange_end, gateway, MHD_OPTION_NOTIFY_CONNECTION,
+        lobby_note, &self->lobby, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_CONNECTION_LIMIT,
+        connections_max, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned) IDLE_SECONDS,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) HEADER_BYTES, MHD_OPTION_ARRAY, tls,
+        MHD_OPTION_END);
     const int bell = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
-    struct loop *self;
     pthread_t thread;
 
-    if (bell < 0)
+    if (bell < 0) {
+        free(self);
         return NULL;
-    self = memory_new(sizeof *self);
+    }
+    self->lobby.gateway = gateway;
     self->daemon = daemon;
     self->bell = bell;
     self->epoll = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;

@@ -284,9 +284,9 @@ handle(struct request *request)
 static bool
 understand(struct call *self)
 {
-    static const struct route with_session = { .handle = handle };
-    static const struct route quick = { .handle = handle, .flags = QUICK };
-    static const struct route own_session = { .handle = handle, .flags = NO_SESSION };
+    static const struct route with_session = { .handle = handle, .flags = FILE_BODY };
+    static const struct route quick = { .handle = handle, .flags = FILE_BODY | QUICK };
+    static const struct route own_session = { .handle = handle, .flags = FILE_BODY | NO_SESSION };
     struct exchange *exchange = self->request->exchange;
     int flags;
 

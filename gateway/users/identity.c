@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "gateway/answer.h"
-#include "gateway/gateway.h"
+#include "gateway/http/exchange.h"
 #include "gateway/users/guard.h"
 #include "gateway/users/peer.h"
 #include "gateway/users/user_key.h"
@@ -147,6 +147,7 @@ identity_look(struct request *request)
     const struct conf *conf = request->gateway->conf;
     char key[KEY_BYTES_MAX] = "";
     struct user_key parsed;
+    bool *needs_hash = &request->exchange->needs_hash;
     enum role role = ROLE_ANYONE;
 
     if (!conf->http.root_key) {
@@ -154,11 +155,11 @@ identity_look(struct request *request)
         return;
     }
     if (read_key(request, key) && user_key_parse(key, &parsed))
-        role = users_role(conf, key, &parsed);
-    if (role == ROLE_ANYONE)
-        refuse(request, "Invalid API Key");
-    else
+        *needs_hash = !users_find(conf, key, &parsed, *needs_hash, &role);
+    if (role != ROLE_ANYONE)
         set_identity(request, parsed.account, parsed.user, role);
+    else if (!*needs_hash)
+        refuse(request, "Invalid API Key");
     OPENSSL_cleanse(key, sizeof key);
 }
 

@@ -99,20 +99,6 @@ ask_kernel(int fd, bool is_listener, struct inet_diag_msg *found)
     return is_found;
 }
 
-/*
- * A socket that the client has already closed has no inode, and the kernel reports user 0.  If the
- * socket is gone, the kernel may find a listener at the same port.
- */
-static uid_t
-owner_of_peer(int fd)
-{
-    struct inet_diag_msg found;
-
-    if (!ask_kernel(fd, false, &found) || found.idiag_inode == 0 || found.idiag_state == TCP_LISTEN)
-        return NOBODY_KNOWS;
-    return found.idiag_uid;
-}
-
 void
 peer_start(const struct conf *conf, int listener)
 {
@@ -126,25 +112,19 @@ peer_start(const struct conf *conf, int listener)
                   "server.root_api_key"));
 }
 
-void
-peer_note(void *gateway, struct MHD_Connection *connection, void **socket_context,
-    enum MHD_ConnectionNotificationCode code)
+/*
+ * A socket that the client has already closed has no inode, and the kernel reports user 0.  If the
+ * socket is gone, the kernel may find a listener at the same port.
+ */
+uid_t
+peer_owner(const struct conf *conf, int fd)
 {
-    const union MHD_ConnectionInfo *info;
+    struct inet_diag_msg found;
 
-    if (code != MHD_CONNECTION_NOTIFY_STARTED || ((struct gateway *) gateway)->conf->http.root_key)
-        return;
-    info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    *socket_context = (void *) (uintptr_t) (info ? owner_of_peer(info->connect_fd) : NOBODY_KNOWS);
-}
-
-static uid_t
-user_of(const struct request *request)
-{
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(request->exchange->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-
-    return info ? (uid_t) (uintptr_t) info->socket_context : NOBODY_KNOWS;
+    if (conf->http.root_key || !ask_kernel(fd, false, &found) || found.idiag_inode == 0 ||
+        found.idiag_state == TCP_LISTEN)
+        return NOBODY_KNOWS;
+    return found.idiag_uid;
 }
 
 /* ---- the permission ---------------------------------------------------------------------- */
@@ -186,7 +166,7 @@ recall(uid_t user)
 enum peer
 peer_find(const struct request *request)
 {
-    const uid_t user = user_of(request);
+    const uid_t user = request->exchange->visitor->user;
     struct stat socket;
 
     if (user == 0 || user == geteuid() || !has_sock_diag ||
@@ -215,7 +195,7 @@ is_member(uid_t user, gid_t group)
 void
 peer_look(const struct request *request)
 {
-    const uid_t user = user_of(request);
+    const uid_t user = request->exchange->visitor->user;
     struct stat socket;
     bool is_allowed;
 

@@ -13,7 +13,7 @@
 #include "conf/conf.h"
 #include "gateway/request.h"
 
-#include <microhttpd.h>
+#include <sys/types.h>
 
 /*
  * Call before the first connection.  Some sandboxes have no sock_diag at all.  Then every local user
@@ -21,9 +21,8 @@
  */
 void peer_start(const struct conf *, int listener);
 
-/* For MHD_OPTION_NOTIFY_CONNECTION: remembers the user until the connection ends. */
-void peer_note(void *gateway, struct MHD_Connection *, void **socket_context,
-    enum MHD_ConnectionNotificationCode);
+/* The user at the other end of a new connection.  With keys, the kernel is not asked. */
+uid_t peer_owner(const struct conf *, int fd);
 
 enum peer { PEER_ALLOWED, PEER_REFUSED, PEER_UNKNOWN };
 

@@ -2,11 +2,14 @@
 
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
 
 #include <argon2.h>
 #include <fcntl.h>
+#include <openssl/sha.h>
+#include <pthread.h>
 
 enum { FILE_BYTES_MAX = 64 << 20 };
 
@@ -53,29 +56,80 @@ read_users(const struct conf *conf, const char *account)
     return users;
 }
 
-static bool
-is_key_of(const json_t *user, const char *key)
+/* ---- hashed keys --------------------------------------------------------------------------- */
+
+enum verdict { WRONG, RIGHT, UNKNOWN };
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static json_t *proven; /* for each Argon2 hash: the SHA-256 of its key */
+
+static enum verdict
+recall(const char *hash, const char *digest)
+{
+    const char *right;
+    enum verdict verdict;
+
+    pthread_mutex_lock(&mutex);
+    right = json_string_value(json_object_get(proven, hash));
+    verdict = !right ? UNKNOWN : keys_are_equal(right, digest) ? RIGHT : WRONG;
+    pthread_mutex_unlock(&mutex);
+    return verdict;
+}
+
+static void
+remember(const char *hash, const char *digest)
+{
+    pthread_mutex_lock(&mutex);
+    if (!proven)
+        proven = json_object();
+    json_object_set_new(proven, hash, json_string(digest));
+    pthread_mutex_unlock(&mutex);
+}
+
+static enum verdict
+check_hashed(const char *hash, const char *key, bool may_hash)
+{
+    unsigned char sum[SHA256_DIGEST_LENGTH];
+    char digest[2 * SHA256_DIGEST_LENGTH + 1];
+    enum verdict verdict;
+
+    hex_write(digest, SHA256((const unsigned char *) key, strlen(key), sum), sizeof sum);
+    verdict = recall(hash, digest);
+    if (verdict != UNKNOWN || !may_hash)
+        return verdict;
+    if (argon2id_verify(hash, key, strlen(key)) != ARGON2_OK)
+        return WRONG;
+    remember(hash, digest);
+    return RIGHT;
+}
+
+/* ---- users ------------------------------------------------------------------------------- */
+
+static enum verdict
+check_key(const json_t *user, const char *key, bool may_hash)
 {
     const char *known = json_string_value(json_object_get(user, "key"));
 
     if (!known || !*known)
-        return false;
-    if (strncmp(known, "$argon2id$", strlen("$argon2id$")) == 0)
-        return argon2id_verify(known, key, strlen(key)) == ARGON2_OK;
-    return keys_are_equal(known, key);
+        return WRONG;
+    if (view_begins(view_of(known), "$argon2id$"))
+        return check_hashed(known, key, may_hash);
+    return keys_are_equal(known, key) ? RIGHT : WRONG;
 }
 
-enum role
-users_role(const struct conf *conf, const char *key, const struct user_key *parsed)
+bool
+users_find(const struct conf *conf, const char *key, const struct user_key *parsed, bool may_hash,
+    enum role *role)
 {
     json_t *all =
         strcmp(conf->primary.kind, "local") == 0 ? read_users(conf, parsed->account) : NULL;
     const json_t *user = json_object_get(json_object_get(all, "users"), parsed->user);
-    const char *role = json_string_value(json_object_get(user, "role"));
-    enum role found = ROLE_ANYONE;
+    const char *name = json_string_value(json_object_get(user, "role"));
+    const enum verdict verdict = check_key(user, key, may_hash);
 
-    if (is_key_of(user, key))
-        found = role && strcmp(role, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
+    *role = ROLE_ANYONE;
+    if (verdict == RIGHT)
+        *role = name && strcmp(name, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
     json_decref(all);
-    return found;
+    return verdict != UNKNOWN;
 }

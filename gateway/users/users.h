@@ -7,13 +7,17 @@
  *     {primary}/ACCOUNT/_system/users.json    {"users":{"ann":{"role":"admin","key":"..."}}}
  *
  * Every call reads the file again, so a change counts at once.  A key is in plain text, or hashed
- * with Argon2.
+ * with Argon2.  After the first right key for a hash, no key needs that hash again.
  */
 
 #include "conf/conf.h"
 #include "gateway/users/user_key.h"
 
-/* ROLE_ANYONE: unknown user, or wrong key.  May block, and may use 50 ms of processor time. */
-enum role users_role(const struct conf *, const char *key, const struct user_key *);
+/*
+ * May block.  ROLE_ANYONE: unknown user, or wrong key.  False: the answer needs a hash, which takes
+ * some 50 ms of processor time, so call again with `may_hash`.
+ */
+bool users_find(const struct conf *, const char *key, const struct user_key *, bool may_hash,
+    enum role *);
 
 #endif
