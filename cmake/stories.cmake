@@ -43,6 +43,7 @@ story(commands quick)
 story(manners quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick)
+  story(requests quick)
 endif()
 busy_story(soak long ${stories}/faults/soak ${programs} --seconds 40)
 if(NOT KNARR_STORIES)

@@ -1,0 +1,235 @@
+#!/usr/bin/python3
+"""A fuzzer for whole requests with a valid key: every row of routes.def and of S3's operations.def.
+
+A request begins sound, and then gets a few odd parts.  The gateway must answer, and must not end.
+The story finds most in a build with sanitizers.  For a longer search with other requests:
+
+    KNARR_SEED=7 KNARR_REQUESTS=100000 tests/stories/gateway/requests_story.py build/asan/bin
+"""
+
+import http.client
+import json
+import os
+import random
+import re
+import urllib.parse
+import warnings
+
+import paths
+import s3_api_support
+from http_support import ask, serve
+from ovpack_story import backup, manifest_of, package
+from support import content_of, main, same
+
+SEED = int(os.environ.get("KNARR_SEED") or 1)
+REQUESTS = int(os.environ.get("KNARR_REQUESTS", 2000))  # to HTTP; S3 has fewer operations, and gets half
+SOURCES = os.path.join(paths.STORIES, "../../gateway")
+ROOT = "a root key"
+R = "viking://resources"
+
+TEXTS = ["", "a", "/", "//", ".", "..", "=", "==", "a=", "====", "%", "%2", "%00", "%2F", "\\", " ", '"', '""', "*", "~", ",", "-", ":",
+         "\0", "\n", "é", "\udcff", "\U0010ffff", "{", "{}", "{calendar:today}", "[", "(", "<", "&", "&#0;", "x" * 255, "x" * 256,
+         "x" * 5000, "a/" * 2100, "0", "-1", "1", "true", "nan", "1e999", "4294967296", "9223372036854775807", "18446744073709551616"]
+URIS = ["viking:", "viking:/", "viking://", "viking:///", "viking://~", "viking://~/a", "viking://user", "viking://user/bob", "resources",
+        "/resources/a", "s3:", "s3://", "s3://photos", "s3://photos/a", "s3://.uploads", R, R + "/", R + "/a", R + "/a/", R + "/a/b",
+        R + "/d", R + "/d/", R + "/d/a", R + "/new"]
+VALUES = [None, True, False, 0, -1, 1, 2 ** 63 - 1, -2 ** 63, 0.001, [], {}, [""], [None], [[]], [{}], {"": ""}]
+DATE = "Thu, 01 Jan 2037 00:00:00 GMT"
+CONDITIONS = {"Range": ["bytes=0-0", "bytes=-1", "bytes=1-", "bytes=0-1,3-4"], "If-Range": ['"a"', DATE], "If-Match": ["*", '"a", W/"b"'],
+              "If-None-Match": ["*", '"a"'], "If-Modified-Since": [DATE], "If-Unmodified-Since": [DATE], "Content-Type": ["a/b"]}
+
+
+class Dice(random.Random):
+    def bend(self, text):
+        """Empty, short, cut, or with an odd piece."""
+        at, odd = self.randint(0, len(text)), self.choice(TEXTS)
+        odd = encoded(odd) if isinstance(text, bytes) else odd
+        return self.choice((text[:0], text[:1], odd, odd, text[:at], text[at:], text + odd, text[:at] + odd + text[at:],
+                            text[:at] + odd + text[at + 1:]))
+
+    def text(self, sound, odds=0.2):
+        return self.bend(sound) if self.random() < odds else sound
+
+    def uri(self):
+        return self.choice(self.choice((URIS, [R + name for name in ("/a", "/d", "/d/a", "/new")])))
+
+    def value(self, sound, odds):
+        """The same for all parts of a JSON value."""
+        if self.random() < odds / 3:
+            return self.choice(VALUES)
+        if isinstance(sound, dict):
+            return {name: self.value(part, odds) for name, part in sound.items() if self.random() > odds / 4}
+        if isinstance(sound, list):
+            return [self.value(part, odds) for part in sound]
+        return self.text(sound, odds) if isinstance(sound, str) else sound
+
+    def some(self, choices, most):
+        return {name: self.text(self.choice(choices[name]), 0.5) for name in self.sample(sorted(choices), self.randint(0, most))}
+
+
+def encoded(text):
+    return text.encode(errors="surrogateescape")
+
+
+def header_values(headers):
+    return {name: re.sub(r"[^ -~\xa1-\xff]", "", value).strip() for name, value in headers.items()}
+
+
+def rows_of(file, pattern):
+    return re.findall(pattern, content_of(os.path.join(SOURCES, file)).decode(), re.MULTILINE)
+
+
+def survive(place, count, rows, send, prepare):
+    dice = Dice(SEED)
+    for number in range(count):
+        if number % 200 == 0:
+            prepare()
+        row = rows[number % len(rows)]
+        try:
+            send(dice, *row)
+        except (OSError, http.client.HTTPException) as error:
+            raise AssertionError("seed %d, request %d, %s: %r" % (SEED, number, row, error))
+    same(place.stop(), 0)
+    same(re.findall(r".*(?:Sanitizer|runtime error|http_ended|s3_ended).*", place.said()), [])
+
+
+# ---- OpenViking's API and WebDAV ---------------------------------------------------------------
+
+OPTIONS = {"recursive": True, "simple": True, "show_all_hidden": True, "directories_only": True, "include_abstract": True,
+           "include_overview": True, "case_insensitive": True, "include_vectors": False, "offset": 1, "limit": 2, "node_limit": 2,
+           "level_limit": 2, "abs_limit": 3, "sort_by": "mtime", "sort_order": "desc", "output": "original", "mode": "append",
+           "description": "text", "exclude_uri": R + "/d", "extra_fields": ["count"], "tags": [], "on_conflict": "overwrite",
+           "vector_mode": "auto"}
+HEADERS = {**CONDITIONS, "Depth": ["0", "1", "infinity"], "Overwrite": ["T", "F"], "If": ["(<urn:a>)"], "X-OC-Mtime": ["17.5"],
+           "OC-Checksum": ["SHA1:00", "MD5:00"], "Content-Range": ["bytes 0-1/2"], "Origin": ["http://a"], "X-Request-ID": ["a"],
+           "Access-Control-Request-Method": ["GET"], "X-OpenViking-User": ["bob"], "Timeout": ["Second-1"]}
+DAV = {"PROPFIND": b'<?xml version="1.0"?><propfind xmlns="DAV:"><prop><getetag/><x:a xmlns:x="b"/></prop></propfind>',
+       "PROPPATCH": b'<D:propertyupdate xmlns:D="DAV:"><D:set><D:prop><D:a>b</D:a></D:prop></D:set></D:propertyupdate>',
+       "LOCK": b'<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><owner>a</owner></lockinfo>', "PUT": b"content"}
+FORM = b'--x\r\nContent-Disposition: form-data; name="file"; filename="a.ovpack"\r\n\r\n%s\r\n--x--\r\n'
+
+
+def form(dice, is_backup):
+    files = {dice.text("d/a", 0.1).encode(errors="ignore").decode(): b"a", "b": b""}
+    manifest = dice.value(manifest_of("proj", R + "/proj", files), dice.choice((0, 0.05)))
+    return FORM % dice.text(backup({"resources/" + name: b"a" for name in files}) if is_backup else package(files=files, manifest=manifest))
+
+
+def parameters(dice, handler, upload):
+    if handler in ("fs_mv", "fs_cp"):
+        sound = {"from_uri": dice.uri(), "to_uri": dice.uri(), "recursive": True}
+    elif handler == "content_batch_write":
+        sound = {"root_uri": R, "wait": False, "operations": [{"uri": R + "/a", "content_base64": "YQ=="},
+                                                              {"uri": R + "/d/b", "content": "b", "mode": "append"}]}
+    elif handler in ("pack_import", "pack_restore"):
+        sound = {"temp_file_id": upload(), "on_conflict": "overwrite", **({"parent": dice.uri()} if handler == "pack_import" else {})}
+    else:
+        sound = {"uri": dice.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
+                                  "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
+    sound.update((name, OPTIONS[name]) for name in dice.sample(sorted(OPTIONS), dice.choice((0, 0, 1, 4))))
+    return dice.value(sound, dice.choice((0, 0.15, 0.4)))
+
+
+def http_requests(place):
+    def prepare():
+        for uri in (R + "/a", R + "/d/a", R + "/d/.abstract.md", "viking://user/ann/a", "s3://photos/a"):
+            place.run("write", uri, "--content", "ab\n")
+
+    def send(dice, method, pattern, handler):
+        headers = {"X-API-Key": dice.choice(keys), **header_values(dice.some(HEADERS, 2))}
+        form_headers = {**headers, "Content-Type": "multipart/form-data; boundary=x"}
+        method = dice.choice(("GET", "POST")) if method == "*" else "HEAD" if method == "GET" and dice.random() < 0.1 else method
+        rest, query, body = dice.uri(), None, None
+
+        def upload():
+            answer = ask(place, "POST", "/api/v1/resources/temp_upload", form(dice, handler == "pack_restore"), headers=form_headers)
+            return answer.result()["temp_file_id"] if answer.status == 200 else ""
+
+        if pattern.startswith("/webdav"):
+            rest, body = rest.replace("viking://", ""), dice.text(DAV.get(method, b""), 0.4)
+            target = dice.choice(("", place.url)) + "/webdav/" + dice.uri().replace("viking://", "")
+            headers.update(header_values({"Destination": dice.text(target)}))
+        elif handler == "pack_upload":
+            body = dice.text(form(dice, False), 0.5)
+            headers.update(header_values({"Content-Type": dice.text(form_headers["Content-Type"])}))
+        elif method == "POST":
+            body = dice.text(json.dumps(parameters(dice, handler, upload)).encode(), 0.05)
+        else:
+            found = parameters(dice, handler, upload)
+            query = {name: encoded(str(value)) for name, value in found.items()} if isinstance(found, dict) else None
+        ask(place, method, pattern.replace("*", urllib.parse.quote(encoded(dice.text(rest)))), body, query, headers)
+
+    serve(place, server={"root_api_key": ROOT})
+    keys = [place.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
+    keys = [keys[0], *[keys[1]] * 8, ROOT]
+    rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
+    with_work = [row for row in rows if re.match("content|fs|search|pack|webdav", row[2])]
+    survive(place, REQUESTS, rows + 3 * with_work, send, prepare)
+
+
+# ---- S3 ----------------------------------------------------------------------------------------
+
+S3_QUERY = {"list-type": ["2"], "prefix": ["d/", "d/a"], "delimiter": ["/", "a"], "marker": ["d/a"], "start-after": ["d"],
+            "continuation-token": ["ZC9h"], "max-keys": ["1"], "max-buckets": ["1"], "max-uploads": ["1"], "max-parts": ["1"],
+            "key-marker": ["a"], "upload-id-marker": ["a"], "part-number-marker": ["1"], "version-id-marker": ["null"],
+            "encoding-type": ["url"], "partNumber": ["1"], "versionId": ["null"], "response-content-type": ["a/b"]}
+S3_HEADERS = {**CONDITIONS, "Content-MD5": ["DMF1ucDxtqgxw5niaXcmYQ=="], "x-amz-checksum-crc32": ["6Le+Qw=="], "x-amz-meta-a": ["b"],
+              "x-amz-checksum-algorithm": ["CRC32", "SHA256"], "x-amz-checksum-mode": ["ENABLED"], "x-amz-checksum-type": ["FULL_OBJECT"],
+              "x-amz-copy-source-range": ["bytes=0-1"], "x-amz-copy-source-if-match": ['"a"'], "x-amz-metadata-directive": ["REPLACE"],
+              "x-amz-if-match-size": ["1"], "x-amz-if-match-last-modified-time": [DATE], "x-amz-mp-object-size": ["1"],
+              "x-amz-acl": ["private"], "x-knarr-consistency": ["any"], "x-knarr-acks": ["0"], "Content-Encoding": ["aws-chunked, gzip"]}
+S3_BODIES = {"delete_objects": b"<Delete><Quiet>false</Quiet><Object><Key>%s</Key></Object></Delete>",
+             "put_acl": b"<AccessControlPolicy><AccessControlList><Grant><Permission>%s</Permission></Grant></AccessControlList></AccessControlPolicy>",
+             "complete_upload": b"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>%s</ETag></Part></CompleteMultipartUpload>"}
+
+
+def in_chunks(dice, content):
+    headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": dice.text("x-amz-checksum-crc32"),
+               "x-amz-decoded-content-length": dice.text(str(len(content)))}
+    return dice.text(b"%x\r\n%s\r\n0\r\nx-amz-checksum-crc32:6Le+Qw==\r\n\r\n" % (len(content), content), 0.5), headers
+
+
+def s3_requests(place):
+    def prepare():
+        uploads.clear()
+        for path in ("/photos", "/photos/a", "/photos/d/a", "/mapped/a", "/mapped/d/a"):
+            s3.ask("PUT", path, b"ab" if path != "/photos" else b"")
+
+    def send(dice, method, level, resource, function, flags):
+        def an_object():
+            return "/%s/%s" % (dice.choice(("photos", "mapped")), dice.text(dice.choice(("a", "d", "d/", "d/a", "a/b", "new"))))
+
+        path = {"SERVICE": "/", "BUCKET": "/" + dice.text(dice.choice(("photos", "mapped", "other"))), "OBJECT": an_object()}[level]
+        query, headers = {**dice.some(S3_QUERY, 3), **({resource: ""} if resource else {})}, dice.some(S3_HEADERS, 2)
+        body = b"a" if "HAS_CONTENT" in flags else b""
+        if resource == "uploadId":
+            path = "/photos/parts"
+            if not uploads:
+                uploads.append(s3.ask("POST", path, query={"uploads": ""}).text("UploadId"))
+                s3.ask("PUT", path, b"a", query={"uploadId": uploads[0], "partNumber": 1})
+            query.update({"uploadId": dice.text(uploads[0]), **({"partNumber": dice.text("1")} if method == "PUT" else {})})
+        if "COPIES" in flags:
+            headers["x-amz-copy-source"] = dice.text(s3_api_support.quote(an_object(), "/"))
+        if function in S3_BODIES:
+            inside = {"delete_objects": "d/a", "put_acl": "FULL_CONTROL"}.get(function, s3_api_support.md5(b"a"))
+            body = dice.text(S3_BODIES[function] % encoded(dice.text(inside, 0.4)))
+            headers = {**s3_api_support.md5_header(body), **headers}
+        elif body and dice.random() < 0.3:
+            body, more = in_chunks(dice, body)
+            headers.update(more)
+        if s3.ask(method, path, body, header_values(headers), query).status < 300 and function in ("complete_upload", "abort_upload"):
+            uploads.clear()
+        s3.connection.close()
+
+    s3, uploads = s3_api_support.serve(place, {"buckets": {"mapped": R}}), []
+    survive(place, REQUESTS // 2, rows_of("s3/operations.def", r'^OPERATION\("(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
+
+
+stories = [
+    ("odd requests to every route of HTTP and WebDAV do no harm", http_requests),
+    ("odd requests to every operation of S3 do no harm", s3_requests),
+]
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore", UserWarning)  # of zipfile, about odd packages
+    main(stories)
