@@ -240,7 +240,8 @@ struct target {
     unsigned kind; /* enum change_kind, or LAG_... */
     uint64_t size;
     unsigned failures;
-    bool is_sent; /* sent, but not answered yet */
+    bool compares; /* found by a comparison */
+    bool is_sent;  /* sent, but not answered yet */
     bool is_quarantined, is_dead;
     const char *reason;
 };

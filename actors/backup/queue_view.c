@@ -250,6 +250,7 @@ target_of(const struct item *item, struct target *target)
         .kind = item->kind,
         .size = item->size,
         .failures = item->rounds,
+        .compares = item->compares,
         .is_sent = item->state == SENT,
         .is_quarantined =
             item->is_quarantined || is_dead || (item->is_probe && item->was_quarantined),
@@ -277,6 +278,7 @@ queue_target(struct queues *queues, unsigned backup, const char *path, struct ta
         .kind = row.kind,
         .size = row.size,
         .failures = row.failures,
+        .compares = row.compares,
         .is_quarantined = row.backoff_until_ms > 0,
         .is_dead = row.is_dead,
         .reason = row.reason };

@@ -5,6 +5,9 @@
  *     recorded as written    missing: the removal from the primary bypassed the server
  *     not recorded           held: the origin of the file is unknown
  *
+ * After a restore, the records are incomplete. Then every extra file counts as missing, until the
+ * operator accepts the backup.
+ *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  */
@@ -22,6 +25,7 @@ enum {
     TOLD_MAX = 4096,         /* files in one message to a store */
     PRUNED_AT_ONCE = 1024,   /* rows in memory */
     TARGET_BYTES_MAX = 9000, /* packed: a path and its URI */
+    UNRECORDED_NAME_BYTES = 160,
 };
 
 static void
@@ -49,6 +53,31 @@ is_recorded(struct journal *self, const char *path)
     return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
 }
 
+static void
+name_unrecorded(const char *backup, char name[UNRECORDED_NAME_BYTES])
+{
+    snprintf(name, UNRECORDED_NAME_BYTES, "unrecorded/%s", backup);
+}
+
+enum outcome
+journal_note_unrecorded(struct catalog *catalog, const char *backup, bool may_have,
+    struct report *report)
+{
+    char name[UNRECORDED_NAME_BYTES];
+
+    name_unrecorded(backup, name);
+    return catalog_set_number(catalog, name, may_have, report);
+}
+
+static bool
+has_unrecorded(struct journal *self, unsigned backup)
+{
+    char name[UNRECORDED_NAME_BYTES];
+
+    name_unrecorded(self->backups[backup].name, name);
+    return catalog_number(self->catalog, name) > 0;
+}
+
 bool
 journal_is_changing(const struct journal *self, const char *path)
 {
@@ -66,7 +95,10 @@ hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t siz
 {
     LOG(WARN, "version_set_aside", "backup=%s as=%s", self->backups[backup].name, log_quote(path));
     catalog_held_put(self->catalog,
-        &(struct catalog_held){ .backup = self->ids[backup], .path = path, .size = size });
+        &(struct catalog_held){ .backup = self->ids[backup],
+            .path = path,
+            .size = size,
+            .is_missing = has_unrecorded(self, backup) });
     journal_log_pending(self, backup, PUT, path, 0);
 }
 
@@ -95,7 +127,7 @@ on_extra(void *arg, struct envelope *envelope)
             &(struct catalog_held){ .backup = self->ids[backup],
                 .path = path,
                 .size = m->size,
-                .is_missing = is_recorded(self, path) });
+                .is_missing = is_recorded(self, path) || has_unrecorded(self, backup) });
     if (self->dirty_ms == 0)
         self->dirty_ms = clock_ms();
     free(path);

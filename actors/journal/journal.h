@@ -78,6 +78,12 @@ struct journal_args {
  * all backups with the primary, and does not expect the staged content of the lost primary.
  */
 enum outcome journal_expect_restored(struct catalog *, struct report *);
+/*
+ * `may_have`: the backup may have files of clients that the catalog does not know. Its extra files
+ * then count as missing on the primary, and no prune removes them. The caller commits.
+ */
+enum outcome journal_note_unrecorded(struct catalog *, const char *backup, bool may_have,
+    struct report *);
 
 /* True after a clean stop that left no work on the primary's files for the next start. */
 bool journal_is_at_rest(struct catalog *);

@@ -224,7 +224,7 @@ pack_target(struct packing *p, const char *backup, const struct target *t, bool 
                 .uri = view_of(uri_or_path(t->path, uri)),
                 .path = view_of(t->path),
                 .latest_seq = t->seq,
-                .op = view_of(kind_name(t->kind)),
+                .op = view_of(t->compares ? "compare" : kind_name(t->kind)),
                 .size = t->size,
                 .backup = view_of(backup),
                 .acked_seq = is_in_sync ? t->seq : 0,
@@ -270,6 +270,7 @@ pack_path(struct packing *p, const struct catalog_version *version)
         struct staleness stale; /* the path may be pending as part of a parent directory */
         const bool lacks = queue_target(self->queues, b, version->path, &lacking);
 
+        lacking.compares = false; /* the comparison may stand for the recorded change */
         if (!self->backups[b].receives ||
             pack_target(p, self->backups[b].name, lacks ? &lacking : &is,
                 !lacks && !queue_is_pending(self->queues, b, version->path, &stale),

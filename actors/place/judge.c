@@ -43,24 +43,15 @@ last_changed(const struct marker *primary)
     return primary->life_count > 0 ? &primary->lives[i] : NULL;
 }
 
-static bool
-has_all_of(const struct marker *primary, const struct marker *backup)
-{
-    const struct life *last = marker_last_life(backup);
-    const struct life *known = last ? marker_find_life(primary, last->id) : NULL;
-
-    if (!last)
-        return true;
-    return known && (known == marker_last_life(primary) || backup->seq <= known[1].since);
-}
-
 static enum line
 compare(const struct marker *primary, const struct marker *backup)
 {
     const struct life *last = last_changed(primary);
 
-    if (has_all_of(primary, backup))
+    if (marker_includes(primary, backup))
         return SAME_LINE;
+    if (marker_find_life(primary, marker_last_life(backup)->id)) /* no other server ran there */
+        return BACKUP_IS_AHEAD;
     return last && marker_find_life(backup, last->id) ? BACKUP_IS_AHEAD : FORKED;
 }
 
@@ -288,15 +279,14 @@ print_count(uint64_t count, char text[COUNT_BYTES])
 
 enum outcome
 judge_beginning(const char *where, const char *backup, const struct marker *marker, uint64_t files,
-    struct report *report)
+    const char *advised, struct report *report)
 {
     char count[COUNT_BYTES], time[TIME_BYTES];
 
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%.150s is new and empty, but backup '%s' has %s file%s of a workspace (last used %s). Is "
-        "a "
-        "disk not mounted? To get the files back: knarr restore %s. To begin anew: knarr accept "
+        "a disk not mounted? To get the files back: knarr restore %s. To begin anew: knarr accept "
         "primary",
         where, backup, print_count(files, count), files == 1 ? "" : "s",
-        print_time(marker->used_s, time), backup);
+        print_time(marker->used_s, time), advised);
 }

@@ -61,8 +61,8 @@ enum primary_verdict {
 enum primary_verdict judge_primary(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 
-/* Returns REFUSED: the workspace is new and empty, but this backup has files. */
+/* Returns REFUSED: the workspace is new and empty, but this backup has files. The message advises a restore from `advised`. */
 enum outcome judge_beginning(const char *where, const char *backup, const struct marker *,
-    uint64_t files, struct report *);
+    uint64_t files, const char *advised, struct report *);
 
 #endif

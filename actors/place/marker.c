@@ -30,10 +30,12 @@ static void
 take_life(struct marker *marker, const char *value)
 {
     char *rest;
-    const uint64_t id = strtoull(value, &rest, 16);
+    struct life life = { .id = strtoull(value, &rest, 16) };
 
-    if (id > 0)
-        marker_add_life(marker, (struct life){ id, strtoull(rest, NULL, 10) });
+    life.since = strtoull(rest, &rest, 10);
+    life.until = strtoull(rest, NULL, 10);
+    if (life.id > 0)
+        marker_add_life(marker, life);
 }
 
 static void
@@ -75,7 +77,7 @@ marker_parse(struct marker *marker, struct view text)
     }
 }
 
-/* The longest marker has 512 lives of 42 bytes each. */
+/* The longest marker has 512 lives of at most 64 bytes each. */
 size_t
 marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
 {
@@ -84,9 +86,15 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
         marker->workspace, marker->name[0] ? "backup " : "primary", marker->name, marker->seq,
         marker->used_s, marker->used_by);
 
-    for (size_t i = 0; i < marker->life_count; i++)
+    for (const struct life *life = marker->lives; life < marker->lives + marker->life_count;
+         life++) {
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
-            "life %016" PRIx64 " %" PRIu64 "\n", marker->lives[i].id, marker->lives[i].since);
+            "life %016" PRIx64 " %" PRIu64, life->id, life->since);
+        if (life->until > 0)
+            length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, " %" PRIu64,
+                life->until);
+        text[length++] = '\n';
+    }
     return (size_t) length;
 }
 
@@ -99,6 +107,7 @@ marker_read(const struct backend_kind *kind, struct backend *backend, struct mar
     enum outcome outcome = backend_read(kind, backend, &reading, report);
 
     marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    marker->written_ns = outcome == DONE ? reading.entry.mtime_ns : 0;
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
@@ -152,4 +161,17 @@ const struct life *
 marker_last_life(const struct marker *marker)
 {
     return marker->life_count > 0 ? &marker->lives[marker->life_count - 1] : NULL;
+}
+
+bool
+marker_includes(const struct marker *marker, const struct marker *other)
+{
+    const struct life *last = marker_last_life(other);
+    const struct life *known = last ? marker_find_life(marker, last->id) : NULL;
+
+    if (!known)
+        return !last;
+    if (known->until > 0)
+        return other->seq < known->until;
+    return known == marker_last_life(marker) || other->seq <= known[1].since;
 }

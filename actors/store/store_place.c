@@ -278,7 +278,8 @@ write_highest(struct store *self, struct blocking place, struct report *report)
     struct change put = { .kind = PUT,
         .path = PLACE_MARKER,
         .seq = CONTENT_ID_GENERATED,
-        .mode = 0600 };
+        .mode = 0600,
+        .mtime_ns = clock_wall_ns() }; /* the clock of the files, for a restore */
 
     self->marker->seq = self->highest;
     put.size = marker_print(self->marker, text);

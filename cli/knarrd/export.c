@@ -47,7 +47,7 @@ open_primary(struct exporting *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     if (!self->places.catalog || !place.marker.id[0] ||
-        strcmp(place.marker.id, self->places.id) != 0)
+        strcmp(place.marker.id, self->places.known.id) != 0)
         return refuse_unfinished(report);
     self->shape = place.shape;
     backend_args_of(conf, &conf->primary, &args);

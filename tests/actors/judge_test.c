@@ -27,7 +27,7 @@ add_lives(struct marker *marker, const char *lives)
     while (*rest && *rest != '@') {
         const uint64_t id = strtoull(rest, &rest, 10);
 
-        marker_add_life(marker, (struct life){ id, 10 * id });
+        marker_add_life(marker, (struct life){ .id = id, .since = 10 * id });
         rest += *rest == ',';
     }
     marker->seq = *rest ? strtoull(rest + 1, NULL, 10) : 0;
@@ -57,7 +57,7 @@ static const struct {
     { B, B, OURS, "b", "1,2,3@64", false, IS_AHEAD, "it was set back" },
     { B, B, OURS, "b", "1,2,3,7@75", false, IS_AHEAD, "'b' has changes up to 75" },
     { B, B, OURS, "b", "1,2,7@75", false, IS_AWAY, "another server wrote to 'b'" },
-    { B, B, OURS, "b", "1,2@45", false, IS_AWAY, "another server wrote to 'b'" },
+    { B, B, OURS, "b", "1,2@45", false, IS_AHEAD, "'b' has changes up to 45" },
     { "", OTHER, OURS, "b", "1,2,7@75", false, IS_AWAY, "another server wrote to 'b'" },
     { B, OTHER, THEIRS, "b", "1@11", false, IS_AWAY, "/x belongs to the workspace at db1:/data" },
     { "", OTHER, THEIRS, "", "1@11", false, IS_AWAY, "/x belongs to the workspace at db1:/data" },
@@ -108,11 +108,11 @@ a_start_without_changes_does_not_count(void)
     strcpy(known.primary.workspace, OURS);
     add_lives(&known.primary, "1,2");
     add_lives(&place.marker, "1,2,3@64");
-    marker_add_life(&known.primary, (struct life){ 8, 30 });
-    marker_add_life(&known.primary, (struct life){ 9, 30 });
+    marker_add_life(&known.primary, (struct life){ .id = 8, .since = 30 });
+    marker_add_life(&known.primary, (struct life){ .id = 9, .since = 30 });
     check(judge_backup(&known, 0, "/x", &place, false, &report) == IS_AHEAD);
     check(strstr(report.text, "it was set back"));
-    marker_add_life(&known.primary, (struct life){ 10, 31 });
+    marker_add_life(&known.primary, (struct life){ .id = 10, .since = 31 });
     check(judge_backup(&known, 0, "/x", &place, false, &report) == IS_AWAY);
     check(strstr(report.text, "another server wrote"));
 }

@@ -24,7 +24,8 @@ what_is_printed_is_read_again(void)
     char text[MARKER_TEXT_BYTES];
 
     for (uint64_t i = 1; i <= LIVES_MAX + 3; i++)
-        marker_add_life(&marker, (struct life){ UINT64_MAX - i, UINT64_MAX - 2000 + i });
+        marker_add_life(&marker,
+            (struct life){ UINT64_MAX - i, UINT64_MAX - 2000 + i, UINT64_MAX - 1000 + i });
     marker_parse(&found, (struct view){ text, marker_print(&marker, text) });
     check(memcmp(&found, &marker, sizeof found) == 0);
     check(found.life_count == LIVES_MAX && !marker_find_life(&found, UINT64_MAX - 3));

@@ -6,7 +6,8 @@
  * The client compares the backup with the primary, directory by directory:
  *
  *     --missing    files that the server once wrote, and that disappeared from the primary's disk
- *     --newer      also held files, and files with a later time on the backup
+ *     --newer      also held files, and files with a later time on the backup.  From a backup that
+ *                  is ahead of the primary: every other version, unless a client has changed the file since
  *
  * A restored file keeps its time on the backup, so an interrupted restore can simply start again.
  */
@@ -130,9 +131,35 @@ note_record(void *context, const struct knarr_target *target)
 
     if (strcmp(target->path, record->path) != 0)
         return false;
-    if (strcmp(target->backup, record->backup) == 0)
+    if (strcmp(target->backup, record->backup) == 0 && strcmp(target->op, "compare") != 0)
         *(target->in_sync ? &record->is_in_sync : &record->is_pending) = true;
     return true;
+}
+
+static struct record
+find_record(struct restoring *all, const char *path, const char *uri)
+{
+    struct record record = { .path = path, .backup = all->backup };
+    struct knarr_result result;
+
+    if (knarr_status(all->writer->knarr, uri, NULL, NULL, note_record, &record, &result) !=
+        KNARR_DONE)
+        record.is_pending = true; /* unknown, so the primary keeps its state */
+    knarr_result_clear(&result);
+    return record;
+}
+
+static bool
+is_newer(struct restoring *all, const struct knarr_entry *there, const struct knarr_entry *here,
+    const char *uri)
+{
+    const uint64_t precision_ns = 2000000000; /* of FAT, the coarsest file system */
+
+    if (there->mtime_ns > here->mtime_ns)
+        return true;
+    return all->is_ahead &&
+        (there->size != here->size || there->mtime_ns + precision_ns < here->mtime_ns) &&
+        !find_record(all, there->uri, uri).is_pending;
 }
 
 /*
@@ -142,13 +169,11 @@ note_record(void *context, const struct knarr_target *target)
 static bool
 may_come_back(struct restoring *all, const char *path, const char *uri)
 {
-    struct record record = { .path = path, .backup = all->backup };
-    struct knarr_result result;
+    struct record record;
 
     if (all->noticed && bsearch(&path, all->noticed, all->noticed_count, sizeof path, by_text))
         return true;
-    knarr_status(all->writer->knarr, uri, NULL, NULL, note_record, &record, &result);
-    knarr_result_clear(&result);
+    record = find_record(all, path, uri);
     return !record.is_pending && (record.is_in_sync || all->takes_newer);
 }
 
@@ -290,7 +315,8 @@ compare(void *context, const struct knarr_entry *there)
         compare_missing(all, there, uri);
     else if (there->is_directory && here.is_directory)
         compare_all_in(all, there->uri);
-    else if (all->takes_newer && !here.is_directory && there->mtime_ns > here.mtime_ns)
+    else if (all->takes_newer && !here.is_directory && !there->is_directory &&
+        is_newer(all, there, &here, uri))
         restoring_add(all, there, KNARR_REPLACE);
     knarr_result_clear(&result);
     return !all->is_over;
@@ -312,18 +338,24 @@ find_files(struct restoring *all)
     return restoring_is_done(all, &result);
 }
 
-struct state {
-    const char *backup;
-    bool is_down;
-};
-
+/* Of all reasons for `down`, only the reason of a backup that is ahead names this command. */
 static bool
 note_state(void *context, const struct knarr_lag *lag)
 {
-    struct state *state = context;
+    struct restoring *all = context;
 
-    state->is_down |= strcmp(lag->backup, state->backup) == 0 && strcmp(lag->state, "down") == 0;
+    if (strcmp(lag->backup, all->backup) == 0 && strcmp(lag->state, "down") == 0)
+        all->is_ahead = strstr(lag->reason, " --newer") != NULL;
     return true;
+}
+
+static bool
+find_state(struct restoring *all)
+{
+    struct knarr_result result;
+
+    knarr_status(all->reader->knarr, NULL, NULL, note_state, NULL, all, &result);
+    return restoring_is_done(all, &result);
 }
 
 /*
@@ -333,14 +365,9 @@ note_state(void *context, const struct knarr_lag *lag)
 static enum exit_code
 use_again(struct restoring *all)
 {
-    struct state state = { all->backup, false };
     struct knarr_result result;
 
-    knarr_status(all->reader->knarr, NULL, NULL, note_state, NULL, &state, &result);
-    if (result.outcome == KNARR_DONE && state.is_down) {
-        knarr_result_clear(&result);
-        knarr_accept(all->reader->knarr, all->backup, false, &result);
-    }
+    knarr_accept(all->reader->knarr, all->backup, false, &result);
     return call_end(&result);
 }
 
@@ -354,8 +381,8 @@ restore_served(struct call *call, const char *backup, const char *uri, bool take
     enum exit_code code = restoring_begin(&all);
 
     if (code == EXIT_DONE)
-        code = find_files(&all) ? restore_all(&all) : EXIT_FAILED;
-    if (code == EXIT_DONE && takes_newer && !uri)
+        code = find_state(&all) && find_files(&all) ? restore_all(&all) : EXIT_FAILED;
+    if (code == EXIT_DONE && takes_newer && all.is_ahead && !uri)
         code = use_again(&all);
     restoring_fini(&all);
     knarr_close(&reader.knarr);

@@ -40,6 +40,7 @@ struct restoring {
     char **noticed; /* sorted paths that the server lists as missing */
     size_t noticed_count;
     bool takes_newer;
+    bool is_ahead; /* the backup has changes that the primary lacks */
 
     /* --at */
     const char *time;

@@ -46,8 +46,7 @@ print_sum(const struct extras *self)
                " held: the primary never had them. To remove them: knarr prune %s --yes\n",
             self->held, self->backup);
     if (self->missing > 0)
-        printf("%" PRIu64
-               " missing on the primary, though no client removed them. To get them back: "
+        printf("%" PRIu64 " missing on the primary, and no removal is recorded. To get them back: "
                "knarr restore %s --missing\n",
             self->missing, self->backup);
     puts("This list is from the last comparison. To look at the backup now: knarr verify");

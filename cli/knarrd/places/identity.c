@@ -1,5 +1,6 @@
 #include "cli/knarrd/places/identity.h"
 
+#include "actors/journal/journal.h"
 #include "actors/openviking/redirectmap.h"
 #include "actors/worker/remote.h"
 #include "backends/encrypted/encrypted.h"
@@ -24,6 +25,12 @@ bool
 place_is_kept(const struct conf_backend *backend)
 {
     return place_kind(backend->kind)->traits & KEEPS_OVER_RESTART;
+}
+
+bool
+backup_gets_all_files(const struct conf_backend *backup)
+{
+    return backup->receives && backup->has_history && !backup->excludes;
 }
 
 const struct conf_backend *
@@ -293,8 +300,10 @@ acceptance_note(const struct acceptance *self, struct catalog *catalog, struct r
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
-    enum outcome outcome = DONE;
+    enum outcome outcome = journal_note_unrecorded(catalog, self->name, false, report);
 
+    if (outcome != DONE)
+        return outcome;
     if (is_known && strcmp(row.place_id, self->place_id) == 0) {
         row.retired = true;
         return catalog_backup_update(catalog, &row, report);

@@ -1,12 +1,11 @@
 #include "cli/knarrd/places/primary.h"
 
-#include "actors/place/walk.h"
-#include "actors/worker/remote.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
+#include "cli/knarrd/places/advice.h"
 #include "cli/knarrd/places/identity.h"
 #include "cli/knarrd/places/patience.h"
 
@@ -99,16 +98,6 @@ read_journal(struct beginning *self, int workspace, struct report *report)
     return outcome;
 }
 
-/* A backup that may have the files; NULL: there is no such backup. */
-static const char *
-first_kept(const struct conf *conf)
-{
-    for (size_t b = 0; b < conf->backup_count; b++)
-        if (place_is_kept(&conf->backups[b]))
-            return conf->backups[b].name;
-    return NULL;
-}
-
 /* Creates no files, because the disk may not be mounted. */
 static enum outcome
 know(struct beginning *self, struct report *report)
@@ -120,7 +109,7 @@ know(struct beginning *self, struct report *report)
 
     if (workspace < 0)
         return report_errno(report, errno, "cannot open %s", self->workspace->directory);
-    self->known = (struct known_primary){ .backup = first_kept(self->conf) };
+    self->known = (struct known_primary){ .is_known = false };
     if (disk->statat(workspace, "catalog.db", &found) == 0)
         outcome = read_catalog(self, report);
     if (outcome == DONE)
@@ -142,57 +131,30 @@ primary_know(const struct conf *conf, struct workspace *workspace, struct known_
 
 /* ---- places -------------------------------------------------------------------------------- */
 
-/* The number of files, as far as counted until `until_ms`. */
-static uint64_t
-count_files(const struct conf *conf, const struct conf_backend *backup, uint64_t until_ms)
-{
-    const struct backend_kind *kind = place_kind(backup->kind);
-    struct walk *walk = memory_new(sizeof *walk);
-    struct backend *backend;
-    struct report untold;
-    uint64_t count = 0;
-
-    if (place_open_reader(conf, backup, kind, &backend, &untold) == DONE) {
-        walk_init(walk, kind, backend, "/", view_of(""));
-        while (clock_ms() < until_ms && walk_next(walk) == WALK_ENTRY)
-            count += !walk->entry.is_directory;
-        walk_fini(walk);
-        kind->close(&backend);
-    }
-    free(walk);
-    return count;
-}
-
 /* If the primary is empty and a backup has files, a disk may not be mounted. */
 static enum outcome
 ask_backups(const struct conf *conf, struct report *report)
 {
-    struct patient_question *questions = memory_new((conf->backup_count + 1) * sizeof *questions);
-    const struct conf_backend *asked[BACKUPS_MAX];
-    enum outcome outcome = DONE;
-    size_t count = 0;
+    struct advice advice;
 
-    for (size_t b = 0; b < conf->backup_count; b++) {
-        const struct conf_backend *backup = &conf->backups[b];
+    advice_find(conf, &advice);
+    if (advice.witness)
+        return judge_beginning(conf->primary.place, advice.witness, &advice.marker, advice.files,
+            advice.best, report);
+    LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
+    return DONE;
+}
 
-        if (!place_is_kept(backup) || strcmp(backup->kind, "remote") == 0)
-            continue;
-        questions[count].kind = place_kind(backup->kind);
-        backend_args_of(conf, backup, &questions[count].args);
-        asked[count++] = backup;
-    }
-    patient_look_at_all(questions, count, ASK_MS);
-    for (size_t i = 0; i < count && outcome == DONE; i++) {
-        const struct place *place = &questions[i].place;
+/* Only a start that stops asks the backups: the reason then names the best backup. */
+static enum outcome
+stop_with_advice(struct beginning *self, struct report *report)
+{
+    struct advice advice;
 
-        if (place->marker.id[0] && !place->is_empty)
-            outcome = judge_beginning(conf->primary.place, asked[i]->name, &place->marker,
-                count_files(conf, asked[i], clock_ms() + ASK_MS), report);
-    }
-    free(questions);
-    if (outcome == DONE)
-        LOG(INFO, "new_workspace", "at=%s", log_quote(conf->workspace));
-    return outcome;
+    advice_find(self->conf, &advice);
+    self->known.backup = advice.best;
+    judge_primary(&self->known, self->conf->primary.place, &self->place, report);
+    return REFUSED;
 }
 
 /* The marker names the other server's workspace, and the workspace has the pid. */
@@ -414,7 +376,7 @@ static enum outcome
 follow(struct beginning *self, enum primary_verdict verdict, struct report *report)
 {
     switch (verdict) {
-    case STOP: return REFUSED;
+    case STOP: return stop_with_advice(self, report);
     case GO_ON: break;
     case SET_ASIDE: return set_aside(self, report);
     case BEGIN: return ask_backups(self->conf, report);

@@ -27,6 +27,7 @@ struct copy {
     struct attributes attributes; /* from the first read */
     char *piece;
     uint64_t given, held; /* bytes of the file: passed to the target; not consumed yet */
+    bool replaces;        /* the target has another version */
     bool is_begun, has_ended;
     enum outcome outcome; /* of the last request */
     struct report report;
@@ -274,13 +275,26 @@ read_piece(struct copy *copy)
 
 /* ---- the lookup at the target ------------------------------------------------------------- */
 
-static void
-decide_by_time(struct copy *copy)
+static void make_folder(struct copy *);
+
+static bool
+is_taken(const struct copy *copy, const struct entry *source, const struct entry *target)
 {
+    const struct copier *copier = copy->all->copier;
+
+    return !copier->takes || copier->takes(copier->context, copy->path, source, target);
+}
+
+/* A listing may lack the real time of a file, so the comparison uses a lookup. */
+static void
+compare(struct copy *copy)
+{
+    const struct entry *here = &copy->here.entry, *there = &copy->there.entry;
+
     if (copy->outcome != DONE)
         fail(copy, false);
-    else if (copy->here.entry.mtime_ns > copy->there.entry.mtime_ns)
-        copy->next = read_piece;
+    else if (entry_difference(here, there) && is_taken(copy, here, there))
+        copy->next = here->is_directory ? make_folder : read_piece;
     else
         succeed(copy);
 }
@@ -297,7 +311,7 @@ look_here(struct copy *copy)
     struct copier_side *source = &copy->all->copier->source;
 
     copy->here = (struct lookup){ .path = copy->path, .ended = on_looked_here };
-    copy->next = decide_by_time;
+    copy->next = compare;
     copy->is_waiting = true;
     source->kind->lookup(source->backend, &copy->here);
 }
@@ -314,6 +328,7 @@ make_folder(struct copy *copy)
         .path = copy->path,
         .seq = ++copy->all->seq,
         .mode = copy->entry.mode | more,
+        .clear = copy->replaces,
         .ended = on_ended };
     copy->next = after_write;
     copy->is_waiting = true;
@@ -332,11 +347,11 @@ decide(struct copy *copy)
     }
     if (is_there && copy->all->copier->is_whole && copy->entry.is_directory && there->is_directory)
         copier_note_folder(copy->all, copy->path, &copy->entry); /* after an interruption */
-    if (!is_there && copy->all->copier->adds_none)
-        succeed(copy);
-    else if (!is_there)
+    copy->replaces = is_there;
+    if (!is_there && is_taken(copy, &copy->entry, NULL))
         copy->next = copy->entry.is_directory ? make_folder : read_piece;
-    else if (copy->all->copier->takes_newer && !copy->entry.is_directory && !there->is_directory)
+    else if (is_there && copy->all->copier->takes &&
+        !(copy->entry.is_directory && there->is_directory))
         copy->next = look_here;
     else
         succeed(copy);

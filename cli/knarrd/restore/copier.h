@@ -7,8 +7,8 @@
  *     walk ──▶ is the file there? ──▶ read a piece ◀──▶ write the piece ──▶ next file
  *
  * A file appears at the target complete, with its mode and time, or not at all.  So an interrupted
- * copy continues with another call of copier_run().  No file is removed at the target.  Only a
- * newer file replaces a file, and only with `takes_newer`.
+ * copy continues with another call of copier_run().  Only `takes` lets a file replace a file or
+ * a directory at the target.
  *
  * A file that cannot be read is counted, and the copy continues.  The copy ends if the target
  * fails, or if many files in a row cannot be read.
@@ -26,14 +26,18 @@ struct copier {
     struct copier_side listed; /* the source again, for the walk */
     bool is_encrypted;         /* the source may have encrypted files */
     const char *start;         /* copy files at and below this path */
-    bool takes_newer;          /* a newer file replaces the target's file */
-    bool adds_none;            /* copy only files that the target already has */
     bool is_whole;             /* existing directories get the source's mode and time, too */
     bool takes_foreign;        /* also copy entries at the top that are no accounts */
     /* Called by copier_count() for each foreign entry that is left out; may be NULL. */
     void (*has_skipped)(void *context, const char *path);
     /* NULL: copy all files. */
     bool (*is_wanted)(void *context, const char *path, const struct entry *);
+    /*
+     * Decides about a wanted file or directory that the target lacks (`target` is NULL), or that
+     * differs there.  NULL: copy the first kind, and keep the second.
+     */
+    bool (*takes)(void *context, const char *path, const struct entry *source,
+        const struct entry *target);
     /*
      * Called for every piece, and with `is_end` at the end of every file, copied or not; may be
      * NULL.

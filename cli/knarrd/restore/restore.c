@@ -60,7 +60,35 @@ is_wanted(void *context, const char *path, const struct entry *entry)
     const struct restore *self = context;
 
     return !restore_is_redirected(self, self->backup, path, entry) &&
-        !restore_is_removed(self, path);
+        !restore_is_removed(self, self->backup, path);
+}
+
+/* The catalog shows a change of the path that the backup does not have. */
+static bool
+is_changed_here(const struct restore *self, const char *path)
+{
+    struct catalog_version version;
+    struct catalog_pending pending_row;
+
+    if (!self->catalog || !catalog_version_get(self->catalog, path, &version))
+        return false;
+    return version.seq > self->common_seq ||
+        (restore_find_pending(self, self->backup, path, &pending_row) &&
+            pending_row.kind == SYNC_PATH && !pending_row.compares);
+}
+
+/*
+ * --newer.  A backup that is ahead has the newer version of every file that no client has changed
+ * on the primary since.  Without this knowledge, the later time counts.
+ */
+static bool
+is_newer(void *context, const char *path, const struct entry *source, const struct entry *target)
+{
+    const struct restore *self = context;
+
+    if (!target || source->is_directory || target->is_directory)
+        return !target;
+    return source->mtime_ns > target->mtime_ns || (self->is_ahead && !is_changed_here(self, path));
 }
 
 static void
@@ -141,12 +169,12 @@ copy_whole(struct restore *self, struct report *report)
     if (outcome == DONE)
         outcome = restore_mark(self, &self->conf->primary, report);
     if (outcome == DONE)
-        restore_from_others(self, false);
-    if (outcome == DONE)
         outcome = copier_run(&self->copier, report);
     progress_end(&self->progress);
     if (outcome == DONE)
-        restore_from_others(self, true);
+        restore_from_others(self);
+    if (outcome == DONE) /* again, with the highest change that came back */
+        outcome = restore_mark(self, &self->conf->primary, report);
     if (outcome == DONE)
         outcome = restore_redirects(self, report);
     if (outcome == DONE)
@@ -157,13 +185,24 @@ copy_whole(struct restore *self, struct report *report)
 static enum outcome
 copy_more(struct restore *self, struct report *report)
 {
-    enum outcome outcome = copier_run(&self->copier, report);
+    enum outcome outcome = self->options->is_newer ? restore_check_ahead(self, report) : DONE;
 
+    if (outcome == DONE)
+        outcome = copier_run(&self->copier, report);
     progress_end(&self->progress);
     if (outcome == DONE && self->options->is_newer && !self->options->uri &&
         self->copier.failed == 0) /* otherwise the backup still has newer files */
         outcome = restore_catch_up(self, report);
     return outcome == DONE ? restore_expect(self, report) : outcome;
+}
+
+static bool
+has_complete_source(const struct restore *self)
+{
+    for (size_t i = 0; i < self->other_count; i++)
+        if (backup_gets_all_files(self->others[i].backup))
+            return true;
+    return backup_gets_all_files(self->backup);
 }
 
 static void
@@ -175,20 +214,22 @@ print_end(const struct restore *self, uint64_t began_ms)
     printf("restored %s file%s, %s, from '%s' in %s\n", text_count(copier->files, files),
         copier->files == 1 ? "" : "s", text_size(copier->bytes, size), self->backup->name,
         text_duration(clock_ms() - began_ms, time));
+    if (!restore_adds_only(self) && !has_complete_source(self))
+        puts(
+            "No backup that was read gets all files. Files that \"excludes\" or \"history\": false "
+            "kept from every backup are not back");
     fflush(stdout);
 }
 
-/* Another backup may have a good copy of a file that cannot be read. */
-static enum outcome
-report_failed(const struct restore *self, struct report *report)
+enum outcome
+restore_check_copied(const struct conf_backend *backup, const struct copier *copier,
+    struct report *report)
 {
-    const struct copier *copier = &self->copier;
-
     if (copier->failed == 0)
         return DONE;
     return report_set(report, REFUSED, copier->first.cause,
         "%" PRIu64 " file%s of '%s' could not be copied; the first: %s", copier->failed,
-        copier->failed == 1 ? "" : "s", self->backup->name, copier->first.text);
+        copier->failed == 1 ? "" : "s", backup->name, copier->first.text);
 }
 
 static enum outcome
@@ -198,6 +239,8 @@ fill_primary(struct restore *self, struct report *report)
     bool is_begun;
     enum outcome outcome = restore_check_primary(self, &is_begun, report);
 
+    if (outcome == DONE && !restore_adds_only(self))
+        restore_look_at_others(self);
     if (outcome == DONE)
         outcome = restore_open_catalog(self, report);
     if (outcome == DONE)
@@ -208,7 +251,7 @@ fill_primary(struct restore *self, struct report *report)
         outcome = (restore_adds_only(self) ? copy_more : copy_whole)(self, report);
     if (outcome == DONE)
         print_end(self, began_ms);
-    return outcome == DONE ? report_failed(self, report) : outcome;
+    return outcome == DONE ? restore_check_copied(self->backup, &self->copier, report) : outcome;
 }
 
 /* ---- the command ------------------------------------------------------------------------- */
@@ -256,7 +299,10 @@ run(struct restore *self, struct report *report)
         outcome = restore_check_backup(self, report);
     if (outcome == DONE)
         outcome = (self->options->is_in_place ? restore_in_place : fill_primary)(self, report);
-    return outcome;
+    if (outcome != DONE || self->warnings == 0)
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "the server can start, but files may be missing or old: see the lines above");
 }
 
 static void
@@ -293,7 +339,7 @@ restore(struct conf *conf, const struct restore_options *options, struct report 
         outcome = uri_to_path(view_of(options->uri), view_of(conf->default_account),
             view_of(conf->default_user), path, report);
     self.copier = (struct copier){ .start = path,
-        .takes_newer = options->is_newer,
+        .takes = options->is_newer ? is_newer : NULL,
         .is_whole = !options->is_missing && !options->is_newer,
         .takes_foreign = options->is_forced,
         .has_skipped = has_skipped,

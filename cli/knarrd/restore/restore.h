@@ -19,6 +19,9 @@
  *     without the catalog    if a policy redirects a file, and a target of the policy has the file,
  *                            .redirect.json names the file for the next start
  *
+ * The other backups add the changes that the named backup lacks (restore_others.c).  If a backup was
+ * not seen, or a file is in doubt, the restore ends, says so, and returns REFUSED.
+ *
  * The journal stays, too: the next start applies the changes that only the journal has.
  */
 

@@ -129,6 +129,8 @@ restore_in_place(struct restore *self, struct report *report)
     if (outcome == DONE)
         outcome = restore_settle(self->conf, self->backup, report);
     if (outcome == DONE)
+        restore_look_at_others(self);
+    if (outcome == DONE)
         outcome = restore_open_catalog(self, report);
     if (outcome == DONE)
         outcome = restore_set_aside(self, report);
@@ -140,5 +142,7 @@ restore_in_place(struct restore *self, struct report *report)
         print_bucket(self);
     if (outcome == DONE && is_local)
         outcome = restore_redirects(self, report);
+    if (outcome == DONE)
+        restore_name_better_others(self);
     return outcome == DONE ? restore_expect(self, report) : outcome;
 }

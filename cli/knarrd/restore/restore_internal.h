@@ -2,11 +2,17 @@
 #define CLI_KNARRD_RESTORE_RESTORE_INTERNAL_H
 
 #include "actors/catalog/catalog.h"
-#include "actors/place/place.h"
+#include "actors/place/judge.h"
 #include "cli/knarr/output/progress.h"
 #include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/restore/copier.h"
 #include "cli/knarrd/restore/restore.h"
+
+/* A backup that has answered, with the facts from its marker. */
+struct restore_source {
+    const struct conf_backend *backup;
+    uint64_t seq, marked_ns;
+};
 
 struct restore {
     const struct conf *conf;
@@ -14,10 +20,17 @@ struct restore {
     const struct conf_backend *backup;
     struct workspace workspace;
     struct workers workers;
-    struct marker found;     /* the backup's marker */
+    struct marker found;   /* the backup's marker */
+    struct marker history; /* the marker with the latest lives, of all backups that are read */
+    struct restore_source others[BACKUPS_MAX]; /* from the lowest seq to the highest */
+    size_t other_count;
+    struct restore_source newest; /* of the backups that were copied */
+    unsigned warnings;            /* printed so far; with a warning, the restore fails at its end */
+    bool is_ahead;                /* --newer: the backup has changes that the primary lacks */
+    uint64_t common_seq;     /* --newer: the backup lacks the primary's changes after this change */
     struct catalog *catalog; /* NULL: lost or outdated */
-    bool is_outdated;        /* the backup had no part in the last run of the server */
-    char id[PLACE_ID_BYTES]; /* the primary's id in the catalog, or "" */
+    bool is_outdated;        /* no backup that answers had a part in the last run of the server */
+    struct known_primary known; /* from the catalog and the journal, unless they are outdated */
     struct copier copier;
     struct progress progress;
 };
@@ -30,6 +43,9 @@ enum outcome restore_open(const struct conf *, const struct conf_backend *,
 enum outcome restore_open_source(const struct conf *, const struct conf_backend *, struct copier *,
     struct report *);
 void restore_close(struct copier_side *);
+/* REFUSED if a file could not be copied. */
+enum outcome restore_check_copied(const struct conf_backend *, const struct copier *,
+    struct report *);
 /* REFUSED while a server runs. */
 enum outcome restore_open_workspace(struct restore *, struct report *);
 /* Closes the places, the catalog and the workspace. */
@@ -48,6 +64,8 @@ enum outcome restore_look_at_primary(const struct restore *, struct place *, str
 enum outcome restore_check_primary(const struct restore *, bool *is_begun, struct report *);
 /* Marks a place, the primary's or a backup's, as the place of the primary's files. */
 enum outcome restore_mark(const struct restore *, const struct conf_backend *at, struct report *);
+/* The start of --newer: sets `is_ahead` and `common_seq`. */
+enum outcome restore_check_ahead(struct restore *, struct report *);
 /* The end of --newer: the primary's marker gets the history of the backup. */
 enum outcome restore_catch_up(const struct restore *, struct report *);
 enum outcome restore_open_catalog(struct restore *, struct report *);
@@ -64,13 +82,17 @@ enum outcome restore_begin(const struct restore *, struct report *);
 enum outcome restore_end(const struct restore *, struct report *);
 void restore_read_unfinished(const char *directory, char name[NAME_BYTES_MAX + 1]);
 
-/*
- * restore_others.c: copies files from other backups, before or after the main copy.  Reports and
- * skips a backup that fails.
- */
-void restore_from_others(const struct restore *, bool is_after);
+/* restore_others.c.  These functions print a warning for each backup that fails, and go on. */
+void restore_look_at_others(struct restore *);
+/* After the copy of the named backup: adds the newer files of the other backups. */
+void restore_from_others(struct restore *);
+/* --in-place copies nothing: names the backups that may have more files. */
+void restore_name_better_others(struct restore *);
+/* The nearest change in the catalog that is pending for the path at this backup. */
+bool restore_find_pending(const struct restore *, const struct conf_backend *, const char *path,
+    struct catalog_pending *);
 /* A client removed the file, and the removal has not reached the backup yet. */
-bool restore_is_removed(const struct restore *, const char *path);
+bool restore_is_removed(const struct restore *, const struct conf_backend *, const char *path);
 
 /* restore_redirects.c: the content stays on this backup, or on other backups in the catalog. */
 bool restore_is_redirected(const struct restore *, const struct conf_backend *, const char *path,

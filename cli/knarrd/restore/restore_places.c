@@ -63,7 +63,8 @@ restore_check_backup(struct restore *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "'%s' is in the memory of the server, and is empty now", backup->name);
     outcome = restore_look(self->conf, backup, &place, report);
-    self->found = place.marker;
+    self->found = self->history = place.marker;
+    self->newest = (struct restore_source){ backup, place.marker.seq, place.marker.written_ns };
     if (outcome != DONE || (place.marker.id[0] && !place.is_empty))
         return outcome;
     if (place.is_empty)
@@ -143,10 +144,10 @@ restore_open_catalog(struct restore *self, struct report *report)
 
     if (outcome != DONE || !known.is_known)
         return outcome;
-    self->is_outdated = !restore_adds_only(self) && !was_there(&known, &self->found);
+    self->is_outdated = !restore_adds_only(self) && !was_there(&known, &self->history);
     if (self->is_outdated)
         return DONE;
-    memcpy(self->id, known.id, sizeof self->id);
+    self->known = known;
     return catalog_open(&self->catalog, self->workspace.directory, report);
 }
 
@@ -175,14 +176,20 @@ mark(const struct restore *self, const struct conf_backend *at, const struct mar
     return place_mark(place_kind(at->kind), &args, wanted, &place, report);
 }
 
-/* The primary gets the lives of the backup, so the other backups recognise the primary. */
+/*
+ * The primary gets the lives of the backups, so the backups recognise the primary.  A backup with a
+ * higher change than the newest copied backup will be ahead: the server does not overwrite its files.
+ */
 enum outcome
 restore_mark(const struct restore *self, const struct conf_backend *at, struct report *report)
 {
-    struct marker wanted = self->found;
+    struct marker wanted = self->history;
     enum outcome outcome = DONE;
 
-    memcpy(wanted.id, self->id, sizeof wanted.id);
+    for (size_t i = 0; i < wanted.life_count; i++)
+        if (i + 1 == wanted.life_count || wanted.lives[i + 1].since > self->newest.seq)
+            wanted.lives[i].until = self->newest.seq + 1;
+    memcpy(wanted.id, self->known.id, sizeof wanted.id);
     wanted.name[0] = '\0';
     if (!wanted.id[0])
         outcome = marker_make_id(wanted.id, report);
@@ -203,6 +210,48 @@ add_lives(struct marker *own, const struct marker *found)
     marker_add_life(own, last);
 }
 
+/* The backup's changes in its last life are back now. */
+static void
+extend_life(struct marker *own, const struct marker *found)
+{
+    for (size_t i = 0; i < own->life_count && !marker_includes(own, found); i++)
+        if (own->lives[i].id == marker_last_life(found)->id)
+            own->lives[i].until = found->seq + 1;
+}
+
+/* The last change before the first run of the primary that the backup has missed. */
+static uint64_t
+find_common_seq(const struct marker *own, const struct marker *found)
+{
+    uint64_t seq = found->seq;
+
+    for (size_t i = own->life_count; i > 0 && !marker_find_life(found, own->lives[i - 1].id); i--)
+        seq = own->lives[i - 1].since < seq ? own->lives[i - 1].since : seq;
+    return seq;
+}
+
+/*
+ * Only the catalog can tell which files clients have changed on the primary since.  After a crash,
+ * the catalog lacks the last changes.
+ */
+enum outcome
+restore_check_ahead(struct restore *self, struct report *report)
+{
+    const struct known_primary *known = &self->known;
+    struct place place;
+    const enum outcome outcome = restore_look_at_primary(self, &place, report);
+
+    if (outcome != DONE || strcmp(place.marker.workspace, self->found.workspace) != 0)
+        return outcome;
+    self->common_seq = find_common_seq(&place.marker, &self->found);
+    if (known->is_known && self->found.seq > known->last_seq)
+        self->is_ahead = true;
+    else if (!self->catalog || catalog_checkpoint_seq(self->catalog) == known->last_seq)
+        self->is_ahead = !marker_includes(&place.marker, &self->found) ||
+            (place.has_seq && place.seq < known->least_seq && place.seq < self->found.seq);
+    return DONE;
+}
+
 /*
  * The primary now has the newer files of the backup, and the marker must say so.  Otherwise the
  * next start would not use the backup.
@@ -218,7 +267,10 @@ restore_catch_up(const struct restore *self, struct report *report)
         strcmp(place.marker.workspace, self->found.workspace) != 0)
         return outcome;
     wanted = place.marker;
-    if (marker_find_life(&self->found, marker_last_life(&wanted)->id)) { /* a reset primary */
+    if (marker_find_life(&wanted, marker_last_life(&self->found)->id)) {
+        extend_life(&wanted, &self->found);
+    } else if (marker_find_life(&self->found,
+                   marker_last_life(&wanted)->id)) { /* a reset primary */
         wanted = self->found;
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
         wanted.name[0] = '\0';
@@ -235,5 +287,9 @@ restore_expect(struct restore *self, struct report *report)
 
     if (!self->catalog)
         outcome = catalog_open(&self->catalog, self->workspace.directory, report);
+    for (size_t i = 0; i < self->conf->backup_count && !restore_adds_only(self); i++)
+        if (outcome == DONE)
+            outcome =
+                journal_note_unrecorded(self->catalog, self->conf->backups[i].name, true, report);
     return outcome == DONE ? journal_expect_restored(self->catalog, report) : outcome;
 }

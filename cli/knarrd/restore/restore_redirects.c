@@ -110,9 +110,33 @@ is_on_primary(const struct metafile_home *primary, const char *path)
     return backend_look(primary->kind, primary->backend, path, &entry, &untold) == DONE;
 }
 
+struct mapping {
+    json_t *maps;
+    json_t *versions; /* {"/default/resources/big.mp4": "the bytes of a struct entry"} */
+};
+
+/* The first backup with the path is the newest.  Another version must not pass for a copy. */
+static bool
+has_newest(struct mapping *mapping, const struct copier_side *side, const char *path)
+{
+    const json_t *known = json_object_get(mapping->versions, path);
+    struct entry entry, newest;
+    struct report untold;
+
+    if (backend_look(side->kind, side->backend, path, &entry, &untold) != DONE)
+        return !known;
+    if (!known) {
+        json_object_set_new_nocheck(mapping->versions, path,
+            json_stringn_nocheck((const char *) &entry, sizeof entry));
+        return true;
+    }
+    memcpy(&newest, json_string_value(known), sizeof newest);
+    return !entry_difference(&entry, &newest);
+}
+
 static enum outcome
 find_redirected(struct restore *self, const struct conf_backend *backup,
-    const struct metafile_home *primary, json_t *maps, struct report *report)
+    const struct metafile_home *primary, struct mapping *mapping, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
     struct copier_side side = { NULL, NULL };
@@ -126,8 +150,8 @@ find_redirected(struct restore *self, const struct conf_backend *backup,
                 walk_prune(walk);
             else if (!walk->entry.is_directory &&
                 is_target(self, backup, walk->path, walk->entry.size) &&
-                !is_on_primary(primary, walk->path))
-                add(maps, walk->path, backup->name);
+                !is_on_primary(primary, walk->path) && has_newest(mapping, &side, walk->path))
+                add(mapping->maps, walk->path, backup->name);
         outcome = walk->outcome;
         *report = walk->report;
         walk_fini(walk);
@@ -172,24 +196,39 @@ add_targets(void *context, const struct policy *rule)
 }
 
 /* If a target does not answer, --missing can restore its files later. */
+static void
+map_backup(struct restore *self, const struct conf_backend *backup,
+    const struct metafile_home *primary, struct mapping *mapping)
+{
+    struct targets targets = { .conf = self->conf };
+    struct report report;
+
+    policies_each_rule(self->conf->redirects, add_targets, &targets);
+    if (!(targets.set >> (backup - self->conf->backups) & 1) ||
+        find_redirected(self, backup, primary, mapping, &report) == DONE)
+        return;
+    self->warnings++;
+    fprintf(stderr,
+        "knarrd: %s\nRedirected files on '%s' are not back: knarr restore %s --missing\n",
+        report.text, backup->name, backup->name);
+}
+
+/* From the newest backup to the oldest. */
 static enum outcome
 make_maps(struct restore *self, const struct metafile_home *primary, struct report *report)
 {
-    struct targets targets = { .conf = self->conf };
-    json_t *maps = json_object();
+    struct mapping mapping = { json_object(), json_object() };
+    size_t left = self->other_count;
     enum outcome outcome;
 
-    policies_each_rule(self->conf->redirects, add_targets, &targets);
-    for (size_t i = 0; i < self->conf->backup_count; i++) {
-        const struct conf_backend *backup = &self->conf->backups[i];
-
-        if ((targets.set >> i & 1) && find_redirected(self, backup, primary, maps, report) != DONE)
-            fprintf(stderr,
-                "knarrd: %s\nRedirected files on '%s' are not back: knarr restore %s --missing\n",
-                report->text, backup->name, backup->name);
-    }
-    outcome = write_maps(maps, primary, report);
-    json_decref(maps);
+    while (left > 0 && self->others[left - 1].seq > self->found.seq)
+        map_backup(self, self->others[--left].backup, primary, &mapping);
+    map_backup(self, self->backup, primary, &mapping);
+    while (left > 0)
+        map_backup(self, self->others[--left].backup, primary, &mapping);
+    outcome = write_maps(mapping.maps, primary, report);
+    json_decref(mapping.maps);
+    json_decref(mapping.versions);
     return outcome;
 }
 

@@ -459,12 +459,10 @@ def on_another_backup(place):
     until(lambda: place.status("c")["state"] == "idle", "c has them")
     same(place.stop(), 0)
     lose(place)
-    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'", "restored 0 files")
+    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'")
     same(tree(place.path("data/viking")), tree(place.path("c")))
     lose(place, catalog=True)
-    has(place.knarr("restore", "b"), "1 file that 'b' lacked came from 'c'")
-    same(content_of(place.path("data/viking/default/resources/a")), b"newer")
-    place.knarr("restore", "c", "--missing")
+    has(place.knarr("restore", "b"), "2 files that 'b' lacked came from 'c'", "these are back, too")
     has_last(place, a=b"newer", new=b"new")
 
 
@@ -513,7 +511,7 @@ def read_only(place):
 
 
 def long_away(place):
-    """A backup that was away in the last run: the other one is not changed before its files are asked for."""
+    """A backup was away in the last run, and the other backup is away during the restore."""
     two(place)
     fill(place)
     os.rename(place.path("b"), place.path("away"))
@@ -525,7 +523,11 @@ def long_away(place):
     whole = tree(place.path("c"))
     os.rename(place.path("away"), place.path("b"))
     lose(place)
-    has(place.knarr("restore", "b"), "'b' lacks the last changes, so .knarr was set aside as .knarr.old-1")
+    os.rename(place.path("c"), place.path("away"))
+    done = place.run("restore", "b")
+    same(done.returncode, 1)
+    has(done.stdout.decode(), "'b' lacks the last changes, so .knarr was set aside as .knarr.old-1")
+    os.rename(place.path("away"), place.path("c"))
     place.start()
     until(lambda: "knarr restore c --newer" in place.knarr("sync", "status"), "c is not taken for an older one")
     same(place.stop(), 0)
@@ -568,9 +570,12 @@ def bucket_in_place(place):
         place.configure([store(service), backup("c", place.path("c"))])
         fill(place)
         lose(place)
-        has(place.knarr("restore", "store", "--in-place"), '"backend": "s3"', '"bucket": "%s"' % service.bucket)
+        done = place.run("restore", "store", "--in-place")  # the bucket's marker may be some seconds old
+        has(done.stdout.decode(), '"backend": "s3"', '"bucket": "%s"' % service.bucket)
+        same(done.returncode, int("knarr restore c --newer" in done.stderr.decode()))
         place.primary = {key: store(service)[key] for key in ("backend", "s3")}
         place.configure([backup("c", place.path("c"))])
+        has(place.knarr("restore", "c", "--newer"), "restored 0 files")
         place.start()
         same(place.knarr("read", ROOT + "a"), SECRET)
         place.write(ROOT + "new", "after the restore", "--wait")

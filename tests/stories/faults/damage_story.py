@@ -319,7 +319,6 @@ def not_restored(place):
     rot(at(place, FIRST, "a"))
     os.rename(place.path(PRIMARY), place.path("lost"))
     has(place.refused("restore", FIRST), "1 file of 'b1' could not be copied", "is damaged")
-    place.knarr("restore", "b2", "--missing")
     same([content_of(at(place, PRIMARY, name)) for name in "ab"] == [SMALL, SMALL], True)
 
 
@@ -338,7 +337,7 @@ stories = [
     ("no change builds on a file that has lost all bytes", emptied),
     ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
     ("the right copy stays under its old name, also after a restart", renamed_and_paused),
-    ("a restore leaves a damaged file to another backup", not_restored),
+    ("a restore takes a damaged file from another backup", not_restored),
 ]
 
 if __name__ == "__main__":
