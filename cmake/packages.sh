@@ -14,24 +14,24 @@ packages_build="
     libexpat1-dev libzstd-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev
 "
 
-# The quick tests: a formatter, Python clients, two S3-compatible services, and a .deb.
+# The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
 packages_test="
     clang-format git binutils dpkg-dev file
     python3 python3-zmq python3-msgpack python3-cryptography
     python3-fsspec python3-pip python3-setuptools python3-wheel
     mount util-linux mandoc procps
     radosgw ceph-mon ceph-osd ceph-common
-    swift-proxy swift-account swift-container swift-object memcached
     bindfs exfat-fuse exfatprogs ntfs-3g
 "
 
 # The long tests: sanitizers and fuzzers, system call injection, file systems in images, a kernel
-# to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, shells.
+# to kill, a clock to turn, promtool, a browser, clients of WebDAV and S3, a second S3 service, shells.
 packages_long="
     g++ clang llvm libclang-rt-dev python3-yaml strace debootstrap e2fsprogs xfsprogs user-mode-linux libfaketime
     prometheus chromium chromium-driver python3-selenium
     curl rclone cadaver davfs2 litmus lintian
     s3cmd awscli python3-boto3 restic s3fs
+    swift-proxy swift-account swift-container swift-object memcached
     zsh fish
 "
 

@@ -53,12 +53,13 @@ foreach(layer base conf transport backends actors client gateway)
       foreach(service ceph swift)
         add_test(NAME ${test}_${service}
                  COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with ${service} $<TARGET_FILE:${target}>)
-        test_in_tier(${test}_${service} unit quick)
         set_tests_properties(${test}_${service} PROPERTIES COST 1000) # begins first
         if(NOT KNARR_TEST_PREFIX) # in the long tier sanitizers see the whole random sequence
           set_tests_properties(${test}_${service} PROPERTIES ENVIRONMENT KNARR_TEST_STEPS=15)
         endif()
       endforeach()
+      test_in_tier(${test}_ceph unit quick)
+      test_in_tier(${test}_swift unit long) # takes minutes
       continue()
     endif()
     if(name STREQUAL "local_disks_test") # disks that keep less of a file than others
