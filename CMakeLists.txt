@@ -40,7 +40,6 @@ endif()
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq)
 pkg_check_modules(CZMQ REQUIRED IMPORTED_TARGET libczmq)
-pkg_check_modules(MSGPACK REQUIRED IMPORTED_TARGET msgpack)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
@@ -54,6 +53,10 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.73)
 pkg_check_modules(ZIP REQUIRED IMPORTED_TARGET libzip)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
+# Debian 12 and 13 have different names for msgpack-c, and Debian 13's file for pkg-config is broken.
+find_path(MSGPACK_INCLUDE_DIRECTORY msgpack.h REQUIRED)
+find_library(MSGPACK_LIBRARY NAMES msgpack-c msgpackc REQUIRED)
+include_directories(SYSTEM ${MSGPACK_INCLUDE_DIRECTORY})
 
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
@@ -68,7 +71,7 @@ endfunction()
 
 layer(base PkgConfig::XXHASH PkgConfig::CRYPTO PkgConfig::EXPAT)
 layer(conf knarr_base PkgConfig::JANSSON PkgConfig::CZMQ)
-layer(transport knarr_base PkgConfig::ZMQ PkgConfig::MSGPACK PkgConfig::ZSTD)
+layer(transport knarr_base PkgConfig::ZMQ ${MSGPACK_LIBRARY} PkgConfig::ZSTD)
 layer(backends knarr_base PkgConfig::CURL PkgConfig::JANSSON)
 layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)

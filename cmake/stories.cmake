@@ -71,7 +71,7 @@ story(init quick)
 story(doctor quick)
 story(import quick)
 story(append long)
-story(verify quick)
+story(verify long)
 story(repair quick)
 story(damage quick)
 story(limits quick)
@@ -115,6 +115,10 @@ busy_story(many long)
 # The package in a machine of its own.  cpack writes into the build, as form/install does.
 story(service long /usr/bin/python3 ${CMAKE_SOURCE_DIR}/tests/install/service_story.py ${CMAKE_BINARY_DIR})
 set_tests_properties(${KNARR_TEST_PREFIX}stories/service PROPERTIES RESOURCE_LOCK package)
+foreach(release bookworm trixie) # Debian 12 and 13
+  busy_story(quickstart_${release} long /usr/bin/python3
+             ${CMAKE_SOURCE_DIR}/tests/install/quickstart_story.py ${CMAKE_BINARY_DIR} ${release})
+endforeach()
 
 set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
 busy_story(crash_sweep quick ${sweep} --kills 150)

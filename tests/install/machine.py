@@ -56,17 +56,17 @@ class Unable(Exception):
     """This machine cannot start another one, and why."""
 
 
-def bare_root(directory):
+def bare_root(directory, release="bookworm"):
     """Whole, or not there."""
     root = os.path.join(directory, "root")
     if os.path.isdir(root):
         return root
     mirror = subprocess.run(
-        ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Codename: bookworm", "Origin: Debian"],
+        ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian"],
         capture_output=True, text=True).stdout.split("\n")[0]
     shutil.rmtree(root + ".new", ignore_errors=True)
     os.makedirs(root + ".new")
-    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", "bookworm", root + ".new",
+    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", release, root + ".new",
                            *([mirror] if mirror else [])], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         raise Unable("debootstrap cannot make a bare Debian:\n" + done.stdout[-2000:])
