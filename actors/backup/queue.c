@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 struct queues *
@@ -88,10 +89,31 @@ queue_index(const struct queues *queues, const struct queue *q)
     return (unsigned) (q - queues->of);
 }
 
+enum { FILLING_NAME_BYTES = 32 };
+
+/* A number in the catalog. The last files of a comparison may still be pending after a restart. */
+static const char *
+filling_name(const struct queue *q, char name[FILLING_NAME_BYTES])
+{
+    snprintf(name, FILLING_NAME_BYTES, "filling/%" PRIu32, q->id);
+    return name;
+}
+
+void
+queue_set_filling(struct queues *queues, struct queue *q, bool is_on)
+{
+    char name[FILLING_NAME_BYTES];
+    struct report report; /* a failure breaks the catalog */
+
+    q->filling.is_on = is_on;
+    catalog_set_number(queues->args.catalog, filling_name(q, name), is_on, &report);
+}
+
 unsigned
 queues_add(struct queues *queues, uint32_t id, const char *name)
 {
     struct queue *q = &queues->of[queues->backup_count];
+    char number[FILLING_NAME_BYTES];
 
     assert(queues->backup_count < WAIT_BACKUPS_MAX);
     q->id = id;
@@ -99,6 +121,8 @@ queues_add(struct queues *queues, uint32_t id, const char *name)
     q->loaded_path = memory_new(PATH_BYTES_MAX + 1);
     catalog_pending_sum(queues->args.catalog, id, &q->spilled, &q->spilled_bytes);
     q->promised = q->spilled;
+    q->filling.is_on =
+        q->spilled > 0 && catalog_number(queues->args.catalog, filling_name(q, number)) > 0;
     q->walk_number = queues->args.first_attempt; /* differs from the walks of earlier queues */
     q->has_rows = true;
     q->parked_due_ms = UINT64_MAX;
@@ -251,7 +275,7 @@ end_filling(struct queues *queues, struct queue *q)
 {
     uint64_t held, missing;
 
-    q->filling.is_on = false;
+    queue_set_filling(queues, q, false);
     catalog_held_count(queues->args.catalog, q->id, &held, &missing);
     LOG(INFO, "backup_filled",
         "backup=%s files=%" PRIu64 " copied=%" PRIu64 " held=%" PRIu64 " missing=%" PRIu64, q->name,

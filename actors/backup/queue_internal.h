@@ -187,6 +187,7 @@ void queue_unlist(struct queue *, struct item *);
  * superseded.
  */
 void queue_forget(struct queues *, struct queue *, struct item *);
+void queue_set_filling(struct queues *, struct queue *, bool is_on);
 void queue_drop_body(struct queue *, struct item *);
 void queue_unindex(struct queue *, struct item *);
 

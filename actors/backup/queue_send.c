@@ -99,8 +99,10 @@ begin_tree(struct queues *queues, struct queue *q, struct item *tree, struct ord
     begin_walk(q, tree);
     if (!tree->removes)
         catalog_held_delete_below(queues->args.catalog, q->id, tree->path);
-    if (!tree->removes && strcmp(tree->path, "/") == 0)
-        q->filling = (struct filling){ .is_on = true, .is_counting = true };
+    if (!tree->removes && strcmp(tree->path, "/") == 0) {
+        q->filling = (struct filling){ .is_counting = true };
+        queue_set_filling(queues, q, true);
+    }
     *order = (struct order){
         .attempt = queues->next_attempt,
         .seq = tree->seq,

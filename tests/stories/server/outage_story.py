@@ -149,7 +149,25 @@ def not_complete_yet(place):
     check(place, 0, "--max-lag", "1h")
 
 
+def restart_at_the_last_file(place):
+    """The comparison has ended, but the copy has not."""
+    place.configure([])
+    place.start()
+    place.write(A + "last", "x")
+    place.configure([flaky("b1", place.path("b1"), place.say("control", "put fail refused invalid_path path=last"))])
+    place.knarr("reload")
+    until(lambda: place.status()["pending"] == 1 and place.status()["oldest_uri"] == A + "last", "only the file is left")
+    same(place.stop(), 0)
+    place.start()
+    same(place.status()["gap"], "is not filled yet")
+    place.say("control", "")
+    place.knarr("sync", "retry")
+    place.in_sync()
+    check(place, 0)
+
+
 stories = [
+    ("a restart does not end the first copy", restart_at_the_last_file),
     ("a check is not OK with backups that are never complete", never_complete),
     ("a check is not OK before the only backup is complete", not_complete_yet),
     ("a monitor hears by the exit status and one line", monitored),
