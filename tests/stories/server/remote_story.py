@@ -215,6 +215,10 @@ def sealed(place):
         place.knarr("get", ROOT + name, place.path("got"))
         same(content_of(place.path("got")), b"x" * size)
     has(" ".join(place.knarr("key", "audit").split()), "far 3 files")
+    same(place.stop(), 0)
+    shutil.rmtree(place.path("data"))
+    os.remove(place.path("keys/master.key"))
+    has(place.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
 
 
 def moved_and_replaced(place):
