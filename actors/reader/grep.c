@@ -39,6 +39,15 @@ folds_too_much(struct view text, bool ignore_case)
     return folded > FOLDED_MAX;
 }
 
+/* \X looks back over all earlier flags of a line, so \X* is quadratic without a callout. */
+static int
+is_cluster(pcre2_callout_enumerate_block *item, void *text)
+{
+    const char *at = ((const struct view *) text)->at + item->pattern_position;
+
+    return memmem(at, item->next_item_length, "\\X", 2) != NULL;
+}
+
 static enum outcome
 compile(pcre2_code **code, struct view text, bool ignore_case, struct report *report)
 {
@@ -77,6 +86,11 @@ grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struc
             "the pattern takes too long; use fewer ranges of characters beyond ASCII");
     if (compile(&code, text, ignore_case, report) != DONE)
         return REFUSED;
+    if (pcre2_callout_enumerate(code, is_cluster, &text) != 0) {
+        pcre2_code_free(code);
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "\\X takes too long; use \\P{M}\\p{M}* for a character with its marks");
+    }
     *pattern = pattern_new(code, PCRE2_JIT_COMPLETE, pause);
     return DONE;
 }

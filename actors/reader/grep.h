@@ -13,7 +13,7 @@
  * has no lines.
  *
  * The expression is Perl-compatible and uses UTF-8. Invalid UTF-8 never matches, but is harmless.
- * The work is limited: see pattern.h.
+ * The work is limited: see pattern.h. \C and \X are refused.
  */
 
 #include "actors/reader/pattern.h"

@@ -150,8 +150,8 @@ a_scan_goes_on_where_another_was(void)
 static void
 what_is_wrong_with_a_pattern_is_told_and_where(void)
 {
-    static const char *const wrong[] = { "", "a(b", "[z-a]", "*a", "a\\", "\\C", "(?<n>a)(?<n>b)",
-        "\xff" };
+    static const char *const wrong[] = { "", "a(b", "[z-a]", "*a", "a\\", "\\C", "a\\X*",
+        "a(?C1)\\E\\X*", "(?<n>a)(?<n>b)", "\xff" };
     struct pattern *grep;
 
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
