@@ -22,7 +22,7 @@ from ovpack_story import backup, manifest_of, package
 from support import content_of, main, same
 
 SEED = int(os.environ.get("KNARR_SEED") or 1)
-REQUESTS = int(os.environ.get("KNARR_REQUESTS", 2000))  # to HTTP; S3 has fewer operations, and gets half
+REQUESTS = int(os.environ.get("KNARR_REQUESTS", 1200))  # to HTTP; S3 has fewer operations, and gets half
 SOURCES = os.path.join(paths.STORIES, "../../gateway")
 ROOT = "a root key"
 R = "viking://resources"
@@ -115,7 +115,7 @@ def form(dice, is_backup):
     return FORM % dice.text(backup({"resources/" + name: b"a" for name in files}) if is_backup else package(files=files, manifest=manifest))
 
 
-def parameters(dice, handler, upload):
+def sound_parameters(dice, handler, upload):
     if handler in ("fs_mv", "fs_cp"):
         sound = {"from_uri": dice.uri(), "to_uri": dice.uri(), "recursive": True}
     elif handler == "content_batch_write":
@@ -126,6 +126,21 @@ def parameters(dice, handler, upload):
     else:
         sound = {"uri": dice.uri(), **{"content_write": {"content": "a"}, "search_grep": {"pattern": "^(a|b)+"},
                                   "search_glob": {"pattern": "**/{a,[b-d]}*"}}.get(handler, {})}
+    return sound
+
+
+def shortened(sound):
+    """For each text in a JSON value: the value with that text empty, and with one character."""
+    if isinstance(sound, str):
+        yield from ("", sound[:1])
+    elif isinstance(sound, dict):
+        yield from ({**sound, name: short} for name in sound for short in shortened(sound[name]))
+    elif isinstance(sound, list):
+        yield from (sound[:i] + [short] + sound[i + 1:] for i in range(len(sound)) for short in shortened(sound[i]))
+
+
+def parameters(dice, handler, upload):
+    sound = sound_parameters(dice, handler, upload)
     sound.update((name, OPTIONS[name]) for name in dice.sample(sorted(OPTIONS), dice.choice((0, 0, 1, 4))))
     return dice.value(sound, dice.choice((0, 0.15, 0.4)))
 
@@ -164,6 +179,10 @@ def http_requests(place):
     keys = [keys[0], *[keys[1]] * 8, ROOT]
     rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
     with_work = [row for row in rows if re.match("content|fs|search|pack|webdav", row[2])]
+    prepare()
+    for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
+        for short in shortened(sound_parameters(Dice(SEED), handler, lambda: "absent")):
+            ask(place, method, path, headers={"X-API-Key": keys[1]}, **{"body" if method == "POST" else "query": short})
     survive(place, REQUESTS, rows + 3 * with_work, send, prepare)
 
 
