@@ -203,9 +203,9 @@ take_over(struct journal *journal, const struct metafile_home *primary, uint64_t
     const bool is_due = !takeover_is_complete(journal->catalog) || journal->redo->is_restored;
     bool is_foreign;
 
-    if (openviking_has_run(primary, &is_foreign, report) != DONE)
+    if (openviking_has_run(primary, &journal->redo->openviking_ran, report) != DONE)
         return RETRY;
-    is_foreign = is_foreign || catalog_number(journal->catalog, FOREIGN) > 0;
+    is_foreign = journal->redo->openviking_ran || catalog_number(journal->catalog, FOREIGN) > 0;
     if (!is_due && !is_foreign)
         return DONE;
     return run(&self, is_foreign || since == 0, report); /* knarr has made no change yet */

@@ -155,6 +155,21 @@ def local_dir_was_ignored(place):
     assert tree(place.path("got")) == {b"a.zip": large, b"c.zip": b"newer", b"d.zip": b"the second time"}
 
 
+def an_old_time_does_not_bring_the_former_file_back(place):
+    """A lost file makes every start look again."""
+    put(place.path("data/_backups/b1/default/resources/a.zip"), "OpenViking's")
+    put(place.path("b1/backend_meta.json"), "")
+    put_map(place, "a.zip", "lost.zip")
+    place.configure(agfs=ZIP, knarr=QUICK)
+    place.start()
+    put(place.path("mine/a.zip"), "the client's")
+    os.utime(place.path("mine/a.zip"), (1, 1))
+    place.knarr("import", "mine", "viking://resources", "--wait")
+    until(lambda: "a.zip" not in place.on_primary(), "the file is redirected")
+    restart(place)
+    same(place.knarr("read", ROOT + "a.zip"), "the client's")
+
+
 def params_were_ignored(place):
     """By OpenViking 0.5.0.  The backup is plain, and the primary is encrypted."""
     root = os.urandom(32)
@@ -331,6 +346,7 @@ main([
     ("what OpenViking did meanwhile is taken over", what_openviking_did_meanwhile_is_taken_over),
     ("what is lacked is known without our own files", what_is_lacked_is_known_without_our_own_files),
     ("redirected files are found although OpenViking ignored local_dir", local_dir_was_ignored),
+    ("a client's file with an old time stays", an_old_time_does_not_bring_the_former_file_back),
     ("redirected files are found although OpenViking ignored params", params_were_ignored),
     ("a redirect without content is reported", a_redirect_without_content_is_reported),
     ("a target that is not configured is reported", a_target_that_is_not_configured_is_reported),
