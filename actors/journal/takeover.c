@@ -200,15 +200,18 @@ take_over(struct journal *journal, const struct metafile_home *primary, uint64_t
     struct report *report)
 {
     struct takeover self = { .journal = journal, .primary = primary };
-    const bool is_due = !takeover_is_complete(journal->catalog) || journal->redo->is_restored;
-    bool is_foreign;
+    const bool is_complete = takeover_is_complete(journal->catalog);
+    const bool is_foreign = catalog_number(journal->catalog, FOREIGN) > 0;
+    bool has_run;
 
-    if (openviking_has_run(primary, &journal->redo->openviking_ran, report) != DONE)
+    if (openviking_has_run(primary, &has_run, report) != DONE)
         return RETRY;
-    is_foreign = journal->redo->openviking_ran || catalog_number(journal->catalog, FOREIGN) > 0;
-    if (!is_due && !is_foreign)
+    has_run = has_run || (is_complete && is_foreign); /* after an export */
+    if (is_complete && !has_run && !journal->redo->is_restored)
         return DONE;
-    return run(&self, is_foreign || since == 0, report); /* knarr has made no change yet */
+    if (has_run) /* the recorded hashes would make OpenViking's changes look like damage */
+        catalog_version_forget(journal->catalog, "/");
+    return run(&self, has_run || is_foreign || since == 0, report); /* 0: no change of knarr yet */
 }
 
 bool

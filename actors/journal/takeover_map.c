@@ -134,17 +134,15 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
     return look(kind, self->backups[b], path);
 }
 
-/* A client may have replaced the file with a file that has an older time. */
+/* A client's file wins, even if the file has an older time. */
 static struct looking
 look_at_former(struct maps *self, unsigned b, const char *path)
 {
-    const struct journal *journal = self->journal;
     struct catalog_version version;
 
-    if (!self->formers[b] ||
-        (!journal->redo->openviking_ran && catalog_version_get(journal->catalog, path, &version)))
+    if (!self->formers[b] || catalog_version_get(self->journal->catalog, path, &version))
         return (struct looking){ .outcome = REFUSED, .is_missing = true };
-    return look(journal->backups[b].kind, self->formers[b], path);
+    return look(self->journal->backups[b].kind, self->formers[b], path);
 }
 
 /* Find the first target with the file. RETRY: not found, and a target is unreachable. */

@@ -48,10 +48,12 @@ def the_next_start_takes_over(place):
     same(place.stop(), 0)
     for _ in range(2):
         same(exported(place), "")
+    put(in_primary(place, "default/resources/a.txt"), "A")
     put(in_primary(place, "default/resources/b.txt"), "b")
     place.start()
+    same(place.knarr("read", ROOT + "a.txt"), "A")
     place.in_sync()
-    same(tree(place.path("b1/default/resources")), {b"a.txt": b"a", b"b.txt": b"b"})
+    same(tree(place.path("b1/default/resources")), {b"a.txt": b"A", b"b.txt": b"b"})
 
 
 def redirected_files_come_back_first(place):

@@ -90,13 +90,14 @@ def what_openviking_did_meanwhile_is_taken_over(place):
     put(in_primary(place, "default/_system/users.json"), "{}")
     place.configure(knarr=QUICK)
     place.start()
-    place.write(ROOT + "a.txt", "a")
     for version in STATE:
-        place.in_sync()
+        place.write(ROOT + "a.txt", "knarr", "--wait")
         same(place.stop(), 0)
         put(in_primary(place, "default/resources/a.txt"), version)
         openviking_ran(place, version)
         place.start()
+        done = place.run("read", ROOT + "a.txt")
+        same((done.stdout, done.stderr), (version.encode(), b""))
         place.in_sync()
         same(content_of(place.path("b1/default/resources/a.txt")), version.encode())
         same([name for name in STATE[version] if os.path.exists(in_primary(place, name))], [])
@@ -145,6 +146,8 @@ def local_dir_was_ignored(place):
     expected = {b"a.zip": large, b"b.zip": b"grown", b"c.zip": b"newer"}
     assert tree(place.path("b1/default/resources")) == expected
     place.knarr("rm", ROOT + "b.zip")
+    place.write(ROOT + "d.zip", "knarr's", "--wait")
+    until(lambda: "d.zip" not in place.on_primary(), "the file is redirected")
     same(place.stop(), 0)
     put(former + "/d.zip", "the second time")
     put_map(place, "d.zip")
