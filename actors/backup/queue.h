@@ -233,6 +233,7 @@ uint64_t queue_retry(struct queues *, unsigned backup, const char *path);
 void queue_await(struct queues *, unsigned backup, uint64_t seq, const char *path, struct wait *);
 
 void queue_state(struct queues *, unsigned backup, struct queue_state *);
+bool queue_is_idle(const struct queues *, unsigned backup); /* the state "idle", in O(1) */
 
 struct target {
     const char *path;

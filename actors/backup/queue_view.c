@@ -171,6 +171,15 @@ state_name(struct queue *q, uint64_t pending, uint64_t lag_ms, bool only_probes)
     return lag_ms < BEHIND_MS ? "syncing" : "behind";
 }
 
+bool
+queue_is_idle(const struct queues *queues, unsigned backup)
+{
+    const struct queue *q = &queues->of[backup];
+
+    return !q->is_open && !q->shut_by && !q->has_rows && !q->has_parked &&
+        q->count + q->spilled + unseen(q) == 0;
+}
+
 void
 queue_state(struct queues *queues, unsigned backup, struct queue_state *state)
 {

@@ -21,11 +21,13 @@
 
 #include <string.h>
 
+#define RESTORES "restores"
+
 enum {
     TOLD_MAX = 4096,         /* files in one message to a store */
     PRUNED_AT_ONCE = 1024,   /* rows in memory */
     TARGET_BYTES_MAX = 9000, /* packed: a path and its URI */
-    UNRECORDED_NAME_BYTES = 160,
+    ACCEPTED_NAME_BYTES = 160,
 };
 
 static void
@@ -53,29 +55,35 @@ is_recorded(struct journal *self, const char *path)
     return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
 }
 
+/* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
 static void
-name_unrecorded(const char *backup, char name[UNRECORDED_NAME_BYTES])
+name_accepted(const char *backup, char name[ACCEPTED_NAME_BYTES])
 {
-    snprintf(name, UNRECORDED_NAME_BYTES, "unrecorded/%s", backup);
+    snprintf(name, ACCEPTED_NAME_BYTES, "accepted/%s", backup);
 }
 
 enum outcome
-journal_note_unrecorded(struct catalog *catalog, const char *backup, bool may_have,
-    struct report *report)
+journal_note_restore(struct catalog *catalog, struct report *report)
 {
-    char name[UNRECORDED_NAME_BYTES];
+    return catalog_set_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1, report);
+}
 
-    name_unrecorded(backup, name);
-    return catalog_set_number(catalog, name, may_have, report);
+enum outcome
+journal_note_accepted(struct catalog *catalog, const char *backup, struct report *report)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    name_accepted(backup, name);
+    return catalog_set_number(catalog, name, catalog_number(catalog, RESTORES), report);
 }
 
 static bool
 has_unrecorded(struct journal *self, unsigned backup)
 {
-    char name[UNRECORDED_NAME_BYTES];
+    char name[ACCEPTED_NAME_BYTES];
 
-    name_unrecorded(self->backups[backup].name, name);
-    return catalog_number(self->catalog, name) > 0;
+    name_accepted(self->backups[backup].name, name);
+    return catalog_number(self->catalog, RESTORES) > catalog_number(self->catalog, name);
 }
 
 bool

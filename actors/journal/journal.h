@@ -79,11 +79,12 @@ struct journal_args {
  */
 enum outcome journal_expect_restored(struct catalog *, struct report *);
 /*
- * `may_have`: the backup may have files of clients that the catalog does not know. Its extra files
- * then count as missing on the primary, and no prune removes them. The caller commits.
+ * After a restore of the whole primary, a backup may have files of clients that the catalog does not
+ * know. So extra files count as missing on the primary, and no prune removes them, until the operator
+ * accepts the backup. The caller commits.
  */
-enum outcome journal_note_unrecorded(struct catalog *, const char *backup, bool may_have,
-    struct report *);
+enum outcome journal_note_restore(struct catalog *, struct report *);
+enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
 
 /* True after a clean stop that left no work on the primary's files for the next start. */
 bool journal_is_at_rest(struct catalog *);

@@ -104,8 +104,9 @@ struct outage {
 
 /* A backup's store has not answered a probe yet; actors/journal/silence.c. */
 struct silence {
-    uint64_t since_ms; /* 0: the store has answered */
-    uint64_t ask_ms;   /* time of the next probe */
+    uint64_t since_ms;     /* 0: the store has answered */
+    uint64_t asked_ms;     /* time of the last probe; 0: none */
+    uint64_t complete_seq; /* in the last probe */
 };
 
 enum { GATE_PAUSED, GATE_RATE, GATE_TIMED_RATE, GATE_FROM, GATE_TO, GATE_NUMBERS };

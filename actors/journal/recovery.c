@@ -18,6 +18,8 @@
  *     PUT                         write its bytes or its stage   enqueue again; copy the
  *                                   again; if a restore lost       current file
  *                                   the stage: nothing
+ *     any change before a PUT     after a restore: nothing, if   enqueue again
+ *       whose stage is lost         the PUT's path has a file
  *     PUT of a tail               write the tail again, unless   as for a PUT
  *                                   a later record takes the
  *                                   file from the path
@@ -55,7 +57,7 @@ struct again {         /* a change found in the journal */
     char *compared_ids;
     size_t compared_ids_length;
     bool is_aborted, is_pending_record;
-    bool is_void;              /* an append to a file that has left the path */
+    bool is_void;              /* must not be repeated on the primary */
     struct again *prev, *next; /* in redo->pending */
 };
 
@@ -368,8 +370,7 @@ apply_again(struct journal *self, struct op *op)
     if (op->stage)
         journal_keep_stage(self, op->seq, op->stage);
     self->redo->left++;
-    if (op->kind == CHMOD || op->kind == RENAME || op->is_tail ||
-        (op->stage && self->redo->is_restored))
+    if (op->kind == CHMOD || op->kind == RENAME || op->is_tail)
         attempt |= MAY_FIND_NOTHING;
     if (self->redo->is_restored)
         op->was_ns = 0; /* the restored file may have older content than the attributes describe */
@@ -441,6 +442,30 @@ find_void_appends(struct redo *redo)
     }
 }
 
+/*
+ * A restore has no stages.  The restored file at the path of a stage may be that very version, so
+ * no earlier record may replace or remove the file.
+ */
+static void
+find_void_after_restore(struct journal *self)
+{
+    for (struct again *lost = self->redo->found; lost; lost = lost->hh.next) {
+        const char *path = lost->op->to ? lost->op->to : lost->op->path;
+        struct report untold;
+        struct entry entry;
+
+        if (!lost->op->stage || lost->is_aborted)
+            continue;
+        lost->is_void = true;
+        if (look_at_primary(self, path, &entry, &untold) == REFUSED)
+            continue;
+        for (struct again *again = lost->hh.prev; again; again = again->hh.prev)
+            again->is_void |= again->op->kind != MKDIR && again->op->kind != CHMOD &&
+                (path_overlaps(view_of(again->op->path), view_of(path)) ||
+                    (again->op->to && path_overlaps(view_of(again->op->to), view_of(path))));
+    }
+}
+
 static void
 apply_all_again(struct journal *self)
 {
@@ -448,6 +473,8 @@ apply_all_again(struct journal *self)
     struct again *again, *next;
 
     find_void_appends(redo);
+    if (redo->is_restored)
+        find_void_after_restore(self);
     for (again = redo->found; again; again = again->hh.next)
         if (again->seq >= redo->begin_seq && !again->is_aborted && !again->is_void)
             apply_again(self, again->op);

@@ -145,7 +145,7 @@ look_at_former(struct maps *self, unsigned b, const char *path)
     return look(self->journal->backups[b].kind, self->formers[b], path);
 }
 
-/* Find the first target with the file. RETRY: not found, and a target is unreachable. */
+/* Find the latest version: a target may have missed the last write. RETRY: not found, and a target is unreachable. */
 static struct looking
 look_at_targets(struct maps *self, const json_t *targets, const char *path,
     struct looking (*look_at)(struct maps *, unsigned b, const char *path))
@@ -163,9 +163,9 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path,
                 continue;
             found = look_at(self, b, path);
             found.backup = b;
-            if (found.outcome == DONE)
-                return found;
-            if (!found.is_missing)
+            if (best.outcome != DONE
+                    ? found.outcome == DONE || !found.is_missing
+                    : found.outcome == DONE && found.entry.mtime_ns > best.entry.mtime_ns)
                 best = found;
         }
     }

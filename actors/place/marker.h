@@ -8,6 +8,7 @@
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
  *     seq 4711                                      the highest change that the place has
+ *     complete 4709                                 a backup has had all changes up to this change
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712               the same, after a restore
@@ -43,7 +44,7 @@ struct marker {
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
-    uint64_t seq;
+    uint64_t seq, complete;
     uint64_t used_s;                 /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES]; /* HOST:PATH of the workspace */
     uint64_t written_ns;             /* from marker_read(): the time of the marker's file */

@@ -201,7 +201,7 @@ on_reach(void *arg, struct envelope *envelope)
 {
     struct store *self = arg;
 
-    (void) envelope;
+    self->complete = envelope_message(envelope)->reach.complete;
     if (store_is_dropping(self))
         return;
     handle_is_open(self);

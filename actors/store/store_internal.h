@@ -95,6 +95,7 @@ struct store {
     uint64_t checking_ms;        /* the time to read the marker again, even without a change */
     uint64_t marked_seq;         /* the highest change, according to the marker at the place */
     uint64_t highest;            /* the highest seq applied at the place */
+    uint64_t complete;           /* from the last REACH */
 
     struct report down; /* why the handle is missing or not trusted */
     uint64_t open_next_ms;

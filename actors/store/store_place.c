@@ -109,6 +109,7 @@ marker_wanted(const struct store *self, const struct marker *found)
     memcpy(marker.id, found->id, sizeof marker.id);
     memcpy(marker.name, self->places->backups[self->place_index].name, sizeof marker.name);
     marker.seq = found->seq;
+    marker.complete = found->complete;
     marker.used_s = clock_wall_ns() / 1000000000;
     return marker;
 }
@@ -181,6 +182,7 @@ judge(struct store *self, struct report *report)
     free(self->marker);
     self->marker = memory_copy(&place.marker, sizeof place.marker);
     self->marked_seq = place.marker.seq;
+    self->complete = 0; /* the journal may have meant another disk */
     self->checking_ms = clock_ms() + WATCH_MS;
     memcpy(known->id, place.marker.id, sizeof known->id);
     if (verdict == IS_NEW)
@@ -267,7 +269,8 @@ set_marked_seq(struct store *self, uint64_t seq)
 static bool
 has_news(const struct store *self)
 {
-    return !self->opened.is_careless && self->highest > self->marker->seq;
+    return !self->opened.is_careless &&
+        (self->highest > self->marker->seq || self->complete > self->marker->complete);
 }
 
 /* After a failure, the next change brings the next attempt. */
@@ -281,7 +284,10 @@ write_highest(struct store *self, struct blocking place, struct report *report)
         .mode = 0600,
         .mtime_ns = clock_wall_ns() }; /* the clock of the files, for a restore */
 
-    self->marker->seq = self->highest;
+    if (self->highest > self->marker->seq)
+        self->marker->seq = self->highest;
+    if (self->complete > self->marker->complete)
+        self->marker->complete = self->complete;
     put.size = marker_print(self->marker, text);
     if (blocking_change(place, &put, text, report) == DONE)
         set_marked_seq(self, self->marker->seq);

@@ -47,6 +47,8 @@ is_better(const struct candidate *one, const struct candidate *other)
         return backup_gets_all_files(one->backup);
     if (!one->marker || !other->marker)
         return one->marker != NULL;
+    if (one->marker->complete != other->marker->complete)
+        return one->marker->complete > other->marker->complete;
     if (one->marker->seq != other->marker->seq)
         return one->marker->seq > other->marker->seq;
     return one->files > other->files;

@@ -5,7 +5,7 @@
  * advice - chooses the backup that a start names for a restore, when the primary's files are gone.
  *
  * A backup that gets all files comes before a backup with excludes or without history.  Then the
- * highest change in the marker decides, and then the number of files.
+ * markers decide: the last complete state, and the highest change.  Then the number of files.
  */
 
 #include "actors/place/marker.h"

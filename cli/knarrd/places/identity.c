@@ -300,7 +300,7 @@ acceptance_note(const struct acceptance *self, struct catalog *catalog, struct r
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
-    enum outcome outcome = journal_note_unrecorded(catalog, self->name, false, report);
+    enum outcome outcome = journal_note_accepted(catalog, self->name, report);
 
     if (outcome != DONE)
         return outcome;

@@ -243,6 +243,8 @@ fill_primary(struct restore *self, struct report *report)
         restore_look_at_others(self);
     if (outcome == DONE)
         outcome = restore_open_catalog(self, report);
+    if (outcome == DONE && !restore_adds_only(self))
+        restore_weigh_pending(self);
     if (outcome == DONE)
         outcome = prepare(self, is_begun, report);
     signal(SIGINT, on_interrupt);
@@ -331,6 +333,7 @@ restore(struct conf *conf, const struct restore_options *options, struct report 
 {
     struct restore self = { .conf = conf,
         .options = options,
+        .trusts_removals = options->is_missing || options->is_newer,
         .workspace = { .lock = -1, .primary = -1 } };
     char path[PATH_BYTES_MAX + 1] = "/";
     enum outcome outcome = DONE;

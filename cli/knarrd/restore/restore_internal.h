@@ -11,7 +11,9 @@
 /* A backup that has answered, with the facts from its marker. */
 struct restore_source {
     const struct conf_backend *backup;
-    uint64_t seq, marked_ns;
+    uint64_t seq;      /* the backup has no later change */
+    uint64_t complete; /* the backup has every change up to this change */
+    uint64_t marked_ns;
 };
 
 struct restore {
@@ -22,11 +24,13 @@ struct restore {
     struct workers workers;
     struct marker found;   /* the backup's marker */
     struct marker history; /* the marker with the latest lives, of all backups that are read */
-    struct restore_source others[BACKUPS_MAX]; /* from the lowest seq to the highest */
+    struct restore_source others[BACKUPS_MAX]; /* from the oldest to the newest */
     size_t other_count;
-    struct restore_source newest; /* of the backups that were copied */
-    unsigned warnings;            /* printed so far; with a warning, the restore fails at its end */
-    bool is_ahead;                /* --newer: the backup has changes that the primary lacks */
+    struct restore_source named, newest; /* `newest`: of the backups that were copied */
+    uint64_t restored_seq;               /* the highest change of these backups */
+    bool trusts_removals;                /* a pending removal keeps a file from coming back */
+    unsigned warnings;       /* printed so far; with a warning, the restore fails at its end */
+    bool is_ahead;           /* --newer: the backup has changes that the primary lacks */
     uint64_t common_seq;     /* --newer: the backup lacks the primary's changes after this change */
     struct catalog *catalog; /* NULL: lost or outdated */
     bool is_outdated;        /* no backup that answers had a part in the last run of the server */
@@ -83,7 +87,10 @@ enum outcome restore_end(const struct restore *, struct report *);
 void restore_read_unfinished(const char *directory, char name[NAME_BYTES_MAX + 1]);
 
 /* restore_others.c.  These functions print a warning for each backup that fails, and go on. */
+struct restore_source restore_source_of(const struct conf_backend *, const struct marker *);
 void restore_look_at_others(struct restore *);
+/* With the catalog: sets `trusts_removals`, and warns if every backup lacked changes. */
+void restore_weigh_pending(struct restore *);
 /* After the copy of the named backup: adds the newer files of the other backups. */
 void restore_from_others(struct restore *);
 /* --in-place copies nothing: names the backups that may have more files. */

@@ -3,20 +3,22 @@
  * change numbers in the markers say which backup is newer.  The time of a file never decides: a
  * client may have replaced a file by a file with an older time.
  *
- * The other backups follow the named backup, from the lowest number to the highest:
+ * A backup *covers* another backup if it has every change up to the other's highest change.  The
+ * highest change alone proves nothing: a small change may have overtaken a large change.
  *
- *     the other backup is    the primary lacks the file    the primary has another version
- *     newer                  copied                        copied
- *     as new                 copied                        doubt
- *     older                  doubt: probably removed       left out
+ * The other backups follow the named backup, from the oldest to the newest:
  *
- * A doubt changes nothing.  The restore names the file and fails, and the operator decides.
+ *     the other backup              the primary lacks the file    the primary has another version
+ *     covers the restored backup    copied                        copied
+ *     is covered by that backup     left out: it was removed      left out
+ *     both, or neither              copied                        doubt
  *
- * If the catalog or the configuration shows that the named backup lacks a file, the file comes from
- * any backup.
+ * A doubt changes nothing.  The restore names the file and fails, and the operator decides.  A
+ * surviving catalog settles a doubt if the file was pending on only one of the two backups.  If the
+ * configuration keeps a file from the named backup, the file comes from any backup.
  *
- * A marker is renewed only every few seconds, so its number says nothing about a file with a later
- * time than the marker.  For such a file, the two backups count as equally new.
+ * A marker is renewed only every few seconds, so its numbers say nothing about a file with a later
+ * time than the marker.  For such a file, neither backup covers the other.
  */
 
 #include "actors/policy/plan.h"
@@ -30,9 +32,24 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { NAMED_MAX = 10 }; /* doubtful files of one backup */
+enum { NAMED_MAX = 10 }; /* files of one backup, for each reason */
 
 /* ---- the markers ----------------------------------------------------------------------------- */
+
+struct restore_source
+restore_source_of(const struct conf_backend *backup, const struct marker *marker)
+{
+    const uint64_t seq = marker->seq > marker->complete ? marker->seq : marker->complete;
+
+    return (struct restore_source){ backup, seq, marker->complete, marker->written_ns };
+}
+
+/* True if `one` covers `other`, and `other` does not cover `one`. */
+static bool
+is_newer(const struct restore_source *one, const struct restore_source *other)
+{
+    return one->complete >= other->seq && other->complete < one->seq;
+}
 
 static void
 report_unseen(struct restore *self, const struct conf_backend *backup, const struct report *why)
@@ -67,7 +84,7 @@ insert(struct restore *self, struct restore_source source)
 {
     size_t i = self->other_count++;
 
-    for (; i > 0 && self->others[i - 1].seq > source.seq; i--)
+    for (; i > 0 && self->others[i - 1].complete > source.complete; i--)
         self->others[i] = self->others[i - 1];
     self->others[i] = source;
 }
@@ -87,7 +104,7 @@ look_at(struct restore *self, const struct conf_backend *backup)
         report_unseen(self, backup, &report);
         return;
     }
-    insert(self, (struct restore_source){ backup, place.marker.seq, place.marker.written_ns });
+    insert(self, restore_source_of(backup, &place.marker));
     if (!self->options->is_in_place && !marker_includes(&self->history, &place.marker))
         self->history = place.marker;
 }
@@ -109,7 +126,7 @@ restore_name_better_others(struct restore *self)
     for (size_t i = 0; i < self->other_count; i++) {
         const char *name = self->others[i].backup->name;
 
-        if (self->others[i].seq <= self->found.seq && backup_gets_all_files(self->backup))
+        if (self->others[i].seq <= self->named.complete && backup_gets_all_files(self->backup))
             continue;
         self->warnings++;
         fprintf(stderr, "knarrd: '%s' may have files that '%s' lacks: knarr restore %s --newer\n",
@@ -145,7 +162,43 @@ restore_is_removed(const struct restore *self, const struct conf_backend *backup
 {
     struct catalog_pending pending_row;
 
-    return restore_find_pending(self, backup, path, &pending_row) && pending_row.removes;
+    return self->trusts_removals && restore_find_pending(self, backup, path, &pending_row) &&
+        pending_row.removes;
+}
+
+/* True if the backup had every change at the catalog's last checkpoint. */
+static bool
+was_current(const struct restore *self, const struct restore_source *source)
+{
+    uint64_t rows = 1, bytes;
+    struct catalog_backup row;
+
+    if (catalog_backup_find(self->catalog, source->backup->name, &row))
+        catalog_pending_sum(self->catalog, row.id, &rows, &bytes);
+    return rows == 0 || source->complete >= catalog_checkpoint_seq(self->catalog);
+}
+
+/*
+ * A pending removal may be half of a rename, or may precede a new file at the path.  So the old file
+ * stays away only if another backup brings the new files.
+ */
+void
+restore_weigh_pending(struct restore *self)
+{
+    bool has_current = !self->catalog || was_current(self, &self->named);
+
+    for (size_t i = 0; self->catalog && i < self->other_count; i++)
+        if (was_current(self, &self->others[i])) {
+            has_current = true;
+            self->trusts_removals |= backup_gets_all_files(self->others[i].backup);
+        }
+    if (has_current)
+        return;
+    self->warnings++;
+    fputs(
+        "knarrd: no backup that answers had all changes when the primary was lost. The last files "
+        "may be missing, and renamed or removed files may be back\n",
+        stderr);
 }
 
 static bool
@@ -160,14 +213,18 @@ is_held(const struct restore *self, const struct conf_backend *backup, const cha
 }
 
 static bool
-is_lacking(const struct restore *self, const struct conf_backend *backup, const char *path,
+is_excluded(const struct restore *self, const struct conf_backend *backup, const char *path,
     uint64_t size)
 {
-    const unsigned number = (unsigned) (backup - self->conf->backups);
+    return plan_rule(self->conf, (unsigned) (backup - self->conf->backups), path, size) != NULL;
+}
+
+static bool
+is_pending(const struct restore *self, const struct conf_backend *backup, const char *path)
+{
     struct catalog_pending pending_row;
 
-    return plan_rule(self->conf, number, path, size) ||
-        restore_find_pending(self, backup, path, &pending_row);
+    return restore_find_pending(self, backup, path, &pending_row);
 }
 
 /* ---- one file -------------------------------------------------------------------------------- */
@@ -175,19 +232,17 @@ is_lacking(const struct restore *self, const struct conf_backend *backup, const 
 struct merge {
     struct restore *restore;
     const struct restore_source *source;
-    uint64_t absent, different; /* doubts */
+    uint64_t removed, doubts;
 };
 
-static bool
-doubt(struct merge *merge, uint64_t *count, const char *path, const char *problem)
+static void
+name_file(const struct merge *merge, uint64_t *count, FILE *to, const char *path, const char *fact)
 {
     char uri[URI_BYTES_MAX + 1];
 
-    if (merge->absent + merge->different < NAMED_MAX)
-        text_line(stderr, "knarrd: %s %s '%s'", path_to_uri(view_of(path), uri) ? uri : path,
-            problem, merge->source->backup->name);
-    ++*count;
-    return false;
+    if (++*count <= NAMED_MAX)
+        text_line(to, "%s %s '%s'", path_to_uri(view_of(path), uri) ? uri : path, fact,
+            merge->source->backup->name);
 }
 
 static bool
@@ -200,14 +255,17 @@ static bool
 takes_absent(struct merge *merge, const char *path, const struct entry *entry)
 {
     const struct restore *self = merge->restore;
+    const bool may_lack = !is_newer(&self->named, merge->source) || !self->backup->has_history;
 
     if (entry->is_directory)
-        return merge->source->seq >= self->found.seq || !self->backup->has_history;
+        return may_lack;
     if (restore_is_redirected(self, merge->source->backup, path, entry))
         return false;
-    return merge->source->seq >= self->found.seq || is_after_marker(merge->source, entry) ||
-        !self->backup->has_history || is_lacking(self, self->backup, path, entry->size) ||
-        doubt(merge, &merge->absent, path, "is only on the older backup");
+    if (may_lack || is_after_marker(merge->source, entry) ||
+        is_excluded(self, self->backup, path, entry->size))
+        return true;
+    name_file(merge, &merge->removed, stdout, path, "is only on the older backup");
+    return false;
 }
 
 /* A place such as exFAT loses modes and exact times, so the restored file may only look different. */
@@ -229,9 +287,9 @@ compare_versions(const struct merge *merge, const struct entry *entry, const str
     const struct restore_source *source = merge->source, *newest = &merge->restore->newest;
     const bool is_later = entry->mtime_ns > restored->mtime_ns;
 
-    if (source->seq > newest->seq)
+    if (is_newer(source, newest))
         return !is_later && is_after_marker(newest, restored) ? 0 : 1;
-    if (source->seq < newest->seq)
+    if (is_newer(newest, source))
         return is_later && is_after_marker(source, entry) ? 0 : -1;
     return 0;
 }
@@ -241,17 +299,18 @@ takes_different(struct merge *merge, const char *path, const struct entry *entry
     const struct entry *restored)
 {
     const struct restore *self = merge->restore;
-    const bool is_named_stale = is_lacking(self, self->backup, path, entry->size);
-    const bool is_stale = is_lacking(self, merge->source->backup, path, entry->size);
-    const int order = compare_versions(merge, entry, restored);
+    const struct conf_backend *source = merge->source->backup, *newest = self->newest.backup;
+    int order = compare_versions(merge, entry, restored);
 
-    if (is_on_named(self, path, entry))
+    if (is_on_named(self, path, entry) || is_excluded(self, source, path, entry->size))
         return false;
-    if (is_stale != is_named_stale)
-        return is_named_stale;
-    if (order != 0 || strcmp(entry_difference(entry, restored), "mode") == 0)
-        return order > 0;
-    return doubt(merge, &merge->different, path, "may have a newer version on");
+    if (is_excluded(self, newest, path, entry->size))
+        return true;
+    if (order == 0)
+        order = is_pending(self, newest, path) - is_pending(self, source, path);
+    if (order == 0 && strcmp(entry_difference(entry, restored), "mode") != 0)
+        name_file(merge, &merge->doubts, stderr, path, "may have a newer version on");
+    return order > 0;
 }
 
 static bool
@@ -281,21 +340,20 @@ print_merged(const struct merge *merge, const struct copier *copier)
     if (copier->files > 0)
         printf("%" PRIu64 " file%s that '%s' lacked came from '%s'\n", copier->files,
             copier->files == 1 ? "" : "s", named, name);
-    if (merge->source->seq > merge->restore->found.seq && !merge->restore->catalog)
+    if (is_newer(merge->source, &merge->restore->named) && !merge->restore->trusts_removals)
         printf("'%s' has later changes than '%s'. If clients removed files in between, these are "
                "back, too\n",
             name, named);
+    if (merge->removed > 0)
+        printf("left out: %" PRIu64 " file%s that the newer '%s' no longer has. To get them back: "
+               "knarr restore %s --missing\n",
+            merge->removed, merge->removed == 1 ? "" : "s", named, name);
     fflush(stdout);
-    if (merge->absent > 0)
-        fprintf(stderr,
-            "knarrd: left out: %" PRIu64 " file%s of '%s'. Either a client removed them, or '%s' "
-            "never got them. To get them back: knarr restore %s --missing\n",
-            merge->absent, merge->absent == 1 ? "" : "s", name, named, name);
-    if (merge->different > 0)
+    if (merge->doubts > 0)
         fprintf(stderr,
             "knarrd: for %" PRIu64 " file%s, the markers do not show whether '%s' has the newer "
             "version. To take the versions with a later time: knarr restore %s --newer\n",
-            merge->different, merge->different == 1 ? "" : "s", name, name);
+            merge->doubts, merge->doubts == 1 ? "" : "s", name, name);
 }
 
 static void
@@ -315,16 +373,19 @@ merge_from(struct restore *self, const struct restore_source *source)
     restore_close(&copier.source);
     restore_close(&copier.listed);
     print_merged(&merge, &copier);
-    self->warnings += merge.absent + merge.different > 0;
+    self->warnings += merge.doubts > 0;
     if (outcome == DONE)
         outcome = restore_check_copied(source->backup, &copier, &report);
     if (outcome != DONE) {
         self->warnings++;
         fprintf(stderr, "knarrd: %s\nTo try '%s' again: knarr restore %s --newer\n", report.text,
             source->backup->name, source->backup->name);
-    } else if (source->seq > self->newest.seq && merge.different == 0) {
-        self->newest = *source;
+        return;
     }
+    if (merge.doubts == 0 && source->seq > self->restored_seq)
+        self->restored_seq = source->seq;
+    if (is_newer(source, &self->newest))
+        self->newest = *source;
 }
 
 void

@@ -64,7 +64,8 @@ restore_check_backup(struct restore *self, struct report *report)
             "'%s' is in the memory of the server, and is empty now", backup->name);
     outcome = restore_look(self->conf, backup, &place, report);
     self->found = self->history = place.marker;
-    self->newest = (struct restore_source){ backup, place.marker.seq, place.marker.written_ns };
+    self->named = self->newest = restore_source_of(backup, &place.marker);
+    self->restored_seq = self->named.seq;
     if (outcome != DONE || (place.marker.id[0] && !place.is_empty))
         return outcome;
     if (place.is_empty)
@@ -113,6 +114,11 @@ restore_check_primary(const struct restore *self, bool *is_begun, struct report 
 
     restore_read_unfinished(self->workspace.directory, name);
     *is_begun = strcmp(name, self->backup->name) == 0;
+    if (outcome == DONE && place.is_empty && !place.marker.id[0] && restore_adds_only(self) &&
+        !self->options->uri)
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the primary at %.200s is empty. Restore all files: knarr restore %s",
+            self->conf->primary.place, self->backup->name);
     if (outcome != DONE || place.is_empty || *is_begun || restore_adds_only(self))
         return outcome;
     return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
@@ -178,7 +184,7 @@ mark(const struct restore *self, const struct conf_backend *at, const struct mar
 
 /*
  * The primary gets the lives of the backups, so the backups recognise the primary.  A backup with a
- * higher change than the newest copied backup will be ahead: the server does not overwrite its files.
+ * higher change than `restored_seq` will be ahead: the server does not overwrite its files.
  */
 enum outcome
 restore_mark(const struct restore *self, const struct conf_backend *at, struct report *report)
@@ -187,10 +193,11 @@ restore_mark(const struct restore *self, const struct conf_backend *at, struct r
     enum outcome outcome = DONE;
 
     for (size_t i = 0; i < wanted.life_count; i++)
-        if (i + 1 == wanted.life_count || wanted.lives[i + 1].since > self->newest.seq)
-            wanted.lives[i].until = self->newest.seq + 1;
+        if (i + 1 == wanted.life_count || wanted.lives[i + 1].since > self->restored_seq)
+            wanted.lives[i].until = self->restored_seq + 1;
     memcpy(wanted.id, self->known.id, sizeof wanted.id);
     wanted.name[0] = '\0';
+    wanted.complete = 0;
     if (!wanted.id[0])
         outcome = marker_make_id(wanted.id, report);
     return outcome == DONE ? mark(self, at, &wanted, report) : outcome;
@@ -274,10 +281,24 @@ restore_catch_up(const struct restore *self, struct report *report)
         wanted = self->found;
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
         wanted.name[0] = '\0';
+        wanted.complete = 0;
     } else {
         add_lives(&wanted, &self->found);
     }
     return mark(self, &self->conf->primary, &wanted, report);
+}
+
+/* A pending removal could take the last copy of a renamed file.  A comparison removes no file. */
+static void
+forget_pending(const struct restore *self)
+{
+    struct catalog_backup row;
+
+    for (size_t i = 0;
+         i < self->conf->backup_count && (!self->trusts_removals || self->warnings > 0); i++)
+        if (self->conf->backups[i].has_history &&
+            catalog_backup_find(self->catalog, self->conf->backups[i].name, &row))
+            catalog_pending_delete_all(self->catalog, row.id);
 }
 
 enum outcome
@@ -287,9 +308,9 @@ restore_expect(struct restore *self, struct report *report)
 
     if (!self->catalog)
         outcome = catalog_open(&self->catalog, self->workspace.directory, report);
-    for (size_t i = 0; i < self->conf->backup_count && !restore_adds_only(self); i++)
-        if (outcome == DONE)
-            outcome =
-                journal_note_unrecorded(self->catalog, self->conf->backups[i].name, true, report);
+    if (outcome == DONE && !restore_adds_only(self)) {
+        forget_pending(self);
+        outcome = journal_note_restore(self->catalog, report);
+    }
     return outcome == DONE ? journal_expect_restored(self->catalog, report) : outcome;
 }

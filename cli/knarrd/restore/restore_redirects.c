@@ -221,7 +221,7 @@ make_maps(struct restore *self, const struct metafile_home *primary, struct repo
     size_t left = self->other_count;
     enum outcome outcome;
 
-    while (left > 0 && self->others[left - 1].seq > self->found.seq)
+    while (left > 0 && self->others[left - 1].complete > self->named.complete)
         map_backup(self, self->others[--left].backup, primary, &mapping);
     map_backup(self, self->backup, primary, &mapping);
     while (left > 0)

@@ -5,12 +5,13 @@ import json
 import os
 import re
 import shutil
+import signal
 
 import paths  # noqa: F401
 from redirect_story import away, extensions
 from remote_story import FAR, Worker
 from restore_story import ROOT, lose, refuses, two
-from support import backup, content_of, files_in, has, main, needs_root, replace, same, tree, until
+from support import backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
 YEAR_2020_NS = 1577836800 * 10 ** 9
@@ -28,31 +29,36 @@ def put_old(place, name, text):
     place.knarr("import", place.path("resources"), "viking://resources")
 
 
-def marked_seq(place, name):
-    return int(re.search(r"^seq (\d+)", content_of(place.path(name, ".knarr-place")).decode(), re.M).group(1))
+def marked(place, name):
+    """The two numbers in a marker: the highest change, and the last complete state."""
+    text = content_of(place.path(name, ".knarr-place")).decode()
+    return tuple(int(re.search(r"^%s (\d+)" % line, text, re.M).group(1)) for line in ("seq", "complete"))
 
 
-def set_marked_seq(place, name, seq, time_ns=None):
-    """As if the server had ended before it renewed the marker."""
+def set_marked(place, name, seq, complete, time_ns=None):
     path = place.path(name, ".knarr-place")
-    replace(path, re.sub(r"(?m)^seq \d+", "seq %d" % seq, content_of(path).decode()))
+    text = re.sub(r"(?m)^seq \d+\ncomplete \d+", "seq %d\ncomplete %d" % (seq, complete), content_of(path).decode())
+    replace(path, text)
     if time_ns:
         os.utime(path, ns=(time_ns, time_ns))
 
 
-def lag(place, change, others=("c",)):
+def caught_up(place, directory, seq):
+    until(lambda: marked(place, directory)[1] >= seq, "the marker says that the backup is complete")
+
+
+def lag(place, change, other="c", b="b"):
     """All backups have the files "a" and "gone".  Then 'b' is paused, clients go on, and the server stops."""
     place.start()
-    for name in "a", "gone":
-        place.write(ROOT + name, "first")
+    place.write(ROOT + "a", "first")
+    last = json.loads(place.write(ROOT + "gone", "first", "--json"))["seq"]
     place.in_sync()
-    same(place.stop(), 0)  # renews the markers
-    place.start()
-    place.in_sync()
+    caught_up(place, b, last)
     place.knarr("sync", "pause", "b")
     change()
-    for name in others:
-        place.knarr("sync", "wait", "--on", name, "--timeout", "240")
+    place.knarr("sync", "wait", "--on", other, "--timeout", "240")
+    if other == "c":
+        caught_up(place, "c", max([last] + [entry["latest_seq"] for entry in place.entries(ROOT)]))
     same(place.stop(), 0)
 
 
@@ -104,8 +110,9 @@ def other_kind(place):
 def from_worker(place):
     place.configure([backup("b", place.path("b")), FAR])
     worker = Worker(place)
-    lag(place, lambda: put_old(place, "a", "second"), ["far"])
-    set_marked_seq(place, "far", marked_seq(place, "b") + 1)
+    lag(place, lambda: put_old(place, "a", "second"), "far")
+    seq = marked(place, "b")[1] + 1
+    set_marked(place, "far", seq, seq)  # a worker's marker is renewed only every 10 s
     lose(place, catalog=True)
     place.knarr("restore", "b")
     same(contents(place)["a"], "second")
@@ -113,14 +120,13 @@ def from_worker(place):
 
 
 def removed(place):
-    """Without the catalog, a removal looks like a file that the newer backup never got."""
     two(place)
     lag(place, lambda: place.knarr("rm", ROOT + "gone"))
     lose(place)
     place.knarr("restore", "c")
     same(contents(place), {"a": "first"})
     lose(place, catalog=True)
-    has(place.refused("restore", "c"), ROOT + "gone is only on the older backup 'b'", "knarr restore b --missing")
+    has(place.knarr("restore", "c"), ROOT + "gone is only on the older backup 'b'", "knarr restore b --missing")
     same(contents(place), {"a": "first"})
     place.start()
     until(lambda: place.status("b")["missing"] == 1, "the comparison meets the file")
@@ -131,7 +137,7 @@ def removed(place):
 
 def equal_numbers(place):
     lag_with_two(place)
-    set_marked_seq(place, "c", marked_seq(place, "b"))
+    set_marked(place, "c", *marked(place, "b"))
     lose(place, catalog=True)
     has(place.refused("restore", "b"), ROOT + "a may have a newer version on 'c'")
     same(contents(place), {**LAST, "a": "first"})
@@ -141,7 +147,7 @@ def stale_marker(place):
     """The marker of 'c' is from before all files, as a bucket's marker may be."""
     two(place)
     lag(place, lambda: [place.write(ROOT + name, "second") for name in ("a", "new")])
-    set_marked_seq(place, "c", 0, YEAR_2020_NS)
+    set_marked(place, "c", 0, 0, YEAR_2020_NS)
     lose(place, catalog=True)
     has(place.refused("restore", "b"), ROOT + "a may have a newer version on 'c'")
     same(contents(place)["new"], "second")
@@ -220,7 +226,7 @@ def on_exfat(place):
     needs_root()
     place.disk("exfat", place.path("usb"))
     place.configure([backup("b", place.path("usb/b")), backup("c", place.path("c"))])
-    lag(place, lambda: None)
+    lag(place, lambda: None, b="usb/b")
     lose(place, catalog=True)
     place.knarr("restore", "b")
 
@@ -254,13 +260,68 @@ def advice_for_rules(place, **rules):
     refuses(place, "backup 'b' has 1 file", "knarr restore c")
 
 
-def advice_for_filling(place):
+def overtaken(place):
+    """'c' refuses the new version of a file, but takes a later change, which 'b' misses."""
+    control = place.say("control", "")
+    place.configure([backup("b", place.path("b")), flaky("c", place.path("c"), control)])
+    place.start()
+    place.write(ROOT + "stuck", "first", "--wait")
+    place.say("control", "put fail refused no_space path=stuck")
+    put_old(place, "stuck", "second")
+    caught_up(place, "b", 2)
+    place.knarr("sync", "pause", "b")
+    place.write(ROOT + "later", "later")
+    until(lambda: marked(place, "c")[0] == 3, "c has the later change")
+    same(place.stop(), 0)
+    advises(place, "b")
+    has(place.refused("restore", "b"), ROOT + "stuck may have a newer version on 'c'")
+    same(contents(place), {"stuck": "second", "later": "later"})
+
+
+def pending_rename(place):
+    """The only backup has the files under their old names."""
+    place.configure([backup("b", place.path("b"))])
+    place.start()
+    place.write(ROOT + "d/a", "a", "--wait")
+    place.knarr("sync", "pause", "b")
+    place.knarr("mv", ROOT + "d", ROOT + "e")
+    same(place.stop(), 0)
+    lose(place)
+    has(place.refused("restore", "b"), "no backup that answers had all changes")
+    ends_well(place, {"d/a": "a"}, "b")
+
+
+def after_the_checkpoint(place):
+    """The journal has older changes of two paths, but not the large content that came last."""
+    large = "x" * (1 << 20)
+    place.configure([backup("b", place.path("b"))], knarr={"checkpoint_interval_ms": 3600000})
+    place.start()
+    place.write(ROOT + "a", "small")
+    place.write(ROOT + "d/b", "small")
+    place.knarr("rm", "-r", ROOT + "d")
+    for name in "a", "d/b", "c":
+        place.knarr("put", "-", ROOT + name, stdin=large.encode())
+    place.in_sync()
+    place.knarr("sync", "pause", "b")
+    place.knarr("mv", ROOT + "c", ROOT + "renamed")
+    place.stop(signal.SIGKILL)
+    lose(place)
+    place.run("restore", "b")
+    ends_well(place, {"a": large, "d/b": large, "c": large}, "b")
+
+
+def not_configured(place):
+    """'c' is taken out of the configuration for the restore."""
     two(place)
     lag(place, lambda: None)
-    os.remove(place.path("b/default/resources/gone"))
-    advises(place, "c")
+    replace(place.path("c/default/resources/only"), "only")
+    lose(place, catalog=True)
+    place.configure([backup("b", place.path("b"))])
+    has(place.refused("restore", "b", "--missing"), "is empty", "knarr restore b")
     place.knarr("restore", "b")
-    same(contents(place), {"a": "first", "gone": "first"})
+    two(place)
+    place.start()
+    until(lambda: place.status("c")["missing"] == 1, "the file is not held")
 
 
 stories = [
@@ -281,7 +342,10 @@ stories = [
     ("the start advises the newest backup", advice_for_lag),
     ("the start advises no backup without history", lambda place: advice_for_rules(place, history=False)),
     ("the start advises no backup with excludes", lambda place: advice_for_rules(place, excludes=[extensions("zip")])),
-    ("the start advises no backup that is still filling", advice_for_filling),
+    ("a higher change does not make a backup newer, nor the advised backup", overtaken),
+    ("a pending rename takes no file from the only backup", pending_rename),
+    ("the journal's older changes destroy no restored file", after_the_checkpoint),
+    ("no file counts as held on a backup that was not configured", not_configured),
 ]
 
 if __name__ == "__main__":

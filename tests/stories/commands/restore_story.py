@@ -476,7 +476,7 @@ def in_the_journal(place):
     place.write(ROOT + "new", "new")
     place.stop(signal.SIGKILL)
     lose(place)
-    place.knarr("restore", "b")
+    place.run("restore", "b")  # warns if a checkpoint has saved the pending paths
     has_last(place, a=b"newer", new=b"new")
 
 
