@@ -36,7 +36,7 @@ endfunction()
 # A story that keeps two processors busy by itself.
 function(busy_story name tier)
   story(${name} ${tier} ${ARGN})
-  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES PROCESSORS 2)
+  set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES PROCESSORS 2 COST 500)
 endfunction()
 
 story(commands quick)

@@ -9,6 +9,9 @@ function(test_in_tier test kind tier)
   set(seconds_quick 900)
   set(seconds_long 2400)
   set_tests_properties(${test} PROPERTIES LABELS "${kind};${tier}" TIMEOUT ${seconds_${tier}})
+  if(test MATCHES "/(queue_model|random|local_states|wal_damage)_test$") # slow, so they begin early
+    set_tests_properties(${test} PROPERTIES COST 200)
+  endif()
 endfunction()
 
 set(KNARR_TEST_PREFIX "" CACHE STRING "In front of every test's name: which build it speaks for")
