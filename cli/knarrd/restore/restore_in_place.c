@@ -133,6 +133,8 @@ restore_in_place(struct restore *self, struct report *report)
     if (outcome == DONE)
         outcome = restore_open_catalog(self, report);
     if (outcome == DONE)
+        restore_weigh_pending(self);
+    if (outcome == DONE)
         outcome = restore_set_aside(self, report);
     if (outcome == DONE)
         outcome = restore_mark(self, self->backup, report);

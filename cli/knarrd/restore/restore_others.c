@@ -179,19 +179,24 @@ was_current(const struct restore *self, const struct restore_source *source)
 }
 
 /*
- * A pending removal may be half of a rename, or may precede a new file at the path.  So the old file
- * stays away only if another backup brings the new files.
+ * A pending removal may be half of a rename, so the old file stays away only if another backup brings
+ * the new file.  After a crash, the catalog may not know that a client has written the path again.
  */
 void
 restore_weigh_pending(struct restore *self)
 {
-    bool has_current = !self->catalog || was_current(self, &self->named);
+    bool has_current, has_substitute = false;
 
-    for (size_t i = 0; self->catalog && i < self->other_count; i++)
+    if (!self->catalog)
+        return;
+    has_current = was_current(self, &self->named);
+    for (size_t i = 0; i < self->other_count; i++)
         if (was_current(self, &self->others[i])) {
             has_current = true;
-            self->trusts_removals |= backup_gets_all_files(self->others[i].backup);
+            has_substitute |= backup_gets_all_files(self->others[i].backup);
         }
+    self->trusts_removals =
+        has_substitute && self->known.last_seq == catalog_checkpoint_seq(self->catalog);
     if (has_current)
         return;
     self->warnings++;

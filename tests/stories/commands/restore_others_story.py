@@ -310,6 +310,33 @@ def after_the_checkpoint(place):
     ends_well(place, {"a": large, "d/b": large, "c": large}, "b")
 
 
+def written_again(place):
+    """The last checkpoint has a pending removal.  Both backups get a new file there before the crash."""
+    large = "x" * (1 << 20)
+    place.configure([backup(name, place.path(name)) for name in "bc"], knarr={"checkpoint_interval_ms": 3600000})
+    place.start()
+    place.write(ROOT + "d/a", "old", "--wait")
+    for name in "bc":
+        place.knarr("sync", "pause", name)
+    place.knarr("rm", "-r", ROOT + "d")
+    same(place.stop(), 0)
+    os.rename(place.path("b"), place.path("b.away"))
+    os.rename(place.path("c"), place.path("c.away"))
+    place.start()
+    for name in "bc":
+        place.knarr("sync", "resume", name)  # makes a checkpoint
+    for name in "bc":
+        os.rename(place.path(name + ".away"), place.path(name))
+    place.in_sync()
+    last = json.loads(place.knarr("put", "-", ROOT + "d/a", "--json", stdin=large.encode()))["seq"]
+    for name in "bc":
+        caught_up(place, name, last)
+    place.stop(signal.SIGKILL)
+    lose(place)
+    place.knarr("restore", "b")
+    ends_well(place, {"d/a": large}, "b", "c")
+
+
 def not_configured(place):
     """'c' is taken out of the configuration for the restore."""
     two(place)
@@ -345,6 +372,7 @@ stories = [
     ("a higher change does not make a backup newer, nor the advised backup", overtaken),
     ("a pending rename takes no file from the only backup", pending_rename),
     ("the journal's older changes destroy no restored file", after_the_checkpoint),
+    ("an old pending removal keeps no new file away", written_again),
     ("no file counts as held on a backup that was not configured", not_configured),
 ]
 
