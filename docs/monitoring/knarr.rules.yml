@@ -9,6 +9,19 @@ groups:
         annotations:
           summary: "knarr does not answer on {{ $labels.instance }}"
 
+      - alert: KnarrNoCompleteBackup
+        expr: knarr_complete_backups == 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "No backup is complete on {{ $labels.instance }}"
+
+      - alert: KnarrPrimaryLostFiles
+        expr: knarr_backup_missing_files > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The primary lacks {{ $value }} files that backup {{ $labels.backup }} has"
+
       - alert: KnarrBackupDown
         expr: knarr_backup_state{state="down"} == 1
         for: 5m

@@ -5,6 +5,7 @@
  * 0.
  */
 
+#include "client/lag.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"
@@ -167,6 +168,19 @@ print_states(struct bytes *out, const struct watch_view *view)
         }
 }
 
+/* One number for all backups, so an alert also fires without any backup. */
+static void
+print_complete(struct bytes *out, const struct watch_view *view)
+{
+    static const char name[] = "knarr_complete_backups";
+    size_t count = 0;
+
+    for (size_t b = 0; b < view->count; b++)
+        count += !*lag_gap(&view->backups[b]->lag, 0);
+    exposition_metric(out, name, "gauge", "Backups that could replace the primary now.");
+    exposition_sample(out, name, (double) count, NULL);
+}
+
 static void
 print_reads(struct bytes *out, const struct watch_view *view)
 {
@@ -236,6 +250,7 @@ metrics(struct request *request)
 
     if (is_up) {
         print_states(&out, view);
+        print_complete(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);
         print_counters(&out, &view->counters);

@@ -66,6 +66,16 @@ backup_json(const struct watched *backup, enum role role)
     return json;
 }
 
+/* True if a backup may be complete without some files. */
+static bool
+has_rules(const struct conf *conf)
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].excludes)
+            return true;
+    return conf->redirects != NULL;
+}
+
 void
 observer_backups(struct request *request)
 {
@@ -74,9 +84,9 @@ observer_backups(struct request *request)
 
     for (size_t i = 0; i < view->count; i++)
         json_array_append_new(backups, backup_json(view->backups[i], request->identity.role));
-    all = json_pack("{s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "reason",
-        text_json(view->reason), "server", view->server, "primary", room_json(view->primary),
-        "backups", backups);
+    all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
+        has_rules(request->gateway->conf), "reason", text_json(view->reason), "server",
+        view->server, "primary", room_json(view->primary), "backups", backups);
     watch_close(request->gateway->watch);
     answer_result(request, all);
 }

@@ -18,10 +18,10 @@ const names = new Intl.ListFormat("en");
 const gaps = (backups) => backups.map((backup) => `${backup.name} ${backup.gap}.`).join(" ");
 
 /* What is left if the primary fails now. */
-function copies(complete) {
+function copies(complete, except) {
     if (complete.length === 0)
         return "No backup is complete: the primary may have the only current copy of your files.";
-    return `${names.format(complete.map((backup) => backup.name))} ${complete.length === 1 ? "has" : "have"} a complete copy.`;
+    return `${names.format(complete.map((backup) => backup.name))} ${complete.length === 1 ? "has" : "have"} a complete copy${except}.`;
 }
 
 function ofBad(bad, all) {
@@ -62,7 +62,8 @@ export function verdict(state) {
     const busy = backups.filter((backup) => copying.includes(backup.state));
     const complete = backups.filter((backup) => !backup.gap);
     const partial = backups.filter((backup) => backup.gap);
-    const told = (look, title, detail) => [look, title, `${detail} ${copies(complete)}`.trim()];
+    const except = state.has_rules ? ", except for files that rules exclude or redirect" : "";
+    const told = (look, title, detail) => [look, title, `${detail} ${copies(complete, except)}`.trim()];
 
     if (!state.is_up)
         return ["bad", "The server does not answer", state.reason];
@@ -78,7 +79,7 @@ export function verdict(state) {
         return told("bad", "There is no complete backup", gaps(partial));
     if (partial.length > 0)
         return told("well", `${complete.length} of ${backups.length} backups ${complete.length === 1 ? "is" : "are"} complete`, gaps(partial));
-    return ["well", "Everything is everywhere", `${whole(backups)} every change.`];
+    return ["well", except ? "All backups are up to date" : "Everything is everywhere", `${whole(backups)} every change${except}.`];
 }
 
 /* ---- rows --------------------------------------------------------------------------------- */

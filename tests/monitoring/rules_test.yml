@@ -22,7 +22,21 @@ tests:
         values: "0+2x22"
       - series: 'knarr_journal_fsync_seconds_count{instance="a"}'
         values: "0+10x22"
+      - series: 'knarr_complete_backups{instance="a"}'
+        values: "1 0x21"
+      - series: 'knarr_backup_missing_files{instance="a", backup="late"}'
+        values: "0 3x21"
     alert_rule_test:
+      - eval_time: 17m
+        alertname: KnarrNoCompleteBackup
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "No backup is complete on a" }
+      - eval_time: 2m
+        alertname: KnarrPrimaryLostFiles
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, backup: late }
+            exp_annotations: { summary: "The primary lacks 3 files that backup late has" }
       - { eval_time: 3m, alertname: KnarrQuorumMissed, exp_alerts: [] }
       - eval_time: 6m
         alertname: KnarrQuorumMissed

@@ -130,6 +130,7 @@ def tables(place):
 def only_a_cache(place):
     serve(place, items=[{"name": "cache", "backend": "memory"}])
     until(lambda: ask(place, "GET", "/api/v1/observer/system").result()["errors"] == ["no backup is complete"], "the error")
+    same(metrics(place)["knarr_complete_backups"], 0)
     same(ask(place, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
     same(ask(place, "GET", "/api/v1/observer/backups").result()["backups"][0]["gap"], "is only in memory")
     same(ask(place, "GET", "/ready").status, 200)

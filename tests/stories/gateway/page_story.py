@@ -114,6 +114,12 @@ def no_comfort(place):
         shows(tab, "#detail", "No backup is complete: the primary may have the only current copy")
 
 
+def with_rules(place):
+    serve(place, items=[backup("usb", place.path("usb"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["txt"]}])])
+    with browser(place) as tab:
+        shows(tab, "#detail", "usb has every change, except for files that rules exclude or redirect")
+
+
 def files(place):
     """Names are text, whatever they look like."""
     os.makedirs(place.path("downloads"))
@@ -208,6 +214,7 @@ def replaces(place):
 
 stories = [
     ("the page says when no backup is complete", no_comfort),
+    ("the page does not hide that rules keep files from a backup", with_rules),
     ("the page shows a backup that is down, and when it is back", down),
     ("files are uploaded, downloaded and deleted", files),
     ("the page shows the buckets and their files", buckets),
