@@ -8,6 +8,7 @@
 enum {
     PARENTHESES_MAX = 100,
     PAUSE_LINES = 64,
+    TRIES = 2, /* a stall of a virtual machine may count as processor time */
     BINARY_BYTES = 8 << 10,
     CHARACTERS = 0x110000, /* of Unicode */
     FOLDED_MAX = 2 * CHARACTERS,
@@ -49,10 +50,8 @@ is_cluster(pcre2_callout_enumerate_block *item, void *text)
 }
 
 static enum outcome
-compile(pcre2_code **code, struct view text, bool ignore_case, struct report *report)
+compile(pcre2_code **code, struct view text, uint32_t options, struct report *report)
 {
-    const uint32_t options =
-        PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_NEVER_BACKSLASH_C | PCRE2_AUTO_CALLOUT;
     pcre2_compile_context *context = pcre2_compile_context_create(NULL);
     int error;
     size_t offset;
@@ -61,8 +60,7 @@ compile(pcre2_code **code, struct view text, bool ignore_case, struct report *re
     if (!context)
         abort();
     pcre2_set_parens_nest_limit(context, PARENTHESES_MAX);
-    *code = pcre2_compile((PCRE2_SPTR) text.at, text.length,
-        options | (ignore_case ? PCRE2_CASELESS : 0), &error, &offset, context);
+    *code = pcre2_compile((PCRE2_SPTR) text.at, text.length, options, &error, &offset, context);
     pcre2_compile_context_free(context);
     if (*code)
         return DONE;
@@ -75,6 +73,8 @@ enum outcome
 grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struct pause pause,
     struct report *report)
 {
+    const uint32_t options = PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_NEVER_BACKSLASH_C |
+        (ignore_case ? PCRE2_CASELESS : 0);
     pcre2_code *code;
 
     *pattern = NULL;
@@ -84,7 +84,7 @@ grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struc
     if (folds_too_much(text, ignore_case))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "the pattern takes too long; use fewer ranges of characters beyond ASCII");
-    if (compile(&code, text, ignore_case, report) != DONE)
+    if (compile(&code, text, options | PCRE2_AUTO_CALLOUT, report) != DONE)
         return REFUSED;
     if (pcre2_callout_enumerate(code, is_cluster, &text) != 0) {
         pcre2_code_free(code);
@@ -92,6 +92,8 @@ grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struc
             "\\X takes too long; use \\P{M}\\p{M}* for a character with its marks");
     }
     *pattern = pattern_new(code, PCRE2_JIT_COMPLETE, pause);
+    if (compile(&code, text, options, report) == DONE)
+        pattern_add_plain(*pattern, code);
     return DONE;
 }
 
@@ -198,12 +200,27 @@ next_line(struct scan *self)
     return search(self, (struct view){ start, length });
 }
 
+/* May be cut off, so this function changes nothing but the fields of the scan. */
+static void
+next_lines(void *scan)
+{
+    struct scan *self = scan;
+
+    self->step = SCAN_PAUSE;
+    for (int i = 0; i < PAUSE_LINES && self->step == SCAN_PAUSE; i++)
+        self->step = next_line(self);
+}
+
 enum scan_step
 scan_next(struct scan *self)
 {
-    enum scan_step step = SCAN_PAUSE;
+    const struct scan before = *self;
 
-    for (int i = 0; i < PAUSE_LINES && step == SCAN_PAUSE; i++)
-        step = next_line(self);
-    return step;
+    for (int i = 0; i < TRIES; i++) {
+        if (pattern_try(self->pattern, next_lines, self))
+            return self->step;
+        *self = before;
+    }
+    next_lines(self);
+    return self->step;
 }

@@ -58,6 +58,7 @@ struct scan {
     char *bytes;
     size_t at, used;
     bool is_at_end;
+    enum scan_step step; /* the latest */
 };
 
 void scan_init(struct scan *, struct pattern *, const struct position *);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/cutoff.h"
 
 enum {
     DEPTH_LIMIT = 10000,
@@ -13,10 +14,14 @@ enum {
     SET_BYTES = 8,              /* of a long [set] cost as much as one more scan */
     ALLOWED_NS = 100 * 1000000, /* less than the time of a page, which begins a new count */
     ALLOWED_NS_PER_BYTE = 2000,
+    TRY_NS = 20 * 1000000, /* several ticks of the kernel's clock */
+    FREE_NS = 100 * 1000,  /* of each try: the timer itself takes time */
 };
 
 struct pattern {
     pcre2_code *code;
+    pcre2_code *plain; /* or NULL */
+    bool is_trying;
     pcre2_match_data *found;
     pcre2_match_context *limits;
     pcre2_jit_stack *stack;
@@ -57,6 +62,8 @@ on_callout(pcre2_callout_block *step, void *context)
 {
     struct pattern *self = context;
 
+    if (self->is_trying) /* the client has written the callout */
+        return 0;
     if (!self->is_timed)
         self->began_ns = clock_ns();
     self->is_timed = true;
@@ -87,12 +94,27 @@ pattern_new(pcre2_code *take_code, uint32_t modes, struct pause pause)
     return self;
 }
 
+/* Only machine code can be cut off, because the interpreter allocates memory. */
+void
+pattern_add_plain(struct pattern *self, pcre2_code *take_code)
+{
+    size_t bytes = 0;
+
+    pcre2_jit_compile(take_code, PCRE2_JIT_COMPLETE);
+    pcre2_pattern_info(take_code, PCRE2_INFO_JITSIZE, &bytes);
+    if (bytes > 0)
+        self->plain = take_code;
+    else
+        pcre2_code_free(take_code);
+}
+
 void
 pattern_free(struct pattern **self)
 {
     if (!*self)
         return;
     pcre2_code_free((*self)->code);
+    pcre2_code_free((*self)->plain);
     pcre2_match_data_free((*self)->found);
     pcre2_match_context_free((*self)->limits);
     pcre2_jit_stack_free((*self)->stack);
@@ -107,11 +129,33 @@ pattern_match(struct pattern *self, struct view text, uint32_t options)
 
     self->allowed_ns += (text.length + 1) * ALLOWED_NS_PER_BYTE;
     self->is_timed = false;
-    result = pcre2_match(self->code, (PCRE2_SPTR) text.at, text.length, 0, options, self->found,
-        self->limits);
+    result = pcre2_match(self->is_trying ? self->plain : self->code, (PCRE2_SPTR) text.at,
+        text.length, 0, options, self->found, self->limits);
     if (self->is_timed)
         self->matching_ns += clock_ns() - self->began_ns;
     if (result >= 0 || result == PCRE2_ERROR_PARTIAL)
         return PATTERN_MATCHES;
     return result == PCRE2_ERROR_NOMATCH ? PATTERN_FAILS : PATTERN_GAVE_UP;
+}
+
+bool
+pattern_try(struct pattern *self, void (*compute)(void *), void *arg)
+{
+    const uint64_t allowed_ns = self->allowed_ns, began_ns = clock_thread_ns();
+    uint64_t took_ns;
+    bool is_finished;
+
+    if (!self->plain || self->used_ns > allowed_ns)
+        return false;
+    self->is_trying = true;
+    is_finished = cutoff_run(TRY_NS, compute, arg);
+    self->is_trying = false;
+    took_ns = clock_thread_ns() - began_ns;
+    self->used_ns += took_ns > FREE_NS ? took_ns - FREE_NS : 0;
+    if (is_finished)
+        return true;
+    self->allowed_ns = allowed_ns;
+    if (self->pause.take)
+        self->pause.take(self->pause.context);
+    return false;
 }

@@ -10,6 +10,9 @@
  *
  *     pause      other work gets its turn, in the middle of the match
  *     give up    if all matches together took more than a fixed time plus a time for each byte
+ *
+ * But callouts are slow, and turn off optimizations: with callouts, a.*b is quadratic.  So a caller
+ * may first try the plain expression, which a timer cuts off after a short time.
  */
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -29,9 +32,17 @@ struct pattern;
 
 /* The work between two callouts of the code must be linear.  `modes`: of pcre2_jit_compile(). */
 struct pattern *pattern_new(pcre2_code *take_code, uint32_t modes, struct pause);
+/* The same expression without callouts, for pattern_try(). */
+void pattern_add_plain(struct pattern *, pcre2_code *take_code);
 void pattern_free(struct pattern **);
 
 /* `options`: of pcre2_match().  A partial match counts as a match. */
 enum pattern_result pattern_match(struct pattern *, struct view text, uint32_t options);
+
+/*
+ * Runs `compute` under the rules of base/system/cutoff.h.  Meanwhile pattern_match() uses the plain
+ * expression.  False: `compute` has not finished.
+ */
+bool pattern_try(struct pattern *, void (*compute)(void *), void *arg);
 
 #endif

@@ -1,4 +1,5 @@
 #include "actors/reader/grep.h"
+#include "base/system/cutoff.h"
 #include "tests/check.h"
 
 #include <inttypes.h>
@@ -173,6 +174,37 @@ a_pattern_made_to_hang_gives_up(void)
         SCAN_GAVE_UP);
 }
 
+/* With callouts, these patterns are quadratic, and exceed the budget. */
+static void
+ordinary_patterns_search_long_lines(void)
+{
+    static const char *const patterns[] = { "error.*(timeout|refused)", "user.*timeout" };
+    static const char words[] = "some user error words here, ";
+    static char line[60000];
+
+    if (!CAN_CUT_OFF)
+        return;
+    for (size_t i = 0; i < sizeof line - 1; i++)
+        line[i] = words[i % strlen(words)];
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        check(run(patterns[i], false, view_of(line), 100, (struct position){ 0 }) == SCAN_OVER);
+}
+
+static void
+spin(void *goes_on)
+{
+    while (*(volatile bool *) goes_on)
+        continue;
+}
+
+static void
+an_endless_computation_is_cut_off(void)
+{
+    for (int i = 0; i < 2; i++)
+        check(!cutoff_run(1000, spin, &(bool){ true }));
+    check(cutoff_run(60000000000, spin, &(bool){ false }) == CAN_CUT_OFF);
+}
+
 static bool
 count_pause(void *left)
 {
@@ -220,6 +252,8 @@ static const struct test tests[] = {
     { "what is wrong with a pattern is told, and where",
         what_is_wrong_with_a_pattern_is_told_and_where },
     { "a pattern made to hang gives up", a_pattern_made_to_hang_gives_up },
+    { "ordinary patterns search long lines", ordinary_patterns_search_long_lines },
+    { "an endless computation is cut off", an_endless_computation_is_cut_off },
     { "a match pauses within a line", a_match_pauses_within_a_line },
     { "many wide ranges are refused", many_wide_ranges_are_refused },
 };
