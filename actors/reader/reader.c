@@ -23,7 +23,8 @@
 #include <xxhash.h>
 
 enum {
-    SEARCHES_MAX = 256,       /* in progress; further searches get RETRY */
+    SEARCHES_MAX = 288,       /* in progress; further searches get RETRY */
+    SPARED_PARTS = 8,         /* see has_room() */
     SLICE_NS = 300 * 1000,    /* time of one search, before the next search runs */
     TURN_NS = 2000 * 1000,    /* time of all searches, before the mailbox is drained */
     SHARE_NS = 250 * 1000000, /* total time of one search, before its page ends */
@@ -209,16 +210,16 @@ caller_of(const struct search_args *args)
         XXH3_64bits(account.at, account.length));
 }
 
-/* A user's patterns leave at least as many places free as they take. */
+/* A user's patterns leave as many places free as the user has.  Listings leave a part of that. */
 static bool
 has_room(const struct reader *self, uint64_t caller, enum search_kind kind)
 {
-    size_t taken = self->searches.running_count;
+    const bool is_pattern = kind == SEARCH_GLOB || kind == SEARCH_GREP;
+    size_t own = 0;
 
-    if (kind == SEARCH_GLOB || kind == SEARCH_GREP)
-        for (const struct task *task = self->tasks; task; task = task->newer)
-            taken += task->caller == caller;
-    return taken < SEARCHES_MAX;
+    for (const struct task *task = self->tasks; task; task = task->newer)
+        own += task->caller == caller;
+    return self->searches.running_count + (is_pattern ? own : own / SPARED_PARTS) < SEARCHES_MAX;
 }
 
 static enum outcome

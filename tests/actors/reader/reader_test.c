@@ -296,20 +296,26 @@ it_stops_though_requests_never_end(void)
 
 /* The backend never answers, so only refusals arrive, in the order of the requests. */
 static void
-the_patterns_of_a_user_leave_room_for_others(void)
+check_places(struct message_read_request request, uint64_t places)
 {
-    struct message search = { .tag = READ_REQUEST,
-        .read_request = grep("/default/resources", "x") };
+    struct message search = { .tag = READ_REQUEST, .read_request = request };
 
     begin_late(true);
-    for (uint64_t i = 0; i <= 130; i++) {
+    for (uint64_t i = 0; i <= places + 2; i++) {
         search.read_request.request = i;
-        search.read_request.user = view_of(i == 129 ? "ann" : "eve");
+        search.read_request.user = view_of(i == places + 1 ? "ann" : "eve");
         tell_reader(&search);
     }
-    check(hear(router_inbox)->read_response.request == 128);
-    check(hear(router_inbox)->read_response.request == 130);
+    check(hear(router_inbox)->read_response.request == places);
+    check(hear(router_inbox)->read_response.request == places + 2);
     end_reader();
+}
+
+static void
+the_searches_of_a_user_leave_room_for_others(void)
+{
+    check_places(grep("/default/resources", "x"), 144);
+    check_places(list("/default/resources", 0), 256);
 }
 
 static void
@@ -334,8 +340,8 @@ static const struct test tests[] = {
     { "more than it can bear are told to come again",
         more_than_it_can_bear_are_told_to_come_again },
     { "it stops though requests never end", it_stops_though_requests_never_end },
-    { "the patterns of a user leave room for others",
-        the_patterns_of_a_user_leave_room_for_others },
+    { "the searches of a user leave room for others",
+        the_searches_of_a_user_leave_room_for_others },
     { "a place that cannot be opened is told", a_place_that_cannot_be_opened_is_told },
 };
 
