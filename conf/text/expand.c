@@ -189,8 +189,9 @@ expand_secret(const struct reader *reader, const char *secret)
 {
     for (size_t at = 0; at < reader->unset.length; at += strlen(reader->unset.at + at) + 1) {
         const char *reference = reader->unset.at + at;
+        const char *found = strstr(secret, reference);
 
-        if (is_surely_meant(reference) && strstr(secret, reference))
+        if (found == secret || (found && is_surely_meant(reference)))
             return view_dup(view_of(reference));
     }
     return view_dup(view_of(secret));

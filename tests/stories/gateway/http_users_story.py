@@ -157,7 +157,8 @@ def without_a_key(place):
 
 def unset_variable(place):
     """The text of the reference would be the key."""
-    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}", "$unset", "a-$KNARR_UNSET", "${unset}-a", "${KNARR_UNSET:-}")):
+    for told, reference in enumerate(("$KNARR_UNSET", "${KNARR_UNSET}", "$unset", "a-$KNARR_UNSET", "${unset}-a", "${KNARR_UNSET:-}",
+                                      "$unset$other", "$K1-$K2")):
         place.configure(server={"port": 0, "root_api_key": reference}, knarr={"http": True})
         place.start()
         until(lambda: place.said().count("http_off") > told, "HTTP stays off")
