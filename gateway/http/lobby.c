@@ -48,14 +48,15 @@ visitor_asks(struct visitor *self)
 void
 visitor_is_known(struct visitor *self)
 {
+    self->has_shown_key = true;
     become(self, GUEST);
 }
 
-/* Requests without a key renew the deadline, but not the grace. */
+/* The requests of a stranger renew the deadline, but not the grace. */
 void
 visitor_is_answered(struct visitor *self)
 {
-    if (self->standing == GUEST)
+    if (self->has_shown_key)
         become(self, RESTING);
     else
         self->deadline_ms = clock_ms() + STRANGER_MS;

@@ -8,6 +8,8 @@
  *                 ▲ │  ▲                                           │
  *        answered └─┘  └──────────────── next request ─────────────┘
  *
+ * A former guest also rests after a request without a key, such as the health check of a proxy.
+ *
  * A stranger has STRANGER_MS for a request, however the bytes arrive.  If the gateway has no free
  * connection, the address with the most strangers loses the oldest of them.  So an address has no
  * fixed limit: a proxy may use all connections for its guests.
@@ -32,8 +34,9 @@ struct visitor { /* a connection */
     uint64_t address; /* a hash; the same for all addresses of an IPv6 network */
     uid_t user;       /* without keys: gateway/users/peer.h */
     enum standing standing;
-    bool is_served;    /* by a job, so the connection cannot end now */
-    uint64_t since_ms; /* the beginning of the standing */
+    bool has_shown_key; /* in any request */
+    bool is_served;     /* by a job, so the connection cannot end now */
+    uint64_t since_ms;  /* the beginning of the standing */
     uint64_t deadline_ms;
 };
 
