@@ -39,6 +39,32 @@ request_header(const struct request *request, const char *name)
     return MHD_lookup_connection_value(request->exchange->connection, MHD_HEADER_KIND, name);
 }
 
+struct header_test {
+    const char *name, *arg;
+    bool (*test)(const char *value, const char *arg);
+    bool holds;
+};
+
+static enum MHD_Result
+test_header(void *context, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    struct header_test *self = context;
+
+    (void) kind;
+    self->holds = value && strcasecmp(name, self->name) == 0 && self->test(value, self->arg);
+    return self->holds ? MHD_NO : MHD_YES;
+}
+
+bool
+request_any_header(const struct request *request, const char *name,
+    bool (*test)(const char *value, const char *arg), const char *arg)
+{
+    struct header_test search = { .name = name, .arg = arg, .test = test };
+
+    MHD_get_connection_values(request->exchange->connection, MHD_HEADER_KIND, test_header, &search);
+    return search.holds;
+}
+
 /* ---- typed parameters ------------------------------------------------------------------------ */
 
 /* OpenViking's structure and wording. */

@@ -62,6 +62,9 @@ const char *request_query(const struct request *, const char *name);
 const char *request_query_next(const struct request *, const char *name, size_t *at);
 /* A header, or NULL.  Ignores the case of the name. */
 const char *request_header(const struct request *, const char *name);
+/* True if the test holds for a line of a header that may have several lines. */
+bool request_any_header(const struct request *, const char *name,
+    bool (*test)(const char *value, const char *arg), const char *arg);
 
 /*
  * Typed parameters, from the query or from the JSON body.  An absent parameter, or null, keeps the

@@ -3,6 +3,7 @@
  */
 
 #include "base/clock.h"
+#include "gateway/http/conditions.h"
 #include "gateway/http/exchange.h"
 #include "gateway/users/guard.h"
 #include "gateway/users/identity.h"
@@ -27,6 +28,13 @@ answer_preflight(struct request *request)
     return true;
 }
 
+static bool
+would_ignore_conditions(const struct request *request)
+{
+    return view_begins(view_of(request->path), "/api/") && strcmp(request->method, "GET") != 0 &&
+        strcmp(request->method, "HEAD") != 0 && conditions_are_given(request);
+}
+
 static void
 find_route(struct request *request)
 {
@@ -37,6 +45,12 @@ find_route(struct request *request)
         return;
     self->route = route_find(request->method, request->path, &self->rest, methods);
     request->rest = self->rest ? self->rest : "";
+    if (self->route && would_ignore_conditions(request)) {
+        answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
+            "%s %s takes no conditional header; use WebDAV, or `expected_sha256` in batch-write",
+            request->method, request->path);
+        return;
+    }
     if (self->route) {
         request->text = self->route->text;
         return;

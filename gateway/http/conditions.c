@@ -5,7 +5,7 @@
 #include <time.h>
 
 static bool
-is_listed(const char *tag, const char *tags)
+is_listed(const char *tags, const char *tag)
 {
     return tag && (strcmp(tags, "*") == 0 || strstr(tags, tag));
 }
@@ -20,9 +20,8 @@ is_newer(uint64_t mtime_ns, const char *date)
         (time_t) (mtime_ns / 1000000000) > timegm(&parts);
 }
 
-/* Every lock token is valid, so only a header with ETags is a condition. */
-static const char *
-lists_of(const struct request *request)
+const char *
+conditions_lists(const struct request *request)
 {
     const char *lists = request_header(request, "If");
 
@@ -38,27 +37,34 @@ term_holds(struct view term, const char *tag)
     return tag && memmem(term.at, term.length, tag, strlen(tag));
 }
 
-/* (<token> ["etag"]) (Not ["etag"]): all terms of one list must hold. */
-static bool
-any_list_holds(const char *at, const char *tag)
+/* (<token> ["etag"]) <address> (Not ["etag"]): all terms of one list must hold. */
+bool
+conditions_lists_hold(const struct request *request, const char *tag, conditions_finder *find,
+    void *context)
 {
-    bool holds = false, is_negated = false;
+    const char *at = conditions_lists(request);
+    bool is_in_list = false, is_known = true, holds = false, is_negated = false;
 
+    if (!at)
+        return true;
     while (*at) {
-        size_t length = 1;
+        const struct view term = { at,
+            *at == '<' || *at == '[' ? strcspn(at, *at == '<' ? ">" : "]") : 1 };
 
-        if (*at == '<' || *at == '[') {
-            length = strcspn(at, *at == '<' ? ">" : "]");
-            holds = holds && term_holds((struct view){ at, length }, tag) != is_negated;
+        if (*at == '<' && !is_in_list) {
+            is_known = find(context, (struct view){ at + 1, term.length - 1 }, &tag);
+        } else if (*at == '<' || *at == '[') {
+            holds = holds && term_holds(term, tag) != is_negated;
             is_negated = false;
         } else if (*at == ')' && holds) {
             return true;
         } else if (*at == '(' || *at == ')') {
-            holds = *at == '(';
+            is_in_list = *at == '(';
+            holds = is_in_list && is_known;
         } else if (strncasecmp(at, "Not", 3) == 0) {
             is_negated = true;
         }
-        at += length;
+        at += term.length;
     }
     return false;
 }
@@ -67,24 +73,21 @@ bool
 conditions_are_given(const struct request *request)
 {
     return request_header(request, "If-Match") || request_header(request, "If-None-Match") ||
-        request_header(request, "If-Unmodified-Since") || lists_of(request);
+        request_header(request, "If-Unmodified-Since") || conditions_lists(request);
 }
 
 bool
 conditions_hold(const struct request *request, const char *tag, uint64_t mtime_ns)
 {
-    const char *match = request_header(request, "If-Match"), *lists = lists_of(request);
+    const char *match = request_header(request, "If-Match");
     const char *since = request_header(request, "If-Unmodified-Since");
 
-    if (lists && !any_list_holds(lists, tag))
-        return false;
-    return match ? is_listed(tag, match) : !since || !tag || !is_newer(mtime_ns, since);
+    return match ? request_any_header(request, "If-Match", is_listed, tag)
+                 : !since || !tag || !is_newer(mtime_ns, since);
 }
 
 bool
 conditions_exclude(const struct request *request, const char *tag)
 {
-    const char *none = request_header(request, "If-None-Match");
-
-    return none && is_listed(tag, none);
+    return request_any_header(request, "If-None-Match", is_listed, tag);
 }

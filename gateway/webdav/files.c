@@ -108,27 +108,80 @@ learn(void *context, const struct knarr_entry *entry)
     return true;
 }
 
+struct files {
+    struct request *request;
+    const char *uri; /* of the request */
+    struct present own, other;
+};
+
+/* A file of another user stays unknown, so that its ETag cannot be guessed. */
+static bool
+learn_other(struct files *self, const char *uri)
+{
+    struct knarr_result result;
+    bool is_known;
+
+    if (!access_shows(self->request, uri))
+        return false;
+    is_known =
+        knarr_describe(self->request->knarr, uri, learn, &self->other, &result) == KNARR_DONE ||
+        strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0;
+    knarr_result_clear(&result);
+    return is_known;
+}
+
+static bool
+find_tag(void *context, struct view address, const char **tag)
+{
+    struct files *self = context;
+    char *text = view_dup(address), *uri = webdav_uri_at(self->request, text);
+    const bool is_own = uri && strcmp(uri, self->uri) == 0;
+    bool is_known;
+
+    self->other = is_own ? self->own : (struct present){ .tag = "" };
+    is_known = is_own || (uri && learn_other(self, uri));
+    *tag = *self->other.tag ? self->other.tag : NULL;
+    free(text);
+    free(uri);
+    return is_known;
+}
+
+/* Checks the header If, and learns the request's file.  False: the error is answered. */
+static bool
+lists_permit(struct files *self, enum presence presence)
+{
+    struct request *request = self->request;
+    struct knarr_result result;
+
+    if (presence != IS_ABSENT &&
+        !webdav_succeeded(request,
+            knarr_describe(request->knarr, self->uri, learn, &self->own, &result), &result,
+            self->uri))
+        return false;
+    if (conditions_lists_hold(request, *self->own.tag ? self->own.tag : NULL, find_tag, self))
+        return true;
+    refuse_condition(request);
+    return false;
+}
+
 bool
 webdav_permits(struct request *request, const char *uri, enum presence presence,
     struct knarr_wish *wish)
 {
-    struct present present = { .tag = "" };
-    struct knarr_result result;
+    struct files files = { .request = request, .uri = uri };
     const char *tag;
 
     if (!conditions_are_given(request))
         return true;
-    if (presence != IS_ABSENT &&
-        !webdav_succeeded(request, knarr_describe(request->knarr, uri, learn, &present, &result),
-            &result, uri))
+    if (!lists_permit(&files, presence))
         return false;
-    tag = *present.tag ? present.tag : NULL;
-    if (!conditions_hold(request, tag, present.mtime_ns) || conditions_exclude(request, tag)) {
+    tag = *files.own.tag ? files.own.tag : NULL;
+    if (!conditions_hold(request, tag, files.own.mtime_ns) || conditions_exclude(request, tag)) {
         refuse_condition(request);
         return false;
     }
     if (wish) {
-        wish->version = present.version;
+        wish->version = files.own.version;
         wish->how = tag ? KNARR_REPLACE : KNARR_CREATE;
     }
     return true;
@@ -144,7 +197,9 @@ webdav_get(struct request *request)
 
     if (request->path[length - 1] == '/')
         webdav_not_allowed(request, "a directory is listed with PROPFIND");
-    else
+    else if (!conditions_lists(request) || /* only a job can check the lists */
+        (request->knarr &&
+            lists_permit(&(struct files){ .request = request, .uri = uri }, IS_FILE)))
         answer_file(request, uri, NULL);
     free(uri);
 }

@@ -292,13 +292,25 @@ webdav_propfind(struct request *request)
     free(uri);
 }
 
+/* False: the error is answered. */
+static bool
+meets_conditions(struct request *request)
+{
+    char *uri = webdav_uri(request, request->path);
+    const enum presence presence = webdav_look(request, uri);
+    const bool is_met = presence != IS_UNKNOWN && webdav_permits(request, uri, presence, NULL);
+
+    free(uri);
+    return is_met;
+}
+
 void
 webdav_proppatch(struct request *request)
 {
     struct bytes text = { NULL, 0, 0 };
     struct webdav_body body;
 
-    if (!webdav_body_read(request, &body))
+    if (!meets_conditions(request) || !webdav_body_read(request, &body))
         return;
     bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
     xml_add_text(&text, request->path);

@@ -34,23 +34,32 @@ path_of(const char *address)
 }
 
 char *
+webdav_uri_at(const struct request *request, const char *address)
+{
+    struct target target;
+    char *uri = NULL;
+
+    if (!target_parse(&target, path_of(address)) &&
+        strncmp(target.path, WEBDAV_ROOT "/", strlen(WEBDAV_ROOT "/")) == 0)
+        uri = webdav_uri(request, target.path);
+    target_fini(&target);
+    return uri;
+}
+
+char *
 webdav_destination(struct request *request)
 {
     const char *address = request_header(request, "Destination");
-    struct target target;
-    char *uri = NULL;
+    char *uri;
 
     if (!address) {
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "the header Destination is missing");
         return NULL;
     }
-    if (!target_parse(&target, path_of(address)) &&
-        strncmp(target.path, WEBDAV_ROOT "/", strlen(WEBDAV_ROOT "/")) == 0)
-        uri = webdav_uri(request, target.path);
-    else
+    uri = webdav_uri_at(request, address);
+    if (!uri)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "Destination is not a path below " WEBDAV_ROOT "/");
-    target_fini(&target);
     return uri;
 }
 

@@ -20,6 +20,8 @@
 
 /* The canonical URI of a decoded path below /webdav; free() the URI. */
 char *webdav_uri(const struct request *, const char *path);
+/* The same for a URL or an encoded path.  NULL: the address is not below /webdav/. */
+char *webdav_uri_at(const struct request *, const char *address);
 /* The URI in the header Destination.  NULL: the error is answered. */
 char *webdav_destination(struct request *);
 /* The percent-encoded path of a URI of the server. */

@@ -10,6 +10,7 @@ from http_support import ask, connect, dav, destination, gateway_of, on_primary,
 from support import main, same, tree, until
 
 ROOT = "viking://resources/"
+DAV = "/webdav/resources/"
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 
 
@@ -165,6 +166,31 @@ def conditions(place):
     same(dav(place, "DELETE", "a", If_Match=dav(place, "HEAD", "a").headers["ETag"]).status, 204)
 
 
+def other_conditions(place):
+    """A list of If may name another file; a header may have two lines; the API has no conditions."""
+    serve(place)
+    dav(place, "PUT", "a", b"1")
+    dav(place, "PUT", "b", b"22")
+    a, b = (dav(place, "HEAD", name).headers["ETag"] for name in "ab")
+    for lists in ("<%sb> (Not [%s])" % (DAV, b), "<%sb> ([%s])" % (DAV, a), "<%sno> ([%s])" % (DAV, a), "</elsewhere> (Not [%s])" % b):
+        for method in ("COPY", "MOVE", "GET", "PROPPATCH"):
+            same(dav(place, method, "a", **destination(place, "b"), If=lists).status, 412, (method, lists))
+    same(dav(place, "GET", "a", If="<%sb> ([%s]) <%sno> (Not [%s])" % (DAV, a, DAV, a)).status, 200)
+    same([dav(place, "PROPPATCH", "a", If_Match=tag).status for tag in (a, b)], [207, 412])
+    for name, status in ("If-None-Match", 412), ("If-Match", 207):
+        client = connect(place)
+        client.putrequest("PROPPATCH", DAV + "a")
+        for tag in b, a:
+            client.putheader(name, tag)
+        client.endheaders()
+        same(client.getresponse().status, status, name)
+        client.close()
+    ask(place, "POST", "/api/v1/content/write", {"uri": ROOT + "a", "content": "3"}, headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
+    ask(place, "DELETE", "/api/v1/fs?uri=" + ROOT + "a", headers={"If-Match": b}).error(400, "INVALID_ARGUMENT")
+    same(on_primary(place), {b"a": b"1", b"b": b"22"})
+    same(dav(place, "MOVE", "a", **destination(place, "b"), If="<http://host%sb> ([%s])" % (DAV, b)).status, 204)
+
+
 def one_winner(place):
     serve(place)
     condition = {"If-None-Match": "*"}
@@ -192,6 +218,7 @@ stories = [
     ("the next gateway ends what a killed one has begun", recovery),
     ("a copy or a move does not reach a forbidden place", forbidden_targets),
     ("a change with a condition spares a newer file", conditions),
+    ("a condition is checked for the right file, or refused", other_conditions),
     ("of uploads with the same condition, exactly one succeeds", one_winner),
     ("a copy of depth 0 has no members", shallow_copy),
 ]
