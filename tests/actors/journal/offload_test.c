@@ -63,6 +63,16 @@ answer(struct inbox *inbox, uint64_t store, enum outcome outcome, enum cause cau
     } while (!is_to_keep);
 }
 
+static bool
+gets_only_probes(struct inbox *inbox)
+{
+    do {
+        envelope_close(&journal_heard);
+        journal_heard = inbox_wait(inbox, -1, SOON_MS);
+    } while (journal_heard && envelope_message(journal_heard)->tag == REACH);
+    return !journal_heard;
+}
+
 /* Like a worker with its files in memory. */
 static void
 a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
@@ -73,7 +83,7 @@ a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
     answer(to_other, 2, DONE, CAUSE_NONE);
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
-    check(!inbox_wait(to_backup, -1, SOON_MS));
+    check(gets_only_probes(to_backup));
     journal_end();
     inbox_close(&to_other);
 }

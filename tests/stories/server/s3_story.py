@@ -630,6 +630,9 @@ def interchange(place, service):
     place.knarr("export")
 
 
+KILLS = 12
+
+
 def killed_backup(place, service):
     """kill -9 of the server at any time, with the store as a backup."""
     place.configure([store(service), backup("b1", place.path("b1"))])
