@@ -326,6 +326,7 @@ def comes_back(place, name):
     has(place.knarr("restore", name, "--missing"), "restored 1 file, 32 B, from '%s'" % name)
     same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
     has(place.knarr("restore", name, "--newer"), "restored 0 files")
+    place.in_sync()  # else a later restore rightly warns that no backup was complete
     same(place.stop(), 0)
 
 
