@@ -62,17 +62,6 @@ local_set_mode(const char *path, uint32_t mode)
 }
 
 bool
-local_is_near(uint64_t stored_ns, uint64_t mtime_ns)
-{
-    static const uint64_t steps_ns[] = { 2000000000, 1000000000, 10000000, 1000, 100, 1 };
-    size_t i = 0;
-
-    while (stored_ns % steps_ns[i] != 0)
-        i++;
-    return (stored_ns > mtime_ns ? stored_ns - mtime_ns : mtime_ns - stored_ns) < steps_ns[i];
-}
-
-bool
 local_is_directory(const char *path)
 {
     struct stat about;

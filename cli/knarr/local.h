@@ -18,11 +18,6 @@ const char *local_name(const char *path);
 
 /* The modification time since the epoch; at least 1, because 0 means "now" for the server. */
 uint64_t local_mtime_ns(const struct stat *);
-/*
- * A file system may round a time: FAT to 2 s, others to 1 s, 10 ms (exFAT), 1 µs or 100 ns (NTFS).
- * True if `stored_ns` may be `mtime_ns`, rounded in either direction.
- */
-bool local_is_near(uint64_t stored_ns, uint64_t mtime_ns);
 /* The argument of utimensat() for a modification time; 0: no change.  Returns `times`. */
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 /* Sets the permission bits, and keeps the other bits, such as set-group-id.  False: see errno. */

@@ -1,6 +1,7 @@
 #include "cli/knarr/copy/plan.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/local.h"
 
@@ -252,7 +253,7 @@ is_excluded(const struct copy_plan *self, const struct item *item)
 static bool
 is_same_time(uint64_t source_ns, uint64_t target_ns)
 {
-    return target_ns <= source_ns && local_is_near(target_ns, source_ns);
+    return target_ns <= source_ns && mtime_is_near(target_ns, source_ns);
 }
 
 bool

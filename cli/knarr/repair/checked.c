@@ -1,5 +1,6 @@
 #include "cli/knarr/repair/checked.h"
 
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/local.h"
@@ -163,8 +164,8 @@ ask_backup(struct suspect *self, struct knarr *knarr, const char *backup)
     inspect_copy(knarr, self->path, backup, 0, &copy);
     if (copy.state != COPY_FILE || memcmp(copy.hash, self->record.hash, sizeof copy.hash) != 0)
         return;
-    if (local_is_near(copy.mtime_ns, self->entry.mtime_ns) ||
-        local_is_near(self->entry.mtime_ns, copy.mtime_ns))
+    if (mtime_is_near(copy.mtime_ns, self->entry.mtime_ns) ||
+        mtime_is_near(self->entry.mtime_ns, copy.mtime_ns))
         self->right = view_dup(view_of(backup));
     else
         self->is_edited = true;

@@ -17,6 +17,7 @@
 
 #include "cli/knarr/repair/file.h"
 
+#include "base/mtime.h"
 #include "cli/knarr/local.h"
 
 #include <string.h>
@@ -37,7 +38,7 @@ is_wanted(const struct file *file, const struct copy *copy)
 static bool
 has_time(const struct copy *copy, uint64_t mtime_ns)
 {
-    return copy->mtime_ns == 0 || local_is_near(copy->mtime_ns, mtime_ns);
+    return copy->mtime_ns == 0 || mtime_is_near(copy->mtime_ns, mtime_ns);
 }
 
 static const struct copy *
