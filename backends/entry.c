@@ -1,4 +1,5 @@
 #include "backends/backend.h"
+#include "base/mtime.h"
 
 /* A place may have truncated or clamped a time. The real time is then within a range. */
 static bool
@@ -9,8 +10,8 @@ is_same_time(const struct entry *one, const struct entry *other)
     const uint64_t b_most = other->most_ns ? other->most_ns : b;
 
     return a == b ||
-        ((one->most_ns ? one->least_ns : a) <= b_most &&
-            (other->most_ns ? other->least_ns : b) <= a_most);
+        (!mtime_is_before(b_most, one->most_ns ? one->least_ns : a) &&
+            !mtime_is_before(a_most, other->most_ns ? other->least_ns : b));
 }
 
 const char *

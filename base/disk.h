@@ -110,17 +110,11 @@ ssize_t disk_read_all(int fd, void *into, size_t bytes, off_t offset);
  */
 int disk_write_xattr(int fd, const char *name, const void *from, size_t bytes);
 
-/* A time of a file in ns since 1970, and back. */
+/* A time of a file in ns since 1970, to detect a change. For a date, see base/mtime.h. */
 static inline uint64_t
 disk_ns(const struct timespec *time)
 {
     return (uint64_t) time->tv_sec * 1000000000 + (uint64_t) time->tv_nsec;
-}
-
-static inline struct timespec
-disk_time(uint64_t ns)
-{
-    return (struct timespec){ (time_t) (ns / 1000000000), (long) (ns % 1000000000) };
 }
 
 #endif

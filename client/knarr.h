@@ -100,7 +100,8 @@ struct knarr_wish { /* options of a change; NULL: all defaults */
     /*
      * The modification time, since the epoch. For knarr_put and knarr_write with KNARR_REPLACE or
      * KNARR_CREATE; 0: the present time. For knarr_chmod of a directory on a local primary; 0:
-     * unchanged.
+     * unchanged. Here and in entries, a time before 1970 is the two's complement: numbers from
+     * 15,280,000,000 * 10^9 on.
      */
     uint64_t mtime_ns;
     /*

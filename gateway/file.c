@@ -5,6 +5,7 @@
 
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "gateway/http/conditions.h"
 #include "gateway/http/exchange.h"
 #include "gateway/http/range.h"
@@ -193,8 +194,7 @@ find(struct request *request, struct file *file)
         file->fd = opened.fd;
         file->content = opened.content;
         file->size = (uint64_t) opened.stat.st_size;
-        file->mtime_ns = (uint64_t) opened.stat.st_mtim.tv_sec * 1000000000 +
-            (uint64_t) opened.stat.st_mtim.tv_nsec;
+        file->mtime_ns = mtime_of(&opened.stat.st_mtim);
         return true;
     }
     if (!request->knarr)

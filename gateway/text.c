@@ -1,6 +1,7 @@
 #include "gateway/text.h"
 
 #include "base/bytes.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +54,7 @@ text_json(const char *text)
 void
 text_date(char text[TEXT_BYTES], uint64_t mtime_ns)
 {
-    const time_t seconds = (time_t) (mtime_ns / 1000000000);
+    const time_t seconds = mtime_seconds(mtime_ns);
     struct tm parts;
 
     gmtime_r(&seconds, &parts);

@@ -29,6 +29,7 @@
 #include "actors/place/marker.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -163,9 +164,9 @@ look_at_targets(struct maps *self, const json_t *targets, const char *path,
                 continue;
             found = look_at(self, b, path);
             found.backup = b;
-            if (best.outcome != DONE
-                    ? found.outcome == DONE || !found.is_missing
-                    : found.outcome == DONE && found.entry.mtime_ns > best.entry.mtime_ns)
+            if (best.outcome != DONE ? found.outcome == DONE || !found.is_missing
+                                     : found.outcome == DONE &&
+                        mtime_is_before(best.entry.mtime_ns, found.entry.mtime_ns))
                 best = found;
         }
     }
@@ -243,7 +244,7 @@ static bool
 is_newer(const struct looking *one, const struct looking *other)
 {
     return one->outcome == DONE &&
-        (other->outcome != DONE || other->entry.mtime_ns < one->entry.mtime_ns);
+        (other->outcome != DONE || mtime_is_before(other->entry.mtime_ns, one->entry.mtime_ns));
 }
 
 enum whereabouts { ON_TARGET, ON_PRIMARY, NOWHERE, UNDECIDED };
@@ -261,7 +262,7 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
     if (here.outcome != DONE && !here.is_missing)
         return is_known ? ON_TARGET : UNDECIDED;
     if (is_newer(&former, &there) && is_newer(&former, &here) &&
-        (!is_known || known.mtime_ns < former.entry.mtime_ns))
+        (!is_known || mtime_is_before(known.mtime_ns, former.entry.mtime_ns)))
         return copy_to_primary(self, former.backup, path) ? ON_PRIMARY : UNDECIDED;
     if (is_known && there.outcome == DONE && known.size == there.entry.size &&
         known.mtime_ns == there.entry.mtime_ns)

@@ -1,5 +1,7 @@
 #include "actors/reader/entry.h"
 
+#include "base/mtime.h"
+
 struct message
 entry_message(const char *uri, const struct entry *entry)
 {
@@ -16,7 +18,7 @@ void
 entry_add_details(struct message *message, const char *path, const struct entry *entry,
     const struct attributes *attributes)
 {
-    const bool is_coarse = entry->most_ns > entry->mtime_ns;
+    const bool is_coarse = entry->most_ns != 0 && mtime_is_before(entry->mtime_ns, entry->most_ns);
 
     message->entry.name = path_name(view_of(path));
     message->entry.version =

@@ -20,6 +20,7 @@
 #include "backends/local/local_versions.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 #include "base/sums/sums.h"
 
@@ -293,7 +294,7 @@ attributes_replace(struct backend *self, int dir, const struct change *change,
     fd = disk->openat(dir, name_of(change->path), TO_READ, 0);
     /* The time comes last: a reader that sees the new time also sees the new attributes. */
     if (fd < 0 || write_over(self, fd, change) != 0 ||
-        (change->kind == CHMOD && set_time(fd, disk_time(change->mtime_ns)) != 0))
+        (change->kind == CHMOD && set_time(fd, mtime_timespec(change->mtime_ns)) != 0))
         outcome = local_failed(self, errno, "set the attributes of", change->path, report);
     if (fd >= 0)
         disk->close(fd);

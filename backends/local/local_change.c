@@ -7,6 +7,7 @@
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "backends/touched.h"
+#include "base/mtime.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -144,7 +145,7 @@ date_directory(int dir, const struct change *change)
 
     if (fd < 0)
         return;
-    local_set_time(fd, disk_time(change->mtime_ns));
+    local_set_time(fd, mtime_timespec(change->mtime_ns));
     disk->close(fd);
 }
 

@@ -19,6 +19,7 @@
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/mtime.h"
 #include "base/sums/sums.h"
 
 #include <errno.h>
@@ -279,7 +280,7 @@ local_extend(struct backend *self, int dir, const char *name, const struct chang
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
     struct extension e = { .change = change,
         .path = change->to ? change->to : change->path,
-        .mtime = disk_time(change->mtime_ns) };
+        .mtime = mtime_timespec(change->mtime_ns) };
     struct parent *parent;
     enum outcome outcome = parent_open(self, e.path, false, &parent, report);
     int head;

@@ -8,8 +8,8 @@
  * too. A trial probes under a temporary name and removes the files at once.
  *
  *     step     a time whose last digits are all 9: the lost part is less than the resolution
- *     oldest   the time 1 ns: a place with a later minimum stores the minimum
- *     newest   the year 2500: a place with an earlier maximum stores the maximum
+ *     oldest   the year 1870: a place with a later minimum stores the minimum
+ *     newest   the year 2454: a place with an earlier maximum stores the maximum
  *     é        does e with a combining accent lead to the same file?
  *     dot.     is the final dot dropped?
  *
@@ -20,6 +20,7 @@
  * handle probes again if an answer is implausible.
  */
 #include "backends/local/local_internal.h"
+#include "base/mtime.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,25 +40,19 @@ static const struct {
 } questions[QUESTIONS] = {
     [STEP] = { "step", "STEP", 1000000000 * NS_PER_S - 1, 999999997 * NS_PER_S,
         1000000001 * NS_PER_S },
-    [OLDEST] = { "oldest", NULL, 1, 0, 999999997 * NS_PER_S },
-    [NEWEST] = { "newest", NULL, UINT64_C(16725225600) * NS_PER_S, 2000000000 * NS_PER_S,
-        UINT64_MAX },
-    [COMPOSED] = { "\xc3\xa9", "e\xcc\x81", 1, 0, UINT64_MAX },
-    [DOTTED] = { "dot.", "dot", 1, 0, UINT64_MAX },
+    [OLDEST] = { "oldest", NULL, MTIME_MIN, MTIME_MIN, 999999997 * NS_PER_S },
+    [NEWEST] = { "newest", NULL, MTIME_MAX, 2000000000 * NS_PER_S, MTIME_MAX },
+    [COMPOSED] = { "\xc3\xa9", "e\xcc\x81", 1, MTIME_MIN, MTIME_MAX },
+    [DOTTED] = { "dot.", "dot", 1, MTIME_MIN, MTIME_MAX },
 };
-
-static uint64_t
-ns_or_zero(const struct timespec *time)
-{
-    return time->tv_sec < 0 ? 0 : disk_ns(time);
-}
 
 static bool
 is_answer(enum question question, const struct stat *found)
 {
-    const uint64_t mtime_ns = ns_or_zero(&found->st_mtim);
+    const uint64_t mtime_ns = mtime_of(&found->st_mtim);
 
-    return mtime_ns >= questions[question].after_ns && mtime_ns <= questions[question].before_ns;
+    return !mtime_is_before(mtime_ns, questions[question].after_ns) &&
+        !mtime_is_before(questions[question].before_ns, mtime_ns);
 }
 
 /* If the disk is full or read-only, the probe is repeated at the next open. */
@@ -77,7 +72,7 @@ ask(int dir, enum question question)
         return;
     disk->chmod(fd, MODE_ASKED);
     if (disk->stat(fd, &found) == 0 && !is_answer(question, &found))
-        local_set_time(fd, disk_time(mtime_ns));
+        local_set_time(fd, mtime_timespec(mtime_ns));
     disk->close(fd);
 }
 
@@ -85,13 +80,13 @@ static void
 read_time(struct keeps *keeps, enum question question, const struct stat *found)
 {
     const uint64_t asked_ns = questions[question].mtime_ns;
-    const uint64_t got_ns = ns_or_zero(&found->st_mtim);
+    const uint64_t got_ns = mtime_of(&found->st_mtim);
 
     if (question == STEP) {
         keeps->step_ns = got_ns <= asked_ns ? asked_ns - got_ns + 1 : COARSEST_NS;
-    } else if (question == OLDEST && got_ns > asked_ns) {
+    } else if (question == OLDEST) {
         keeps->oldest_ns = got_ns;
-    } else if (question == NEWEST && got_ns < asked_ns) {
+    } else if (question == NEWEST) {
         keeps->newest_ns = got_ns;
     }
 }
@@ -136,7 +131,7 @@ keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
     const char *name = is_trial ? TRIAL_NAME : KEEPS_NAME;
     int dir;
 
-    *keeps = (struct keeps){ .step_ns = 1, .newest_ns = UINT64_MAX };
+    *keeps = (struct keeps){ .step_ns = 1, .oldest_ns = MTIME_MIN, .newest_ns = MTIME_MAX };
     if (may_ask)
         disk->mkdirat(root, name, PARENT_MODE);
     dir = disk->openat(root, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
@@ -152,16 +147,27 @@ keeps_find(struct keeps *keeps, int root, const struct backend_args *args)
     disk->close(dir);
 }
 
+/* ntfs-3g has steps of 100 ns, but reports a time before 1970 as the next whole second. */
+static uint64_t
+step_at(const struct keeps *keeps, uint64_t mtime_ns)
+{
+    const bool is_cut = !mtime_is_before(0, mtime_ns) && mtime_timespec(mtime_ns).tv_nsec == 0;
+
+    return is_cut && keeps->step_ns > 1 && keeps->step_ns < NS_PER_S ? NS_PER_S : keeps->step_ns;
+}
+
 void
 keeps_widen(const struct keeps *keeps, struct entry *entry)
 {
-    const uint64_t mtime_ns = entry->mtime_ns, less_ns = keeps->step_ns - 1;
+    const uint64_t mtime_ns = entry->mtime_ns, less_ns = step_at(keeps, mtime_ns) - 1;
 
     entry->has_no_mode = keeps->has_no_modes;
-    entry->least_ns = mtime_ns > less_ns ? mtime_ns - less_ns : 0;
+    entry->least_ns = mtime_ns - less_ns;
     entry->most_ns = mtime_ns + less_ns;
-    if (mtime_ns <= keeps->oldest_ns)
-        entry->least_ns = 0;
-    if (mtime_ns >= keeps->newest_ns)
-        entry->most_ns = UINT64_MAX;
+    if (mtime_ns == keeps->oldest_ns) {
+        entry->least_ns = MTIME_MIN;
+        entry->most_ns = copy_mtime_ns(entry->most_ns); /* 0 would mean no bounds */
+    }
+    if (mtime_ns == keeps->newest_ns)
+        entry->most_ns = MTIME_MAX;
 }

@@ -24,6 +24,7 @@
 #include "backends/touched.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 
 #include <errno.h>
@@ -158,7 +159,8 @@ take_all(struct snapshot *self, int dir)
 static bool
 is_old(const struct keeps *keeps, const struct timespec *time)
 {
-    return clock_wall_ns() > disk_ns(time) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns;
+    return mtime_is_before(mtime_of(time) + SETTLED_MS * UINT64_C(1000000) + keeps->step_ns,
+        clock_wall_ns());
 }
 
 /* Returns NULL with errno on failure. */

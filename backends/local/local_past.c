@@ -9,6 +9,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 
 #include <errno.h>
@@ -108,7 +109,8 @@ is_file_of_then(const struct past *past, int fd, uint64_t until_ns)
     if (disk->stat(fd, &found) != 0)
         return true; /* the caller meets the error, too */
     mtime_ns = entry_of(past->place, &found).mtime_ns;
-    return S_ISREG(found.st_mode) && (mtime_ns <= past->at_ns || mtime_ns > until_ns);
+    return S_ISREG(found.st_mode) &&
+        (mtime_is_before(mtime_ns, 0) || mtime_ns <= past->at_ns || mtime_ns > until_ns);
 }
 
 static bool

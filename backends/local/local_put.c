@@ -13,6 +13,7 @@
 #include "backends/touched.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/sums/sums.h"
 
 #include <errno.h>
@@ -73,7 +74,7 @@ set_time(const struct upload *upload, const struct change *change)
         return 0;
     if (mtime_ns == 0)
         mtime_ns = clock_wall_ns();
-    return local_set_time(upload->temporary.fd, disk_time(mtime_ns));
+    return local_set_time(upload->temporary.fd, mtime_timespec(mtime_ns));
 }
 
 static void

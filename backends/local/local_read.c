@@ -8,6 +8,7 @@
 #include "backends/local/local_versions.h"
 #include "backends/request.h"
 #include "base/log.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 #include "base/sums/sums.h"
 
@@ -33,7 +34,7 @@ entry_of(const struct backend *self, const struct stat *found)
         .is_directory = S_ISDIR(found->st_mode),
         .mode = mode_of(found),
         .size = S_ISDIR(found->st_mode) ? 0 : (uint64_t) found->st_size,
-        .mtime_ns = disk_ns(&found->st_mtim),
+        .mtime_ns = mtime_of(&found->st_mtim),
         .version = version ? version : 1,
     };
 

@@ -22,7 +22,7 @@ struct copying {
     const struct copy *copy;
     const struct ask *source; /* HEAD response with the metadata for the copy; NULL: inherit */
     /* These values replace the source's values, unless "". */
-    char mode[NUMBER_BYTES], time[NUMBER_BYTES], part_bytes[NUMBER_BYTES];
+    char mode[NUMBER_BYTES], time[OBJECT_TIME_BYTES], part_bytes[NUMBER_BYTES];
     bool is_looked_at; /* a HEAD confirmed the ETag; the service need not compare */
 };
 
@@ -260,8 +260,7 @@ object_copy(struct job *job, const struct copy *copy)
     if (change && change->kind == CHMOD)
         snprintf(self.mode, sizeof self.mode, "%u", 0100000 | change->mode);
     if (change && change->kind == CHMOD && change->sets_attributes)
-        snprintf(self.time, sizeof self.time, "%" PRIu64 ".%09" PRIu64,
-            change->mtime_ns / 1000000000, change->mtime_ns % 1000000000);
+        object_print_time(self.time, change->mtime_ns);
     if (copy->size > job->place->bucket->copy_bytes)
         return copy_parts(&self);
     outcome = send_copy(&self, NULL, 0);

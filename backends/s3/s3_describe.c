@@ -9,9 +9,11 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/mtime.h"
 #include "base/names/type.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <strings.h>
 #include <xxhash.h>
 
@@ -38,17 +40,26 @@ ask_header_own(const struct backend *self, struct ask *ask)
         ask_header(ask, header[0], "%s", header[1]);
 }
 
+void
+object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns)
+{
+    const uint64_t ns = mtime_magnitude(mtime_ns);
+
+    snprintf(text, OBJECT_TIME_BYTES, "%s%" PRIu64 ".%09" PRIu64, mtime_sign(mtime_ns),
+        ns / MTIME_SECOND, ns % MTIME_SECOND);
+}
+
 /* Time and mode in the format of rclone and s3fs, and hashes for comparisons by other programs. */
 void
 object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
 {
     const struct change *change = task->change;
     const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
-    char hash[S3_HASH_TEXT_BYTES];
+    char hash[S3_HASH_TEXT_BYTES], time[OBJECT_TIME_BYTES];
 
     object_add_attributes(task->job.place, ask, task->key, change->attributes);
-    ask_header(ask, METADATA "mtime", "%" PRIu64 ".%09" PRIu64, time_ns / 1000000000,
-        time_ns % 1000000000);
+    object_print_time(time, time_ns);
+    ask_header(ask, METADATA "mtime", "%s", time);
     ask_header(ask, METADATA "mode", "%u", 0100000 | change->mode);
     if (change->as_of)
         ask_header(ask, METADATA "knarr-seq", "%" PRIu64, change->as_of);
@@ -141,10 +152,10 @@ time_of(const struct ask *ask)
 
     if (!ours)
         return theirs && http_date(theirs) > 0 ? (uint64_t) http_date(theirs) * 1000000000 : 0;
-    ns = strtoull(ours, &end, 10) * 1000000000;
+    ns = strtoull(ours + (*ours == '-'), &end, 10) * 1000000000;
     for (end += *end == '.'; *end >= '0' && *end <= '9' && digit > 0; end++, digit /= 10)
         ns += (uint64_t) (*end - '0') * digit;
-    return ns;
+    return *ours == '-' ? -ns : ns;
 }
 
 uint32_t

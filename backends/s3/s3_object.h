@@ -41,6 +41,9 @@ bool object_is_encrypted(const struct ask *);
 bool object_tag_is_md5(const struct ask *);
 uint64_t version_of(const char *etag); /* 0 without an ETag */
 uint32_t object_mode(const struct ask *, uint32_t usual);
+/* The value of x-amz-meta-mtime. Half a second before 1970 is "-0.500000000", as for rclone. */
+enum { OBJECT_TIME_BYTES = 32 };
+void object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns);
 
 /* ---- s3_attributes.c ---- */
 

@@ -18,6 +18,7 @@
 #include "backends/s3/directory/s3_listed.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -299,7 +300,8 @@ multipart_begin(struct job *job, struct multipart *upload)
         upload->parts.count = 0;
         outcome = DONE;
     }
-    if (outcome == DONE && (has_note || task->change->mtime_ns < job->place->opened_ns))
+    if (outcome == DONE &&
+        (has_note || mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
         outcome = look_for_earlier(job, upload, has_note);
     if (outcome != DONE || upload->is_there)
         return outcome;

@@ -1,5 +1,6 @@
 #include "cli/knarr/local.h"
 
+#include "base/mtime.h"
 #include "base/outcome.h"
 
 #include <signal.h>
@@ -7,8 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-enum { NS_PER_S = 1000000000 };
 
 enum knarr_outcome
 local_failed(struct knarr_result *result, const char *file, const char *act, int error)
@@ -35,11 +34,9 @@ local_name(const char *path)
 uint64_t
 local_mtime_ns(const struct stat *found)
 {
-    const uint64_t most_s = INT64_MAX / NS_PER_S - 1, seconds = (uint64_t) found->st_mtim.tv_sec;
+    const uint64_t mtime_ns = mtime_of(&found->st_mtim);
 
-    if (found->st_mtim.tv_sec < 0 || (seconds == 0 && found->st_mtim.tv_nsec == 0))
-        return 1;
-    return (seconds < most_s ? seconds : most_s) * NS_PER_S + (uint64_t) found->st_mtim.tv_nsec;
+    return mtime_ns ? mtime_ns : 1;
 }
 
 const struct timespec *
@@ -47,8 +44,7 @@ local_times(uint64_t mtime_ns, struct timespec times[2])
 {
     times[0] = times[1] = (struct timespec){ .tv_nsec = UTIME_OMIT };
     if (mtime_ns > 0)
-        times[1] =
-            (struct timespec){ (time_t) (mtime_ns / NS_PER_S), (long) (mtime_ns % NS_PER_S) };
+        times[1] = mtime_timespec(mtime_ns);
     return times;
 }
 

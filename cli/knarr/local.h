@@ -16,7 +16,7 @@ enum knarr_outcome local_failed(struct knarr_result *, const char *file, const c
 /* The part of a path or URI after the last slash; the whole text if that part is empty. */
 const char *local_name(const char *path);
 
-/* The modification time since the epoch; at least 1, because 0 means "now" for the server. */
+/* The modification time (base/mtime.h); never 0, because 0 means "now" for the server. */
 uint64_t local_mtime_ns(const struct stat *);
 /* The argument of utimensat() for a modification time; 0: no change.  Returns `times`. */
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);

@@ -1,6 +1,7 @@
 #include "gateway/api/entries.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "gateway/answer.h"
 #include "gateway/api/summary.h"
 #include "gateway/text.h"
@@ -42,7 +43,7 @@ compare_names(const char *a, const char *b)
 static int
 compare_times(const struct entry *a, const struct entry *b)
 {
-    return (a->mtime_ns > b->mtime_ns) - (a->mtime_ns < b->mtime_ns);
+    return mtime_is_before(b->mtime_ns, a->mtime_ns) - mtime_is_before(a->mtime_ns, b->mtime_ns);
 }
 
 static int
@@ -178,14 +179,14 @@ entry_form_read(struct request *request, struct entry_form *form)
 static json_t *
 time_json(uint64_t time_ns, bool has_ms)
 {
-    const time_t seconds = (time_t) (time_ns / 1000000000);
+    const time_t seconds = mtime_seconds(time_ns);
     char text[64], *all;
     struct tm parts;
     json_t *json;
 
     gmtime_r(&seconds, &parts);
     strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
-    all = has_ms ? memory_print("%s.%03dZ", text, (int) (time_ns / 1000000 % 1000))
+    all = has_ms ? memory_print("%s.%03dZ", text, (int) (mtime_timespec(time_ns).tv_nsec / 1000000))
                  : memory_print("%sZ", text);
     json = json_string(all);
     free(all);

@@ -1,5 +1,7 @@
 #include "gateway/http/conditions.h"
 
+#include "base/mtime.h"
+
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -17,7 +19,7 @@ is_newer(uint64_t mtime_ns, const char *date)
     struct tm parts = { 0 };
 
     return strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &parts) &&
-        (time_t) (mtime_ns / 1000000000) > timegm(&parts);
+        mtime_seconds(mtime_ns) > timegm(&parts);
 }
 
 const char *

@@ -21,6 +21,7 @@
 #include "gateway/users/access.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -189,8 +190,9 @@ add_entry(struct export *self, const struct pack_entry *entry)
         snprintf(text, sizeof text, ",\"kind\":\"directory\",\"size\":0");
     else
         snprintf(text, sizeof text,
-            ",\"kind\":\"file\",\"size\":%" PRIu64 ",\"sha256\":\"%s\",\"mtime_ns\":%" PRIu64,
-            entry->size, entry->sha256, entry->mtime_ns);
+            ",\"kind\":\"file\",\"size\":%" PRIu64 ",\"sha256\":\"%s\",\"mtime_ns\":%" PRId64,
+            entry->size, entry->sha256,
+            mtime_is_before(entry->mtime_ns, INT64_MAX) ? (int64_t) entry->mtime_ns : INT64_MAX);
     bytes_add(into, view_of(text));
     snprintf(text, sizeof text, ",\"mode\":%" PRIu32, entry->mode);
     bytes_add(into, view_of(entry->mode != usual ? text : ""));

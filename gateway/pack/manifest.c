@@ -1,6 +1,7 @@
 #include "gateway/pack/manifest.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/path.h"
 
 #include <ctype.h>
@@ -139,7 +140,7 @@ parse_entry(struct pack_entry *entry, const json_t *json, struct report *report)
     if (!json_is_integer(size) || json_integer_value(size) < 0 || !read_sha256(json, entry->sha256))
         return WRONG("the size or the SHA-256 of '%.200s' is missing", path);
     entry->size = (uint64_t) json_integer_value(size);
-    if (json_integer_value(json_object_get(json, "mtime_ns")) > 0)
+    if (json_integer_value(json_object_get(json, "mtime_ns")) >= (int64_t) MTIME_MIN)
         entry->mtime_ns = (uint64_t) json_integer_value(json_object_get(json, "mtime_ns"));
     return DONE;
 }

@@ -6,6 +6,7 @@
  */
 
 #include "base/disk.h"
+#include "base/mtime.h"
 #include "gateway/http/range.h"
 #include "gateway/s3/metadata.h"
 #include "gateway/s3/objects.h"
@@ -50,8 +51,7 @@ open_plain(struct call *call, struct object *self, const char **content)
     }
     object_from_entry(self,
         &(struct knarr_entry){ .size = (uint64_t) file.stat.st_size,
-            .mtime_ns = (uint64_t) file.stat.st_mtim.tv_sec * 1000000000 +
-                (uint64_t) file.stat.st_mtim.tv_nsec,
+            .mtime_ns = mtime_of(&file.stat.st_mtim),
             .attributes = self->attributes });
     return true;
 }

@@ -1,6 +1,7 @@
 #include "gateway/s3/objects.h"
 
 #include "base/attributes.h"
+#include "base/mtime.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
@@ -231,7 +232,7 @@ meets_others(struct call *call, const struct object *self)
     if (none && etag_matches(none, self->etag))
         return refuse_condition(call, "If-None-Match");
     if (since && !call_header(call, "if-match") && text_to_time(since, &time_s) &&
-        (int64_t) (self->mtime_ns / 1000000000) > time_s)
+        mtime_seconds(self->mtime_ns) > time_s)
         return refuse_condition(call, "If-Unmodified-Since");
     return true;
 }
@@ -252,7 +253,7 @@ int
 object_judge(const struct call *call, const char *prefix, const struct object *self)
 {
     const char *match = NULL, *none = NULL, *modified = "", *unmodified = "";
-    const int64_t mtime_s = (int64_t) (self->mtime_ns / 1000000000);
+    const int64_t mtime_s = mtime_seconds(self->mtime_ns);
     struct parameter header = { NULL, NULL };
     int64_t time_s;
 
@@ -499,7 +500,7 @@ meets(struct call *call, const struct object *old, const struct removal *removal
     if (removal->size && (!text_to_number(removal->size, &size) || size != old->size))
         return refuse_condition(call, "x-amz-if-match-size");
     if (removal->time &&
-        (!text_to_time(removal->time, &time_s) || time_s != (int64_t) (old->mtime_ns / 1000000000)))
+        (!text_to_time(removal->time, &time_s) || time_s != mtime_seconds(old->mtime_ns)))
         return refuse_condition(call, "x-amz-if-match-last-modified-time");
     return meets_others(call, old);
 }

@@ -3,6 +3,7 @@
 #include "base/attributes.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "gateway/gateway.h"
 
@@ -82,8 +83,7 @@ plain_open(struct request *request, const char *uri, struct stat *stat)
         return -1;
     if (sums_load(&request->plain.sums, fd, stat))
         stat->st_size = (off_t) request->plain.sums.size;
-    request->plain.version = read_version((uint64_t) stat->st_size,
-        (uint64_t) stat->st_mtim.tv_sec * 1000000000 + (uint64_t) stat->st_mtim.tv_nsec);
+    request->plain.version = read_version((uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
     return fd;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -69,7 +70,7 @@ time_of(const struct request *request)
     const char *text = request_header(request, "X-OC-Mtime");
     const long long seconds = text ? strtoll(text, NULL, 10) : 0;
 
-    if (seconds <= 0 || seconds > SECONDS_MAX)
+    if (seconds == 0 || seconds < mtime_seconds(MTIME_MIN) || seconds > SECONDS_MAX)
         return 0;
     return (uint64_t) seconds * NS_PER_SECOND + clock_wall_ns() % NS_PER_SECOND;
 }

@@ -1,4 +1,5 @@
 #include "backends/backend.h"
+#include "base/mtime.h"
 #include "tests/check.h"
 
 #define S UINT64_C(1000000000)
@@ -17,6 +18,10 @@ static const struct {
         "time", "that is another step" },
     { { .mtime_ns = 1 }, { .mtime_ns = 9 * S, .least_ns = 0, .most_ns = 10 * S }, NULL,
         "the place begins later" },
+    { { .mtime_ns = -S }, { .mtime_ns = 9 * S, .least_ns = MTIME_MIN, .most_ns = 10 * S }, NULL,
+        "the place has no times before 1970" },
+    { { .mtime_ns = -S }, { .mtime_ns = 9 * S, .least_ns = 9 * S, .most_ns = MTIME_MAX }, "time",
+        "1969 is not in the future" },
     { { .mode = 0600 }, { .mode = 0644 }, "mode", "both keep modes" },
     { { .mode = 0600 }, { .mode = 0777, .has_no_mode = true }, NULL, "one keeps no modes" },
     { { .is_directory = true, .mode = 1 }, { .is_directory = true }, NULL, "directories are" },

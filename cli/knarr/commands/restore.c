@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/call.h"
 #include "cli/knarr/copy/relay.h"
@@ -155,10 +156,11 @@ is_newer(struct restoring *all, const struct knarr_entry *there, const struct kn
 {
     const uint64_t precision_ns = 2000000000; /* of FAT, the coarsest file system */
 
-    if (there->mtime_ns > here->mtime_ns)
+    if (mtime_is_before(here->mtime_ns, there->mtime_ns))
         return true;
     return all->is_ahead &&
-        (there->size != here->size || there->mtime_ns + precision_ns < here->mtime_ns) &&
+        (there->size != here->size ||
+            mtime_is_before(there->mtime_ns + precision_ns, here->mtime_ns)) &&
         !find_record(all, there->uri, uri).is_pending;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/content_hash.h"
+#include "base/mtime.h"
 #include "base/names/past.h"
 #include "base/names/uri.h"
 #include "cli/knarr/call.h"
@@ -92,7 +93,7 @@ static bool
 is_same(struct restoring *all, const struct knarr_entry *then, const char *uri,
     const struct knarr_entry *here)
 {
-    const bool is_exact = then->mtime_ns % COARSE_NS != 0;
+    const bool is_exact = mtime_magnitude(then->mtime_ns) % COARSE_NS != 0;
 
     return then->size == here->size &&
         ((is_exact && then->mtime_ns == here->mtime_ns) || has_same_content(all, then->uri, uri));

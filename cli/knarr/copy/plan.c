@@ -253,7 +253,7 @@ is_excluded(const struct copy_plan *self, const struct item *item)
 static bool
 is_same_time(uint64_t source_ns, uint64_t target_ns)
 {
-    return target_ns <= source_ns && mtime_is_near(target_ns, source_ns);
+    return !mtime_is_before(source_ns, target_ns) && mtime_is_near(target_ns, source_ns);
 }
 
 bool
@@ -291,7 +291,7 @@ complete_remote(struct copy_plan *self, struct item *item)
 {
     struct knarr_result result;
 
-    if (item->mtime_ns % 1000000 != 0 || self->is_over)
+    if (mtime_magnitude(item->mtime_ns) % 1000000 != 0 || self->is_over)
         return;
     if (look_remote(self, item, &result) == KNARR_DONE || strcmp(result.cause, "network") == 0)
         copy_note(self, &result);

@@ -2,6 +2,7 @@
 
 #include "base/attributes.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "cli/knarr/local.h"
 #include "cli/knarr/output/text.h"
 
@@ -89,7 +90,7 @@ entry_sheet(const struct knarr_entry *entry)
 static const char *
 iso_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES])
 {
-    const time_t seconds = (time_t) (wall_ns / 1000000000);
+    const time_t seconds = mtime_seconds(wall_ns);
     struct tm parts;
 
     if (!gmtime_r(&seconds, &parts) ||
@@ -108,7 +109,7 @@ entry_json(struct json *json, const char *key, const struct knarr_entry *entry)
     json_number(json, "size", entry->size);
     json_number(json, "mode", entry->mode);
     json_text(json, "modTime", iso_time(entry->mtime_ns, when));
-    json_number(json, "mtime_ns", entry->mtime_ns);
+    json_mtime(json, "mtime_ns", entry->mtime_ns);
     json_flag(json, "isDir", entry->is_directory);
     json_text(json, "uri", entry->uri);
     if (entry->attributes && *entry->attributes) {

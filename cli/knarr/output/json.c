@@ -1,5 +1,6 @@
 #include "cli/knarr/output/json.h"
 
+#include "base/mtime.h"
 #include "cli/knarr/output/text.h"
 
 #include <inttypes.h>
@@ -78,6 +79,13 @@ json_number(struct json *json, const char *key, uint64_t number)
 {
     put_key(json, key);
     fprintf(json->out, "%" PRIu64, number);
+}
+
+void
+json_mtime(struct json *json, const char *key, uint64_t mtime_ns)
+{
+    put_key(json, key);
+    fprintf(json->out, "%s%" PRIu64, mtime_sign(mtime_ns), mtime_magnitude(mtime_ns));
 }
 
 void

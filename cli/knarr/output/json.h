@@ -33,6 +33,7 @@ void json_open(struct json *, const char *key, char bracket);
 void json_close(struct json *, char bracket);
 void json_text(struct json *, const char *key, const char *text);
 void json_number(struct json *, const char *key, uint64_t number);
+void json_mtime(struct json *, const char *key, uint64_t mtime_ns); /* negative before 1970 */
 void json_flag(struct json *, const char *key, bool flag);
 void json_nothing(struct json *, const char *key);
 void json_end(struct json *); /* ends the value with a newline */

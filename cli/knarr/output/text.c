@@ -1,6 +1,7 @@
 #include "cli/knarr/output/text.h"
 
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/utf8.h"
 
 #include <inttypes.h>
@@ -119,7 +120,7 @@ text_duration(uint64_t ms, char into[TEXT_SIZE_BYTES])
 const char *
 text_time(uint64_t wall_ns, char into[TEXT_SIZE_BYTES])
 {
-    const time_t seconds = (time_t) (wall_ns / 1000000000);
+    const time_t seconds = mtime_seconds(wall_ns);
     struct tm parts;
 
     if (!localtime_r(&seconds, &parts) ||

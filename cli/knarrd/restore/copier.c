@@ -3,12 +3,13 @@
 #include "actors/place/walk.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "cli/knarrd/restore/foreign.h"
 
 #include <fcntl.h>
 #include <string.h>
 
-enum { DESCRIPTORS = 8, NS_PER_S = 1000000000 };
+enum { DESCRIPTORS = 8 };
 
 enum { COPIES = 32 /* at the same time, if requests end later */ };
 
@@ -477,8 +478,7 @@ static void
 settle_folder(int root, const struct folder *folder)
 {
     const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT },
-        { .tv_sec = (time_t) (folder->mtime_ns / NS_PER_S),
-            .tv_nsec = (long) (folder->mtime_ns % NS_PER_S) } };
+        mtime_timespec(folder->mtime_ns) };
     const int fd =
         disk->openat(root, folder->path + 1, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
 

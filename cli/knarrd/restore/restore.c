@@ -3,6 +3,7 @@
 #include "actors/worker/remote.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/keys/keyring.h"
@@ -88,7 +89,8 @@ is_newer(void *context, const char *path, const struct entry *source, const stru
 
     if (!target || source->is_directory || target->is_directory)
         return !target;
-    return source->mtime_ns > target->mtime_ns || (self->is_ahead && !is_changed_here(self, path));
+    return mtime_is_before(target->mtime_ns, source->mtime_ns) ||
+        (self->is_ahead && !is_changed_here(self, path));
 }
 
 static void

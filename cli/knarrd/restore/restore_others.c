@@ -23,6 +23,7 @@
 
 #include "actors/policy/plan.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 #include "cli/knarr/output/text.h"
 #include "cli/knarrd/places/identity.h"
@@ -253,7 +254,7 @@ name_file(const struct merge *merge, uint64_t *count, FILE *to, const char *path
 static bool
 is_after_marker(const struct restore_source *source, const struct entry *entry)
 {
-    return entry->mtime_ns > source->marked_ns;
+    return mtime_is_before(source->marked_ns, entry->mtime_ns);
 }
 
 static bool
@@ -290,7 +291,7 @@ static int
 compare_versions(const struct merge *merge, const struct entry *entry, const struct entry *restored)
 {
     const struct restore_source *source = merge->source, *newest = &merge->restore->newest;
-    const bool is_later = entry->mtime_ns > restored->mtime_ns;
+    const bool is_later = mtime_is_before(restored->mtime_ns, entry->mtime_ns);
 
     if (is_newer(source, newest))
         return !is_later && is_after_marker(newest, restored) ? 0 : 1;

@@ -21,6 +21,8 @@ ATTEMPTS = 3
 PAGE_ENTRIES = 1000
 UNWRITABLE = re.compile("[#?]|%(?=[0-9A-F]{2})(?!23|25|3A|3F|5C|7B)", re.IGNORECASE)  # see base/names/uri.h
 
+MTIME_WRAP = 15_280_000_000 * 10 ** 9  # from here on: the two's complement of a time before 1970
+
 Entry = collections.namedtuple("Entry", "uri is_directory mode size mtime_ns")
 
 
@@ -37,7 +39,8 @@ def wish_of(wait=False, acks=None, timeout=None):
 
 
 def entries_of(body):
-    return [Entry(uri, bool(is_directory), *rest[:3]) for _, uri, is_directory, *rest in unpack(body)]
+    return [Entry(uri, bool(is_directory), mode, size, mtime_ns - 2 ** 64 if mtime_ns >= MTIME_WRAP else mtime_ns)
+            for _, uri, is_directory, mode, size, mtime_ns, *_ in unpack(body)]
 
 
 def local_endpoint():

@@ -1,5 +1,6 @@
 #include "gateway/s3/wire/document.h"
 
+#include "base/mtime.h"
 #include "base/names/utf8.h"
 
 #include <inttypes.h>
@@ -80,7 +81,7 @@ document_flag(struct bytes *into, const char *name, bool flag)
 void
 document_time(struct bytes *into, const char *name, uint64_t time_ns)
 {
-    const time_t seconds = (time_t) (time_ns / 1000000000);
+    const time_t seconds = mtime_seconds(time_ns);
     struct tm parts;
     char text[40];
 

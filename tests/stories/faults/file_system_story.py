@@ -23,7 +23,7 @@ def on_disk(place, file_system):
 
 def older_files(place, directory):
     os.makedirs(directory)
-    for name, mtime_ns in (("old", OLD_NS), ("odd", ODD_NS)):
+    for name, mtime_ns in (("old", OLD_NS), ("odd", ODD_NS), ("1930", -ODD_NS)):
         path = os.path.join(directory, name)
         with open(path, "w") as file:
             file.write(name)
