@@ -36,6 +36,8 @@ class Row:
 
     @property
     def reached(self):
+        if self.target is None:
+            return True
         return self.median <= self.target if self.at_most else self.median >= self.target
 
     def members(self):

@@ -22,6 +22,8 @@ def figure(value):
 
 
 def aim(row):
+    if row['target'] is None:
+        return ''
     return f'{"≤" if row["at_most"] else "≥"} {row["target"]:,g}'
 
 

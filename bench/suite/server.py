@@ -91,7 +91,7 @@ class Server:
                 stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, cwd=self.place,
                 env=self.environment)
         while 'ready' not in open(self.log).read():
-            if self.process.poll() is not None or time.monotonic() > started + 120:
+            if self.process.poll() is not None or time.monotonic() > started + MOST_SECONDS:
                 raise RuntimeError('the server does not start: ' + open(self.log).read()[-2000:])
             time.sleep(0.005)
         self.start_seconds = time.monotonic() - started
