@@ -113,7 +113,7 @@ struct change {
      * PUT may end with CONFLICT, RETRY. The caller must then begin again without the hash.
      */
     uint64_t as_of;      /* the file is at least as new as this change of the journal; or 0 */
-    const uint8_t *hash; /* XXH3-128 of the content, CONTENT_HASH_BYTES long; or NULL */
+    const uint8_t *hash; /* SHA-256 of the content, CONTENT_HASH_BYTES long; or NULL */
 
     struct view attributes; /* PUT, LINK, STUB, and CHMOD with `sets_attributes`; may be empty */
     bool sets_attributes;
@@ -175,6 +175,8 @@ struct reading {
     struct attributes *attributes; /* as in a lookup */
     unsigned served_by; /* 1 + serial of the backup that served the fallback reader; else 0 */
     bool shows_damage;  /* compare no checksums; ask no fallback reader after a failure */
+    bool is_unchecked;  /* a result: a local file has no checksums */
+    bool is_hashed;     /* the caller hashes the file, so unchecked bytes need no other check */
     /* With encryption: see backends/encrypted/encrypted.h. */
     const char *owner;    /* as in a PUT */
     bool takes_encrypted; /* the caller accepts the encrypted bytes as stored */
@@ -214,6 +216,8 @@ struct fallback {
      * is NULL if the content is stored elsewhere.
      */
     void (*read)(struct fallback *, struct reading *, enum outcome, const struct report *why);
+    /* The reading has its bytes, but is unchecked. Compare the file with its hash, and end. */
+    void (*check)(struct fallback *, struct reading *);
 };
 
 enum backend_trait {

@@ -2,68 +2,52 @@
 #define BASE_CONTENT_HASH_H
 
 /*
- * content_hash - XXH3-128 of the bytes of a file, in the format of the journal, receipts and
- * messages: big-endian.
+ * content_hash - SHA-256 (FIPS 180-4) of the content of a file, as `sha256sum` computes it.
  *
- * Add bytes with XXH3_128bits_update(), and free the state with XXH3_freeState().
+ * Size and time may show that two files differ. Only the hash proves that two files are equal.
  */
 
-#include "base/memory.h"
+#include "base/view.h"
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <string.h>
-#include <xxhash.h>
 
-/* Replaces the XXH3 functions with faster ones for this processor. The hashes stay the same. */
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h>
-#endif
+enum { CONTENT_HASH_BYTES = 32 };
 
-enum { CONTENT_HASH_BYTES = 16 };
+void content_hash_of(struct view content, uint8_t hash[CONTENT_HASH_BYTES]);
+/* A hash of zeros is unknown. Its view is empty, and a view of another length gives zeros. */
+struct view content_hash_view(const uint8_t hash[CONTENT_HASH_BYTES]);
+void content_hash_from(uint8_t hash[CONTENT_HASH_BYTES], struct view);
 
-static inline XXH3_state_t *
-content_hash_new(void)
-{
-    XXH3_state_t *state = XXH3_createState();
+/* The hash of content that arrives in pieces. More pieces may follow a result. */
+struct content_hash;
 
-    if (!state)
-        memory_exhausted();
-    XXH3_128bits_reset(state);
-    return state;
-}
+struct content_hash *content_hash_new(void);
+void content_hash_free(struct content_hash **);
+void content_hash_copy(struct content_hash *into, const struct content_hash *);
+void content_hash_add(struct content_hash *, const void *bytes, size_t length);
+void content_hash_result(const struct content_hash *, uint8_t hash[CONTENT_HASH_BYTES]);
+bool content_hash_is(const struct content_hash *, const uint8_t wanted[CONTENT_HASH_BYTES]);
 
-/* `value` is the result of XXH3_128bits() or XXH3_128bits_digest(). */
-static inline void
-content_hash_write(uint8_t hash[CONTENT_HASH_BYTES], XXH128_hash_t value)
-{
-    XXH128_canonical_t canonical;
+/* One version of a file, as the catalog has recorded the version. */
+struct fingerprint {
+    uint64_t size, mtime_ns;
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+};
 
-    XXH128_canonicalFromHash(&canonical, value);
-    memcpy(hash, canonical.digest, CONTENT_HASH_BYTES);
-}
-
-/* Compares the hash of the bytes so far. */
-static inline bool
-content_hash_is(const XXH3_state_t *state, const uint8_t wanted[CONTENT_HASH_BYTES])
-{
-    uint8_t hash[CONTENT_HASH_BYTES];
-
-    content_hash_write(hash, XXH3_128bits_digest(state));
-    return memcmp(hash, wanted, sizeof hash) == 0;
-}
+bool fingerprint_is_known(const struct fingerprint *);
+/* True if the hash is known, and size and time show no difference. */
+bool fingerprint_fits(const struct fingerprint *, uint64_t size, uint64_t mtime_ns);
+/* True if other bytes in such a file are damage: an edit changes the time, or adds bytes. */
+bool fingerprint_covers(const struct fingerprint *, uint64_t size, uint64_t mtime_ns);
+/* For messages inside the server. The view of an unknown fingerprint is empty. */
+struct view fingerprint_view(const struct fingerprint *);
+struct fingerprint fingerprint_from(struct view);
 
 /*
  * The version that is equal for all copies of a file. The time of a write has nanoseconds, so two
  * writes differ unless a client gives both the same time.
  */
-static inline uint64_t
-read_version(uint64_t size, uint64_t mtime_ns)
-{
-    const uint64_t both[] = { size, mtime_ns };
-    const uint64_t version = XXH3_64bits(both, sizeof both);
-
-    return version ? version : 1;
-}
+uint64_t read_version(uint64_t size, uint64_t mtime_ns);
 
 #endif

@@ -80,14 +80,15 @@ struct knarr_result {
     /* number of the change; 0: the primary does not have the change. After knarr_get: see there */
     uint64_t seq;
     uint64_t size;
-    char hash[33]; /* XXH3-128 of the file in hexadecimal; may be empty */
+    char hash[65]; /* SHA-256 of the file in hexadecimal; may be empty */
     uint64_t required, acked;
     struct knarr_copy *copies;
     size_t copy_count;
     char source[132]; /* of a read: "primary", or the name of a backup */
     /* of a read: greatest age of a change that the source may lack; or KNARR_STALE_UNKNOWN */
     uint64_t stale_ms;
-    uint64_t version; /* of a read: identifies the content for the next knarr_get */
+    uint64_t version;  /* of a read: identifies the content for the next knarr_get */
+    uint64_t mtime_ns; /* of a read: the modification time of the file */
 };
 
 struct knarr_wish { /* options of a change; NULL: all defaults */
@@ -271,14 +272,16 @@ struct knarr_lag {
     uint64_t read_hits, read_misses, read_failures, read_stale, read_rested;
     uint64_t older; /* "filling": files that existed before; `pending` counts the remaining files */
     uint64_t held;  /* files that the primary never had; neither served nor removed */
-    uint64_t missing;  /* files that disappeared from the primary without a request from a client */
-    uint64_t left_out; /* files older than the backup, excluded by "history": false */
-    const char *gap;   /* why the backup is no complete copy, such as "is only in memory"; or "" */
+    uint64_t missing; /* files that disappeared from the primary without a request from a client */
+    uint64_t set_aside; /* files that a repair has replaced, and keeps until a prune */
+    uint64_t left_out;  /* files older than the backup, excluded by "history": false */
+    const char *gap;    /* why the backup is no complete copy, such as "is only in memory"; or "" */
 };
 
 /* The number of reads since the start, by source. The sum includes every read. */
 struct knarr_tally {
     uint64_t cache, backup, primary, redirect, misses;
+    uint64_t set_aside; /* no reads: as in knarr_lag, for the primary */
 };
 
 struct knarr_target {
@@ -288,7 +291,10 @@ struct knarr_target {
     bool quarantined, in_sync;
 };
 
-/* List the files that a backup has and the primary does not. `op` is "held" or "missing". */
+/*
+ * List the files that a backup has and the primary does not. `op` is "held", "missing", or "aside"
+ * for a file that a repair has replaced. `backup` may be "primary".
+ */
 enum knarr_outcome knarr_extras(struct knarr *, const char *backup,
     bool (*found)(void *context, const struct knarr_target *), void *context,
     struct knarr_result *);

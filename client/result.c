@@ -100,6 +100,7 @@ result_content(struct knarr_result *result, const struct message_content *conten
     result->stale_ms = content->stale_ms;
     result->seq = content->seq;
     result->version = content->version;
+    result->mtime_ns = content->mtime_ns;
 }
 
 enum knarr_outcome

@@ -21,6 +21,7 @@ deliver_tally(const struct observer *observer, const struct message_tally *m)
         .primary = m->primary,
         .redirect = m->redirect,
         .misses = m->misses,
+        .set_aside = m->set_aside,
     };
 
     return !observer->tally || observer->tally(observer->context, &tally);
@@ -53,6 +54,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .read_rested = m->read_rested,
         .older = m->older,
         .held = m->held,
+        .set_aside = m->set_aside,
         .missing = m->missing,
         .left_out = m->left_out,
         .gap = texts_add(texts, m->gap),

@@ -16,8 +16,7 @@
 #include <inttypes.h>
 
 enum {
-    AT_ONCE_BYTES = 64 << 10,          /* headers and content in one write */
-    CHECKED_AT_ONCE_BYTES = 256 << 10, /* if the alternative is a job instead of sendfile */
+    AT_ONCE_BYTES = 256 << 10, /* headers and content in one write */
 };
 
 struct file {
@@ -110,10 +109,9 @@ answer_content(struct request *request, int status, const char *type, int take_f
 {
     struct answer *answer = &request->exchange->answer;
     const bool is_head = strcmp(request->method, "HEAD") == 0;
-    const bool has_sums = request->plain.sums.shift > 0;
-    const bool is_small = part->length <= (has_sums ? CHECKED_AT_ONCE_BYTES : AT_ONCE_BYTES);
+    const bool is_small = part->length <= AT_ONCE_BYTES;
 
-    if (take_fd >= 0 && (is_head || (!has_sums && !is_small))) {
+    if (take_fd >= 0 && is_head) {
         answer_empty(request, status);
         answer->type = type;
         answer->fd = take_fd;

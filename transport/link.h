@@ -22,7 +22,7 @@
 #include "transport/message.h"
 #include "transport/squeeze.h"
 
-enum { LINK_PROTOCOL = 4 };
+enum { LINK_PROTOCOL = 5 };
 
 /*
  * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and

@@ -44,6 +44,7 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA cache_size = -4096;" /* KiB */
                                "PRAGMA temp_store = MEMORY;"
                                "PRAGMA cell_size_check = ON;"
+                               "PRAGMA secure_delete = ON;"
                                "PRAGMA trusted_schema = OFF;";
 
 static const char schema[] =
@@ -51,8 +52,16 @@ static const char schema[] =
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
     " place_id TEXT NOT NULL, retired INTEGER NOT NULL);"
     "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
-    "CREATE TABLE version (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, kind INTEGER NOT NULL,"
-    " size INTEGER NOT NULL, hash BLOB) WITHOUT ROWID;"
+    "CREATE TABLE file (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, changed_ns INTEGER NOT NULL,"
+    " kind INTEGER NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
+    " mode INTEGER NOT NULL, is_doubted INTEGER NOT NULL, hash BLOB, attributes BLOB)"
+    " WITHOUT ROWID;"
+    "CREATE INDEX file_tombstones ON file (seq) WHERE " IS_TOMBSTONE ";"
+    "CREATE INDEX file_unsettled ON file (path) WHERE " IS_UNSETTLED ";"
+    "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL);"
+    "CREATE INDEX renamed_by_target ON renamed (target);"
+    "CREATE TABLE aside (place INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
+    " PRIMARY KEY (place, path)) WITHOUT ROWID;"
     "CREATE TABLE pending (backup INTEGER NOT NULL, path BLOB NOT NULL, seq INTEGER NOT NULL,"
     " kind INTEGER NOT NULL, mode INTEGER NOT NULL,"
     " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
@@ -141,7 +150,7 @@ catalog_begin(struct catalog *self, enum statement statement)
 }
 
 bool
-catalog_row(sqlite3_stmt *statement)
+catalog_step(sqlite3_stmt *statement)
 {
     return sqlite3_step(statement) == SQLITE_ROW;
 }
@@ -163,7 +172,7 @@ catalog_end(struct catalog *self, sqlite3_stmt *statement, struct report *report
 enum outcome
 catalog_run(struct catalog *self, sqlite3_stmt *statement, struct report *report)
 {
-    while (!self->is_broken && catalog_row(statement))
+    while (!self->is_broken && catalog_step(statement))
         ;
     return catalog_end(self, statement, report);
 }
@@ -182,7 +191,7 @@ catalog_end_untold(struct catalog *self, sqlite3_stmt *statement)
 bool
 catalog_run_untold(struct catalog *self, sqlite3_stmt *statement)
 {
-    while (!self->is_broken && catalog_row(statement))
+    while (!self->is_broken && catalog_step(statement))
         ;
     return catalog_end_untold(self, statement);
 }
@@ -262,17 +271,24 @@ file_of(struct catalog *self, int which)
     return file && file->pMethods ? file : NULL;
 }
 
+uint64_t
+catalog_size_bytes(struct catalog *self)
+{
+    sqlite3_file *database = file_of(self, SQLITE_FCNTL_FILE_POINTER);
+    sqlite3_int64 bytes;
+
+    return database->pMethods->xFileSize(database, &bytes) == SQLITE_OK ? (uint64_t) bytes : 0;
+}
+
 /* A failure leaves the room as it is. */
 static void
 keep_room(struct catalog *self)
 {
-    sqlite3_file *database = file_of(self, SQLITE_FCNTL_FILE_POINTER);
     sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
-    sqlite3_int64 bytes;
+    sqlite3_int64 bytes = (sqlite3_int64) catalog_size_bytes(self) + ROOM_BYTES;
 
-    if (!log || database->pMethods->xFileSize(database, &bytes) != SQLITE_OK)
+    if (!log)
         return;
-    bytes += ROOM_BYTES;
     log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ ROOM_STEP_BYTES });
     log->pMethods->xFileControl(log, SQLITE_FCNTL_SIZE_HINT, &bytes);
 }
@@ -336,6 +352,7 @@ prepare(struct catalog *self, struct report *report)
 #undef STATEMENT
     };
 
+    sqlite3_create_function(self->db, "rekey", 1, SQLITE_UTF8, self, catalog_rekey, NULL, NULL);
     for (size_t i = 0; i < STATEMENT_COUNT; i++) {
         int error = sqlite3_prepare_v3(self->db, texts[i], -1, SQLITE_PREPARE_PERSISTENT,
             &self->statements[i], NULL);
@@ -421,6 +438,7 @@ catalog_close(struct catalog **catalog)
         empty_log(self);
     sqlite3_close(self->db);
     catalog_free_sums(self);
+    keys_free(&self->keys);
     free(self->keepers);
     free(self->file);
     free(self);
@@ -467,7 +485,7 @@ catalog_number(struct catalog *self, const char *name)
     uint64_t number;
 
     catalog_bind_text(statement, 1, name);
-    number = catalog_row(statement) ? catalog_column_number(statement, 0) : 0;
+    number = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
     catalog_end_untold(self, statement);
     return number;
 }
@@ -489,7 +507,7 @@ catalog_numbers(struct catalog *self, const char *beginning,
     sqlite3_stmt *statement = catalog_begin(self, NUMBER_ALL);
 
     catalog_bind_text(statement, 1, beginning);
-    while (catalog_row(statement))
+    while (catalog_step(statement))
         each(context, (const char *) sqlite3_column_text(statement, 0) + strlen(beginning));
     catalog_end_untold(self, statement);
 }

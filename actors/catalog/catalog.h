@@ -2,12 +2,14 @@
 #define ACTORS_CATALOG_CATALOG_H
 
 /*
- * catalog - the state that the journal still needs after its segments are released.
+ * catalog - says what the files are, and keeps the state that outlives the journal's segments.
  *
  * The tables of one SQLite file, {workspace}/.knarr/catalog.db:
  *
  *     backup      id, name, place id, retired     the permanent identity of each backup
- *     version     path -> seq, kind, size, hash   the newest change of each path
+ *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
+ *     renamed     (target, seq) -> source         renames that a backup may still lack
+ *     aside       (place, path) -> size           files that a repair has set aside
  *     pending     (backup id, path) -> seq, ...   the pending paths of each backup
  *     held        (backup id, path) -> size       files that a backup has and the primary does not
  *     redirected  path -> content id, keepers     keepers: the backups with the content
@@ -27,6 +29,7 @@
  * The iteration may or may not visit rows that are put meanwhile.
  */
 
+#include "backends/backend.h"
 #include "base/attributes.h"
 #include "base/content_hash.h"
 #include "base/names/path.h"
@@ -45,12 +48,17 @@ struct catalog_backup {
     bool retired;
 };
 
-struct catalog_version {
-    const char *path;
-    uint64_t seq;
-    unsigned kind; /* enum change_kind */
-    uint64_t size;
-    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+/* The newest change of a path. A row with the kind REMOVE is a tombstone. */
+struct catalog_row {
+    const char *path;      /* valid until `each` returns; after a get, the caller's string */
+    uint64_t seq;          /* 0: a scan has found the path */
+    uint64_t changed_ns;   /* the time of the change, since the epoch */
+    enum change_kind kind; /* a directory always has MKDIR */
+    uint64_t size, mtime_ns;
+    uint32_t mode;
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
+    struct view attributes;           /* plain; valid until the next row is read */
+    bool is_doubted; /* a change has failed, and may or may not have reached the primary */
 };
 
 struct catalog_pending {
@@ -144,15 +152,53 @@ enum outcome catalog_backup_note(struct catalog *, const struct catalog_backup *
 void catalog_backups(struct catalog *, void (*each)(void *context, const struct catalog_backup *),
     void *context);
 
-enum outcome catalog_version_put(struct catalog *, const struct catalog_version *, struct report *);
-bool catalog_version_forget_one(struct catalog *, const char *path); /* false: failed */
-void catalog_version_forget(struct catalog *, const char *path);     /* with its subtree */
-/* The change `seq` moves the rows below `path` to below `to`. The row of `path` stays. */
-void catalog_version_move(struct catalog *, const char *path, const char *to, uint64_t seq);
-bool catalog_version_get(struct catalog *, const char *path, struct catalog_version *);
-/* Rows at and below path, in path order, after `after` ("" for the start), at most limit. */
-size_t catalog_versions(struct catalog *, const char *path, const char *after, size_t limit,
-    void (*each)(void *context, const struct catalog_version *), void *context);
+/*
+ * Hashes and attributes tell about content. With `encrypts`, the catalog stores both encrypted.
+ * After a change of the root key or of `encrypts`, this call rewrites all rows and commits. Without
+ * this call, an encrypted hash reads as unknown. `keys` may be NULL.
+ */
+enum outcome catalog_use_keys(struct catalog *, struct keys *, bool encrypts, struct report *);
+/* Convert between the plain and the stored form. A secret that cannot be read becomes empty. */
+void catalog_encrypt(const struct catalog *, struct view plain, struct attributes *stored);
+void catalog_decrypt(const struct catalog *, struct view stored, struct attributes *plain);
+uint64_t catalog_size_bytes(struct catalog *);
+
+typedef void catalog_visit(void *context, const struct catalog_row *);
+
+void catalog_row_put(struct catalog *, const struct catalog_row *);
+/* False: no file or directory. The result is then the tombstone, or a tombstone with seq 0. */
+bool catalog_row_get(struct catalog *, const char *path, struct catalog_row *);
+/* Files and directories at and below path, in path order, after `after` ("" for the start). */
+size_t catalog_rows(struct catalog *, const char *path, const char *after, size_t limit,
+    catalog_visit *each, void *context);
+/* Like catalog_rows, for doubted rows and for files without a hash. */
+size_t catalog_rows_unsettled(struct catalog *, const char *after, size_t limit,
+    catalog_visit *each, void *context);
+
+/* A change of all rows below `path`. The memory does not grow with the number of rows. */
+struct catalog_tree {
+    const char *path, *to; /* `to` is NULL unless the change is a rename */
+    uint64_t seq, changed_ns;
+};
+/* Leave tombstones. With `to`, each file and directory first gets a row below `to`. */
+void catalog_tree_remove(struct catalog *, const struct catalog_tree *);
+/* Doubt the rows. With `to`, also doubt the paths that the rename would have made. */
+void catalog_tree_doubt(struct catalog *, const struct catalog_tree *);
+void catalog_rows_clear(struct catalog *);
+
+void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
+/* Undo the newest rename of `path` before `*seq`: set both to the former values. False: none. */
+bool catalog_former_path(struct catalog *, char path[PATH_BYTES_MAX + 1], uint64_t *seq);
+/* Drop the tombstones and renames up to `seq` that no backup's pending paths have to pass. */
+void catalog_forget_passed(struct catalog *, uint64_t seq);
+
+/* `place` is the id of a backup, or 0 for the primary. */
+void catalog_aside_put(struct catalog *, uint32_t place, const char *path, uint64_t size);
+void catalog_aside_delete(struct catalog *, uint32_t place, const char *path);
+uint64_t catalog_aside_count(struct catalog *, uint32_t place);
+/* In path order, after `after` ("" for the start), at most limit. */
+size_t catalog_asides(struct catalog *, uint32_t place, const char *after, size_t limit,
+    void (*each)(void *context, const struct catalog_held *), void *context);
 
 void catalog_held_put(struct catalog *, const struct catalog_held *);
 void catalog_held_delete(struct catalog *, uint32_t backup, const char *path);

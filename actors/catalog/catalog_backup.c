@@ -24,7 +24,7 @@ find(struct catalog *self, enum statement by, const char *what, struct catalog_b
     bool found;
 
     catalog_bind_text(statement, 1, what);
-    found = catalog_row(statement);
+    found = catalog_step(statement);
     if (found)
         get_backup(statement, backup);
     return catalog_end_untold(self, statement) && found;
@@ -101,7 +101,7 @@ catalog_backups(struct catalog *self, void (*each)(void *context, const struct c
     sqlite3_stmt *statement = catalog_begin(self, BACKUP_ALL);
     struct catalog_backup backup;
 
-    while (catalog_row(statement)) {
+    while (catalog_step(statement)) {
         get_backup(statement, &backup);
         each(context, &backup);
     }

@@ -23,7 +23,7 @@ catalog_load_held(struct catalog *self, struct report *report)
 {
     sqlite3_stmt *statement = catalog_begin(self, HELD_SUMS);
 
-    while (catalog_row(statement))
+    while (catalog_step(statement))
         add_sum(self, (uint32_t) catalog_column_number(statement, 0),
             catalog_column_number(statement, 1), (int64_t) catalog_column_number(statement, 2));
     return catalog_end(self, statement, report);
@@ -64,7 +64,7 @@ catalog_held_put(struct catalog *self, const struct catalog_held *held)
 static void
 delete_all_of(struct catalog *self, uint32_t backup, sqlite3_stmt *statement)
 {
-    while (!self->is_broken && catalog_row(statement))
+    while (!self->is_broken && catalog_step(statement))
         add_sum(self, backup, catalog_column_number(statement, 0), -1);
     catalog_end_untold(self, statement);
 }
@@ -96,22 +96,14 @@ catalog_held_delete_below(struct catalog *self, uint32_t backup, const char *pat
     delete_all_of(self, backup, statement);
 }
 
-size_t
-catalog_held_below(struct catalog *self, uint32_t backup, const char *path, const char *after,
-    size_t limit, void (*each)(void *context, const struct catalog_held *), void *context)
+static size_t
+visit_files(struct catalog *self, sqlite3_stmt *statement, uint32_t backup,
+    void (*each)(void *context, const struct catalog_held *), void *context)
 {
     char stored[PATH_BYTES_MAX + 1];
-    struct catalog_range range;
-    sqlite3_stmt *statement;
     size_t count;
 
-    if (has_none(self, backup))
-        return 0;
-    statement = catalog_begin(self, HELD_BELOW);
-    catalog_bind_number(statement, 1, backup);
-    catalog_bind_below(statement, 2, &range, path, after);
-    catalog_bind_number(statement, 4, limit);
-    for (count = 0; catalog_row(statement); count++) {
+    for (count = 0; catalog_step(statement); count++) {
         const struct catalog_held held = {
             .backup = backup,
             .path = catalog_column_path(statement, 0, stored),
@@ -123,6 +115,22 @@ catalog_held_below(struct catalog *self, uint32_t backup, const char *path, cons
     }
     catalog_end_untold(self, statement);
     return count;
+}
+
+size_t
+catalog_held_below(struct catalog *self, uint32_t backup, const char *path, const char *after,
+    size_t limit, void (*each)(void *context, const struct catalog_held *), void *context)
+{
+    struct catalog_range range;
+    sqlite3_stmt *statement;
+
+    if (has_none(self, backup))
+        return 0;
+    statement = catalog_begin(self, HELD_BELOW);
+    catalog_bind_number(statement, 1, backup);
+    catalog_bind_below(statement, 2, &range, path, after);
+    catalog_bind_number(statement, 4, limit);
+    return visit_files(self, statement, backup, each, context);
 }
 
 static void
@@ -143,7 +151,7 @@ catalog_is_held(struct catalog *self, uint32_t backup, const char *path)
     statement = catalog_begin(self, HELD_GET);
     catalog_bind_number(statement, 1, backup);
     catalog_bind_path(statement, 2, path);
-    found = catalog_row(statement);
+    found = catalog_step(statement);
     return catalog_end_untold(self, statement) && found;
 }
 
@@ -151,4 +159,52 @@ bool
 catalog_holds_below(struct catalog *self, uint32_t backup, const char *path)
 {
     return catalog_held_below(self, backup, path, "", 1, ignore, NULL) > 0;
+}
+
+/* ---- files that a repair has set aside ---------------------------------------------------- */
+
+static sqlite3_stmt *
+begin_aside(struct catalog *self, enum statement which, uint32_t place, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, which);
+
+    catalog_bind_number(statement, 1, place);
+    if (path)
+        catalog_bind_path(statement, 2, path);
+    return statement;
+}
+
+void
+catalog_aside_put(struct catalog *self, uint32_t place, const char *path, uint64_t size)
+{
+    sqlite3_stmt *statement = begin_aside(self, ASIDE_PUT, place, path);
+
+    catalog_bind_number(statement, 3, size);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_aside_delete(struct catalog *self, uint32_t place, const char *path)
+{
+    catalog_run_untold(self, begin_aside(self, ASIDE_DELETE, place, path));
+}
+
+uint64_t
+catalog_aside_count(struct catalog *self, uint32_t place)
+{
+    sqlite3_stmt *statement = begin_aside(self, ASIDE_COUNT, place, NULL);
+    const uint64_t count = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
+
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+size_t
+catalog_asides(struct catalog *self, uint32_t place, const char *after, size_t limit,
+    void (*each)(void *context, const struct catalog_held *), void *context)
+{
+    sqlite3_stmt *statement = begin_aside(self, ASIDE_RANGE, place, after);
+
+    catalog_bind_number(statement, 3, limit);
+    return visit_files(self, statement, place, each, context);
 }

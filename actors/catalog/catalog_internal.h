@@ -16,7 +16,16 @@
 
 #include <sqlite3.h>
 #define uthash_malloc(bytes) memory_new(bytes)
+#include <assert.h>
 #include <uthash.h>
+
+/* SQL for the table `file`. A partial index serves only a query that repeats its condition. */
+static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tombstone");
+#define IS_TOMBSTONE "kind = 2"
+#define IS_UNSETTLED "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
+#define MAY_EXIST "(kind <> 2 OR is_doubted)"
+#define IN_BATCH " WHERE path > ?1 AND path <= ?2"
+#define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
 
 #define STATEMENTS(STATEMENT)                                                                      \
     STATEMENT(BEGIN, "BEGIN IMMEDIATE")                                                            \
@@ -37,17 +46,44 @@
         " WHERE place_id = ?1 AND place_id <> ''"                                                  \
         " ORDER BY retired, id DESC LIMIT 1")                                                      \
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
-    STATEMENT(VERSION_PUT, "INSERT OR REPLACE INTO version VALUES (?1, ?2, ?3, ?4, ?5)")           \
-    STATEMENT(VERSION_GET, "SELECT path, seq, kind, size, hash FROM version WHERE path = ?1")      \
-    STATEMENT(VERSION_RANGE,                                                                       \
-        "SELECT path, seq, kind, size, hash FROM version"                                          \
-        " WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT ?3")                                   \
-    STATEMENT(VERSION_FORGET, "DELETE FROM version WHERE path = ?1")                               \
-    STATEMENT(VERSION_FORGET_BELOW, "DELETE FROM version WHERE path > ?1 AND path < ?2")           \
-    STATEMENT(VERSION_MOVE,                                                                        \
-        "UPDATE OR REPLACE version"                                                                \
-        " SET path = CAST(?3 || substr(path, ?4) AS BLOB), seq = ?5"                               \
-        " WHERE path > ?1 AND path < ?2")                                                          \
+    STATEMENT(FILE_PUT,                                                                            \
+        "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)")            \
+    STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
+    STATEMENT(FILE_RANGE,                                                                          \
+        "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
+    STATEMENT(FILE_UNSETTLED,                                                                      \
+        "SELECT * FROM file INDEXED BY file_unsettled"                                             \
+        " WHERE path > ?1 AND " IS_UNSETTLED " ORDER BY path")                                     \
+    STATEMENT(FILE_CLEAR, "DELETE FROM file")                                                      \
+    STATEMENT(BATCH_END,                                                                           \
+        "SELECT max(path) FROM"                                                                    \
+        " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
+    STATEMENT(BATCH_COPY,                                                                          \
+        "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size,"                   \
+        " mtime_ns, mode, is_doubted, hash, attributes FROM file" IN_BATCH " AND " MAY_EXIST)      \
+    STATEMENT(BATCH_REMOVE,                                                                        \
+        "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
+        " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL" IN_BATCH " AND " MAY_EXIST)    \
+    STATEMENT(BATCH_DOUBT, "UPDATE file SET is_doubted = 1" IN_BATCH)                              \
+    STATEMENT(BATCH_DOUBT_MOVED,                                                                   \
+        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL"                  \
+        " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
+    STATEMENT(BATCH_REKEY,                                                                         \
+        "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
+    STATEMENT(TOMBSTONES_DROP,                                                                     \
+        "DELETE FROM file WHERE path IN (SELECT path FROM file INDEXED BY file_tombstones"         \
+        " WHERE " IS_TOMBSTONE " AND seq <= ?1 AND NOT is_doubted LIMIT 256)")                     \
+    STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3)")                    \
+    STATEMENT(RENAME_FIND,                                                                         \
+        "SELECT seq, source FROM renamed WHERE target = ?1 AND seq < ?2 ORDER BY seq DESC")        \
+    STATEMENT(RENAMES_DROP, "DELETE FROM renamed WHERE seq <= ?1")                                 \
+    STATEMENT(ASIDE_PUT, "INSERT OR REPLACE INTO aside VALUES (?1, ?2, ?3)")                       \
+    STATEMENT(ASIDE_DELETE, "DELETE FROM aside WHERE place = ?1 AND path = ?2")                    \
+    STATEMENT(ASIDE_COUNT, "SELECT count(*) FROM aside WHERE place = ?1")                          \
+    STATEMENT(ASIDE_RANGE,                                                                         \
+        "SELECT path, size, 0 FROM aside WHERE place = ?1 AND path > ?2 ORDER BY path LIMIT ?3")   \
+    STATEMENT(PENDING_PASSED,                                                                      \
+        "SELECT min((SELECT min(seq) FROM pending WHERE backup = id)) FROM backup")                \
     STATEMENT(PENDING_SUMS, "SELECT backup, COUNT(*), SUM(size) FROM pending GROUP BY backup")     \
     STATEMENT(PENDING_SIZE, "SELECT size FROM pending WHERE backup = ?1 AND path = ?2")            \
     STATEMENT(PENDING_PUT,                                                                         \
@@ -131,7 +167,7 @@ struct pending_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 5 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 6 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {
@@ -151,6 +187,9 @@ struct catalog {
     struct pending_sum *sums;
     char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_pending_get */
     char *keepers;                   /* returned by the last lookup in `redirected` */
+    struct attributes attributes;    /* of the last row that was read */
+    struct keys *keys;               /* or NULL */
+    bool encrypts;
 
     /*
      * A change failed without a report, or SQLite abandoned the transaction. The transaction must
@@ -164,7 +203,7 @@ struct catalog {
 /* Returns the statement, ready for binding. End every use with catalog_end or catalog_run. */
 sqlite3_stmt *catalog_begin(struct catalog *, enum statement);
 /* Step to the next row. False at the end or on a failure, which catalog_end reports. */
-bool catalog_row(sqlite3_stmt *);
+bool catalog_step(sqlite3_stmt *);
 enum outcome catalog_end(struct catalog *, sqlite3_stmt *, struct report *);
 /* Run and end a statement, ignoring its rows. */
 enum outcome catalog_run(struct catalog *, sqlite3_stmt *, struct report *);
@@ -196,6 +235,11 @@ struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the 
 /* Fill the sums from the table, at open. */
 enum outcome catalog_load_sums(struct catalog *, struct report *);
 struct pending_sum *catalog_sum_of(struct catalog *, uint32_t backup);
+
+/* catalog_rows.c: run a BATCH statement on all rows below the path. */
+void catalog_run_batches(struct catalog *, enum statement, const struct catalog_tree *);
+/* catalog_secrets.c: the SQL function rekey(). Its user data is the catalog. */
+void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
 
 /* catalog_held.c */
 enum outcome catalog_load_held(struct catalog *, struct report *);

@@ -29,7 +29,7 @@ catalog_load_sums(struct catalog *self, struct report *report)
 {
     sqlite3_stmt *statement = catalog_begin(self, PENDING_SUMS);
 
-    while (catalog_row(statement)) {
+    while (catalog_step(statement)) {
         struct pending_sum *sum =
             catalog_sum_of(self, (uint32_t) catalog_column_number(statement, 0));
 
@@ -119,7 +119,7 @@ catalog_pending_put(struct catalog *self, const struct catalog_pending *pending_
 
     catalog_bind_number(statement, 1, pending_row->backup);
     catalog_bind_path(statement, 2, pending_row->path);
-    was_there = catalog_row(statement);
+    was_there = catalog_step(statement);
     if (was_there)
         old_size = catalog_column_number(statement, 0);
     outcome = catalog_end(self, statement, report);
@@ -145,7 +145,7 @@ catalog_pending_get(struct catalog *self, uint32_t backup, const char *path,
 
     catalog_bind_number(statement, 1, backup);
     catalog_bind_path(statement, 2, path);
-    found = catalog_row(statement);
+    found = catalog_step(statement);
     if (found) {
         get_pending(statement, pending_row, stored);
         pending_row->path = path;
@@ -165,7 +165,7 @@ catalog_pending_delete(struct catalog *self, uint32_t backup, const char *path)
 
     catalog_bind_number(statement, 1, backup);
     catalog_bind_path(statement, 2, path);
-    was_there = catalog_row(statement);
+    was_there = catalog_step(statement);
     if (was_there)
         size = catalog_column_number(statement, 0);
     if (!catalog_run_untold(self, statement) || !was_there)
@@ -184,7 +184,7 @@ catalog_pending_delete_below(struct catalog *self, uint32_t backup, const char *
 
     catalog_bind_number(statement, 1, backup);
     catalog_bind_below(statement, 2, &range, path, "");
-    if (catalog_row(statement)) {
+    if (catalog_step(statement)) {
         rows = catalog_column_number(statement, 0);
         bytes = catalog_column_number(statement, 1);
     }
@@ -226,7 +226,7 @@ catalog_pending_by_seq(struct catalog *self, uint32_t backup, uint64_t after,
     catalog_bind_number(statement, 1, backup);
     catalog_bind_number(statement, 2, after);
     catalog_bind_path(statement, 3, after_path);
-    for (count = 0; count < limit && catalog_row(statement); count++) {
+    for (count = 0; count < limit && catalog_step(statement); count++) {
         get_pending(statement, &pending_row, stored);
         each(context, &pending_row);
     }
@@ -253,7 +253,7 @@ catalog_pending_by_path(struct catalog *self, uint32_t backup, const char *path,
     catalog_bind_number(statement, 1, backup);
     catalog_bind_below(statement, 2, &range, path, after);
     catalog_bind_number(statement, 4, limit - count);
-    for (; catalog_row(statement); count++) {
+    for (; catalog_step(statement); count++) {
         get_pending(statement, &pending_row, stored);
         each(context, &pending_row);
     }

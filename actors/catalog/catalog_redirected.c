@@ -37,7 +37,7 @@ static bool
 take_one(struct catalog *self, sqlite3_stmt *statement, struct catalog_redirected *redirected,
     char *path)
 {
-    bool found = catalog_row(statement);
+    bool found = catalog_step(statement);
 
     if (found) {
         get_redirected(statement, redirected, path);
@@ -100,7 +100,7 @@ catalog_redirected_files(struct catalog *self, bool are_open, uint64_t after, si
 
     catalog_bind_number(statement, 1, after);
     catalog_bind_number(statement, 2, limit);
-    for (; catalog_row(statement); count++) {
+    for (; catalog_step(statement); count++) {
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }
@@ -141,7 +141,7 @@ catalog_redirected_in(struct catalog *self, const char *directory,
 
     catalog_bind_below(statement, 1, &range, directory, "");
     catalog_bind_number(statement, 3, directory[1] ? strlen(directory) + 2 : 2);
-    while (catalog_row(statement)) {
+    while (catalog_step(statement)) {
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }
@@ -168,7 +168,7 @@ has_other_content(struct catalog *self, const struct catalog_redirected *redirec
 
     catalog_bind_path(statement, 1, redirected->path);
     is_other =
-        catalog_row(statement) && catalog_column_number(statement, 1) != redirected->content_id;
+        catalog_step(statement) && catalog_column_number(statement, 1) != redirected->content_id;
     return catalog_end_untold(self, statement) && is_other;
 }
 
@@ -259,7 +259,7 @@ catalog_attributes_get(struct catalog *self, uint64_t content_id, struct attribu
 
     catalog_bind_number(statement, 1, content_id);
     attributes_fill(into,
-        catalog_row(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
+        catalog_step(statement) ? catalog_column_bytes(statement, 0) : view_of(""));
     catalog_end_untold(self, statement);
 }
 
@@ -286,7 +286,7 @@ catalog_garbage(struct catalog *self, uint64_t after, size_t limit,
     catalog_bind_number(statement, 1, self->commits + 1);
     catalog_bind_number(statement, 2, after);
     catalog_bind_number(statement, 3, limit);
-    for (; catalog_row(statement); count++)
+    for (; catalog_step(statement); count++)
         each(context, catalog_column_number(statement, 0), catalog_column_bytes(statement, 1));
     catalog_end_untold(self, statement);
     return count;
@@ -300,7 +300,7 @@ catalog_kept(struct catalog *self, void (*each)(void *context, const struct cata
     char stored[PATH_BYTES_MAX + 1];
     struct catalog_redirected redirected;
 
-    while (catalog_row(statement)) {
+    while (catalog_step(statement)) {
         get_redirected(statement, &redirected, stored);
         each(context, &redirected);
     }

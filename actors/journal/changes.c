@@ -79,9 +79,7 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->content_id = m->content_id;
     op->was_ns = m->was_ns;
     op_set_attributes(op, m->attributes);
-    op->has_hash = m->hash.length == sizeof op->hash;
-    if (op->has_hash)
-        memcpy(op->hash, m->hash.at, sizeof op->hash);
+    content_hash_from(op->hash, m->hash);
     body_move(&op->body, take_body);
     return op;
 }
@@ -154,7 +152,6 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .size = op->size,
             .mode = op->mode,
             .mtime_ns = op->mtime_ns,
-            .hash = { (const char *) op->hash, op->has_hash ? sizeof op->hash : 0 },
             .inode = op->inode,
             .targets = { ids, journal_ids(self, op->targets, ids) },
             .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
@@ -163,8 +160,12 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .was_ns = op->was_ns,
         },
     };
-    size_t length = message_pack(&message, header, sizeof header);
+    struct attributes hash;
+    size_t length;
 
+    catalog_encrypt(self->catalog, content_hash_view(op->hash), &hash);
+    message.promise.hash = attributes_view(&hash);
+    length = message_pack(&message, header, sizeof header);
     return wal_append(self->wal, RECORD_PROMISE, op->seq, (struct view){ header, length },
         body_view(&op->body), report);
 }
@@ -277,10 +278,10 @@ compare_less(struct journal *self, struct op *op)
 static enum outcome
 check_base(struct journal *self, const struct op *op, struct report *report)
 {
-    struct catalog_version version;
+    struct catalog_row version;
     unsigned backup;
 
-    if (op->targets == 0 || !catalog_version_get(self->catalog, op->path, &version) ||
+    if (op->targets == 0 || !catalog_row_get(self->catalog, op->path, &version) ||
         version.kind == MKDIR)
         return DONE;
     backup = (unsigned) __builtin_ctzll(op->targets);
@@ -293,18 +294,45 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         self->backups[backup].name, op->path);
 }
 
+/* The hash of the new version would make damage in the old bytes right. */
+static enum outcome
+check_base_hash(struct journal *self, const struct op *op, struct fingerprint base,
+    struct report *report)
+{
+    const struct fingerprint wanted = rows_wanted(self, op->path);
+
+    if (!fingerprint_covers(&wanted, base.size, base.mtime_ns) ||
+        memcmp(base.hash, wanted.hash, sizeof base.hash) == 0)
+        return DONE;
+    if (op->stage)
+        journal_own_change(self, REMOVE, op->stage);
+    journal_mend_primary(self, op->path);
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "primary: %.400s is damaged. Try again after knarr verify --repair", op->path);
+}
+
+static bool
+has_less_room(const struct journal *self, uint64_t bytes)
+{
+    struct statvfs space;
+
+    return disk->space(self->directory_fd, &space) == 0 && space.f_blocks > 0 &&
+        (uint64_t) space.f_bavail * space.f_frsize < bytes;
+}
+
 /*
  * New content must leave room for the catalog to grow. The first change of a group asks for the
- * whole group.
+ * whole group. The rename of a directory may double the rows.
  */
 static bool
 lacks_room(struct journal *self, const struct op *op)
 {
-    struct statvfs space;
+    const uint64_t row_bytes = renames_directory(op) ? catalog_size_bytes(self->catalog) : 0;
 
     if (!self->group)
-        self->lacks_room = disk->space(self->directory_fd, &space) == 0 && space.f_blocks > 0 &&
-            (uint64_t) space.f_bavail * space.f_frsize < ROOM_LEFT_BYTES;
+        self->lacks_room = has_less_room(self, ROOM_LEFT_BYTES);
+    if (row_bytes > ROOM_LEFT_BYTES)
+        return has_less_room(self, row_bytes);
     return self->lacks_room && (op->kind == PUT || op->kind == MKDIR);
 }
 
@@ -344,6 +372,8 @@ on_commit(void *arg, struct envelope *envelope)
         outcome = records_check(self, op, m->lacks_base, &report);
     else if (m->lacks_base)
         outcome = check_base(self, op, &report);
+    else if (m->base.length > 0)
+        outcome = check_base_hash(self, op, fingerprint_from(m->base), &report);
     if (outcome == DONE) {
         admit(self, op);
         return;
@@ -475,7 +505,7 @@ primary_done(struct journal *self, struct op *op)
 
     wait->required = wait_required(op->acks, op->targets);
     note_excluded(self, op, wait);
-    version_note(self, op);
+    rows_note(self, op);
     redirected_note(self, op);
     enqueue_change(self, op, wait->required > 0 ? wait : NULL);
     body_init(&copies);
@@ -510,6 +540,7 @@ enqueue_comparison(struct journal *self, const struct op *op)
 static void
 primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
 {
+    rows_doubt(self, op);
     enqueue_comparison(self, op);
     redirected_doubt(self, op->to ? op->to : op->path);
     op->outcome = m->outcome;

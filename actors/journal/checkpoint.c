@@ -106,6 +106,7 @@ complete(struct journal *self, struct report *report)
 {
     enum outcome outcome = queues_save(self->queues, SIZE_MAX, report);
 
+    rows_forget_passed(self);
     migrate_commits(self);
     maps_commit(self);
     if (outcome == DONE)

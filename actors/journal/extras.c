@@ -10,12 +10,14 @@
  *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
+ *
+ * PRUNE also removes the files that a repair has set aside (store_aside.c), on the primary, too.
  */
 
-#include "actors/journal/journal_internal.h"
+#include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/store/store.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 
@@ -31,7 +33,7 @@ enum {
 };
 
 static void
-note_version(void *context, const struct catalog_version *version)
+note_version(void *context, const struct catalog_row *version)
 {
     (void) version;
     *(bool *) context = true;
@@ -43,16 +45,16 @@ is_account(struct journal *self, const char *path)
 {
     bool found = false;
 
-    catalog_versions(self->catalog, path, "", 1, note_version, &found);
+    catalog_rows(self->catalog, path, "", 1, note_version, &found);
     return found;
 }
 
 static bool
 is_recorded(struct journal *self, const char *path)
 {
-    struct catalog_version version;
+    struct catalog_row version;
 
-    return catalog_version_get(self->catalog, path, &version) && version.kind != MKDIR;
+    return catalog_row_get(self->catalog, path, &version) && version.kind != MKDIR;
 }
 
 /* In the catalog, RESTORES counts the restores, and each backup has the count at its last accept. */
@@ -101,13 +103,24 @@ journal_is_changing(const struct journal *self, const char *path)
 static void
 hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t size)
 {
-    LOG(WARN, "version_set_aside", "backup=%s as=%s", self->backups[backup].name, log_quote(path));
     catalog_held_put(self->catalog,
         &(struct catalog_held){ .backup = self->ids[backup],
             .path = path,
             .size = size,
             .is_missing = has_unrecorded(self, backup) });
     journal_log_pending(self, backup, PUT, path, 0);
+}
+
+static uint32_t
+place_id(const struct journal *self, uint64_t store)
+{
+    return store > 0 ? self->ids[store - 1] : 0;
+}
+
+static bool
+is_aside(struct view path)
+{
+    return path.length > 0 && path_is_under(path, view_of(ASIDE_DIRECTORY));
 }
 
 void
@@ -118,15 +131,17 @@ on_extra(void *arg, struct envelope *envelope)
     const unsigned backup = journal_backup_of(self, m->store);
     char *path;
 
-    if (backup >= self->backup_count)
+    if (m->store > 0 && backup >= self->backup_count)
         return;
     path = view_dup(m->path);
-    if (m->set_aside)
+    if (is_aside(m->path))
+        catalog_aside_put(self->catalog, m->store > 0 ? self->ids[backup] : 0, path, m->size);
+    else if (m->set_aside)
         hold_aside(self, backup, path, m->size);
     else if (journal_is_changing(self, path) ||
         queue_will_change(self->queues, backup, m->attempt, path))
         queue_overtaken(self->queues, backup, m->attempt, path);
-    else if (m->is_newer)
+    else if (m->differs)
         queue_newer(self->queues, backup, m->attempt);
     else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
         queue_resync(self->queues, backup, path, journal_done_seq(self));
@@ -189,8 +204,7 @@ extras_pack(struct journal *self, unsigned backup, const char *path, struct body
 /* ---- queries and commands of operators ------------------------------------------------- */
 
 struct packing {
-    struct journal *journal;
-    unsigned backup;
+    struct view place;
     char *at;
     size_t used, room;
     uint64_t count;
@@ -201,6 +215,7 @@ static void
 pack_held(void *context, const struct catalog_held *held)
 {
     struct packing *p = context;
+    const bool is_set_aside = is_aside(view_of(held->path));
     char uri[URI_BYTES_MAX + 1];
     size_t length;
 
@@ -209,11 +224,15 @@ pack_held(void *context, const struct catalog_held *held)
     length = message_pack(
         &(struct message){
             .tag = TARGET,
-            .target = { .uri = view_of(path_to_uri(view_of(held->path), uri) ? uri : held->path),
+            .target = { .uri = view_of(!is_set_aside && path_to_uri(view_of(held->path), uri)
+                                ? uri
+                                : held->path),
                 .path = view_of(held->path),
-                .op = view_of(held->is_missing ? "missing" : "held"),
+                .op = view_of(is_set_aside ? "aside"
+                        : held->is_missing ? "missing"
+                                           : "held"),
                 .size = held->size,
-                .backup = view_of(p->journal->backups[p->backup].name) },
+                .backup = p->place },
         },
         p->at + p->used, p->room - p->used);
     p->used += length;
@@ -221,30 +240,44 @@ pack_held(void *context, const struct catalog_held *held)
     snprintf(p->last, sizeof p->last, "%s", held->path);
 }
 
-static unsigned
-named(const struct journal *self, struct view name)
+/* The store as in journal_post(). False: a reload has removed the backup. */
+static bool
+find_store(const struct journal *self, struct view name, unsigned *store)
 {
-    unsigned b = 0;
+    for (*store = self->backup_count; *store > 0; --*store)
+        if (view_is(name, self->backups[*store - 1].name))
+            return true;
+    return view_is(name, self->conf->primary.name);
+}
 
-    while (b < self->backup_count && !view_is(name, self->backups[b].name))
-        b++;
-    return b;
+/* The files that are set aside come first. */
+static size_t
+pack_page(struct journal *self, uint32_t place, const char *after, size_t limit, struct packing *p)
+{
+    size_t found = 0;
+
+    if (!*after || is_aside(view_of(after))) {
+        found = catalog_asides(self->catalog, place, after, limit, pack_held, p);
+        after = "";
+    }
+    return found +
+        catalog_held_below(self->catalog, place, "/", after, limit - found, pack_held, p);
 }
 
 void
 extras_survey(struct journal *self, const struct message_survey *m)
 {
     enum { ROOM = 512 << 10 };
-    struct packing p = { .journal = self, .backup = named(self, m->holder), .room = ROOM };
+    struct packing p = { .place = m->holder, .room = ROOM };
     const size_t limit = m->limit < TOLD_MAX ? (size_t) m->limit : TOLD_MAX;
     char *after = view_dup(m->after);
     size_t found = 0;
     struct body body;
+    unsigned store;
 
     p.at = memory_new(p.room);
-    if (p.backup < self->backup_count)
-        found = catalog_held_below(self->catalog, self->ids[p.backup], "/", after, limit, pack_held,
-            &p);
+    if (find_store(self, m->holder, &store))
+        found = pack_page(self, place_id(self, store), after, limit, &p);
     body_copy(&body, (struct view){ p.at, p.used });
     free(p.at);
     free(after);
@@ -275,20 +308,17 @@ take_held(void *context, const struct catalog_held *held)
         pruning->paths[pruning->count++] = memory_copy(held->path, strlen(held->path));
 }
 
-uint64_t
-extras_prune(struct journal *self, struct view name)
+static uint64_t
+prune_held(struct journal *self, unsigned backup)
 {
-    const unsigned backup = named(self, name);
     struct pruning *pruning = memory_new(sizeof *pruning);
     uint64_t pruned = 0;
     size_t found;
 
     do {
         pruning->count = 0;
-        found = backup == self->backup_count
-            ? 0
-            : catalog_held_below(self->catalog, self->ids[backup], "/", pruning->last,
-                  PRUNED_AT_ONCE, take_held, pruning);
+        found = catalog_held_below(self->catalog, self->ids[backup], "/", pruning->last,
+            PRUNED_AT_ONCE, take_held, pruning);
         for (size_t i = 0; i < pruning->count; i++) {
             catalog_held_delete(self->catalog, self->ids[backup], pruning->paths[i]);
             queue_prune(self->queues, backup, pruning->paths[i], journal_done_seq(self));
@@ -299,4 +329,51 @@ extras_prune(struct journal *self, struct view name)
     } while (found == PRUNED_AT_ONCE);
     free(pruning);
     return pruned;
+}
+
+struct discarding {
+    struct journal *journal;
+    unsigned store;
+};
+
+/* The file has a directory of its own. The row goes when the store has answered. */
+static void
+prune_aside(void *context, const struct catalog_held *aside)
+{
+    const struct discarding *discarding = context;
+    struct journal *self = discarding->journal;
+    const size_t length =
+        sizeof ASIDE_DIRECTORY + strcspn(aside->path + sizeof ASIDE_DIRECTORY, "/");
+    const uint64_t attempt = OWN_ATTEMPT | self->next_own++;
+
+    offload_task_new(self, PRUNING, attempt, aside->path);
+    journal_post(self, discarding->store,
+        &(struct message){ .tag = APPLY,
+            .apply = { .attempt = attempt,
+                .kind = REMOVE_TREE,
+                .path = { aside->path, length },
+                .inlined = true } },
+        NULL);
+}
+
+uint64_t
+extras_prune(struct journal *self, struct view name)
+{
+    uint64_t pruned = 0;
+    unsigned store;
+
+    if (!find_store(self, name, &store))
+        return 0;
+    if (store == 0 || !queue_down_by(self->queues, store - 1))
+        pruned = catalog_asides(self->catalog, place_id(self, store), "", INT64_MAX, prune_aside,
+            &(struct discarding){ self, store });
+    return store == 0 ? pruned : pruned + prune_held(self, store - 1);
+}
+
+void
+extras_pruned(struct journal *self, uint64_t store, const char *path)
+{
+    catalog_aside_delete(self->catalog, place_id(self, store), path);
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
 }

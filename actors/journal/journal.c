@@ -260,6 +260,8 @@ send_apply(struct journal *self, unsigned backup, const struct order *order)
             .was_ns = order->was_ns,
         },
     };
+    struct catalog_row row = { .seq = 0 };
+    struct fingerprint wanted;
     struct body body;
 
     body_init(&body);
@@ -267,10 +269,13 @@ send_apply(struct journal *self, unsigned backup, const struct order *order)
         body_share(&body, order->body);
     else if (order->kind == SYNC_PRUNE)
         message.apply.removes = order->removes && extras_pack(self, backup, order->path, &body);
-    else if (order->grows && version_pack_exact(self, order->path, order->seq, &body))
-        message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
     else if (!message.apply.inlined)
-        version_pack_hash(self, order->path, order->size, &body);
+        catalog_row_get(self->catalog, order->path, &row);
+    wanted = row_fingerprint(&row);
+    message.apply.wanted = fingerprint_view(&wanted);
+    message.apply.wanted_seq = row.seq;
+    if (order->grows && row.seq == order->seq)
+        message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
     journal_post(self, backup + 1, &message, &body);
 }
 
@@ -358,6 +363,7 @@ journal_settled(void *arg)
     due = earlier(due, outages_work(self));
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
+    due = earlier(due, settle_work(self));
     checkpoint_consider(self);
     for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
         due = earlier(due, gate_due_ms(self, b));
@@ -452,6 +458,7 @@ static const struct handler handlers[] = {
     { APPLIED, on_applied },
     { FLUSHED, on_flushed },
     { WALKED, on_walked },
+    { INSPECTED, on_inspected },
     { PASSED, on_passed },
     { EXTRA, on_extra },
     { AWAIT, on_await },

@@ -7,13 +7,13 @@
  *     receives  COMMIT AWAIT RETRY_PATHS      from the router
  *               SURVEY ROUTE RECALL           from the router
  *               APPLIED FLUSHED               from the stores
- *               WALKED LOCATE                 from the reader
+ *               WALKED LOCATE INSPECTED       from the reader
  *               RETURNED                      from the hub
  *               RECONFIGURE                   from the supervisor; see reload.c
  *     sends     COMMITTED SURVEYED ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
  *               APPLY FLUSH                   to the stores
- *               WALK LOCATED                  to the reader
+ *               WALK LOCATED INSPECT          to the reader
  *               SERVING FATAL FINISHED        to the supervisor
  *
  *     COMMIT ──▶ record ──one fsync for many──▶ APPLY to the primary
@@ -85,6 +85,10 @@ enum outcome journal_expect_restored(struct catalog *, struct report *);
  */
 enum outcome journal_note_restore(struct catalog *, struct report *);
 enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
+
+/* Have the next start scan the primary (actors/journal/rows/scan.c). The caller commits. */
+enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
+enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
 /* True after a clean stop that left no work on the primary's files for the next start. */
 bool journal_is_at_rest(struct catalog *);

@@ -11,7 +11,9 @@
  *     rollback.c       older copies of places
  *     recovery_open.c  opening the journal's state at a start
  *     recovery.c       recovery: the cases and their actions
- *     versions.c       the newest change of each path
+ *     rows.c           the row of each path follows the changes
+ *     scan.c           rows for the files that a start finds
+ *     settle.c         hashes and states that rows still lack
  *     survey.c         answers to operators and waiting clients
  *     routes.c         which backups may answer a read
  *     redirected.c     redirected files: their rows in the catalog
@@ -62,12 +64,12 @@ struct op {
     uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
     uint64_t content_id; /* for STUB, and RENAME of a stub */
     uint32_t mode;
-    uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash, is_encrypted; /* is_encrypted: of the body */
-    bool is_tail;                /* the stage has only the new bytes of an append */
-    bool rewrites;               /* RECALL: the field `rewrite` */
-    struct body body;            /* of a STUB: the keepers */
-    char *attributes;            /* as in COMMIT; or NULL */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
+    bool is_encrypted;                /* the body */
+    bool is_tail;                     /* the stage has only the new bytes of an append */
+    bool rewrites, is_damaged;        /* as in RECALL */
+    struct body body;                 /* of a STUB: the keepers */
+    char *attributes;                 /* as in COMMIT; or NULL */
     size_t attribute_bytes;
     uint64_t was_ns;      /* as in COMMIT */
     struct report report; /* the reason for an abort */
@@ -172,6 +174,16 @@ struct rollback {
     bool is_on, is_written;
 };
 
+/* A pass over the rows that lack a hash or are doubted; see settle.c. */
+struct settling {
+    char after[PATH_BYTES_MAX + 1]; /* the last path that the pass has asked for */
+    bool is_asked;
+    uint64_t asked_seq; /* the primary had all changes up to this seq at the INSPECT */
+    uint64_t refusals;  /* the ticket: a refusal outdates the answer */
+    uint64_t due_ms, backoff_ms;
+    uint64_t hashed, told_ms; /* for the log */
+};
+
 /* A reload; see reload.c. */
 struct reload {
     journal_describe *describe;
@@ -235,6 +247,7 @@ struct journal {
     uint64_t spared;       /* backups that are not compared or read in this run; see recovery.c */
     uint64_t returned;     /* backups in an unknown state: compare the whole tree */
     bool has_unknown_maps; /* a map may name files for which no target could be asked */
+    struct settling settling;
     struct reload reload;
     struct rollback rollback;
     struct offload offload;
@@ -311,16 +324,21 @@ size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
 /* Convert stable ids to a set of backups. Ids that are not configured are ignored. */
 uint64_t journal_targets(const struct journal *, struct view ids);
 
-/* versions.c */
-void version_note(struct journal *, const struct op *);
-struct view version_hash(const struct catalog_version *); /* empty: unknown */
-/*
- * Put the file's hash into the body, for a store that fetches the file and passes the hash on. The
- * body stays empty if the file is small or the hash is unknown.
- */
-void version_pack_hash(struct journal *, const char *path, uint64_t size, struct body *);
-/* Like version_pack_hash, for any size. False: `seq` is not the newest change of the path. */
-bool version_pack_exact(struct journal *, const char *path, uint64_t seq, struct body *);
+/* rows.c */
+void rows_note(struct journal *, const struct op *);      /* the primary has applied the change */
+void rows_doubt(struct journal *, const struct op *);     /* the primary has refused the change */
+void rows_doubt_path(struct journal *, const char *path); /* take the primary's state as the row */
+bool rows_have(struct journal *, const struct op *);      /* recovery: the rows show the change */
+void rows_forget_passed(struct journal *);                /* before a checkpoint commits */
+/* The recorded version of a file. Unknown if the row is doubted, or has no hash. */
+struct fingerprint row_fingerprint(const struct catalog_row *);
+/* The same by path. Also unknown during a change of the path. */
+struct fingerprint rows_wanted(struct journal *, const char *path);
+
+/* settle.c */
+void settle_soon(struct journal *);
+uint64_t settle_work(struct journal *); /* returns the next due time */
+void on_inspected(void *, struct envelope *);
 
 /* rollback.c */
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
@@ -346,7 +364,12 @@ void recovery_close(struct journal *);
 /* routes.c */
 void on_mend(void *, struct envelope *);
 void on_route(void *, struct envelope *);
-size_t routes_fresh(struct journal *, const char *path, uint64_t serials[BACKUPS_MAX]);
+/* The backups to ask for a damaged file. With a hash, every backup may have a copy. */
+size_t routes_for_damage(struct journal *, const char *path, bool has_hash,
+    uint64_t serials[BACKUPS_MAX]);
+void journal_mend_primary(struct journal *, const char *path);
+/* Have a copy proved, and replaced if wrong. No effect if the path is pending or changing. */
+void journal_compare_file(struct journal *, unsigned backup, const char *path, uint64_t size);
 
 /* recovery_open.c */
 void recovery_note_stop(struct journal *); /* after the last checkpoint of a stop */
@@ -432,7 +455,7 @@ uint64_t outages_work(struct journal *); /* returns the next due time */
 void older_know(struct journal *, unsigned backup, bool is_counted);
 uint64_t older_work(struct journal *); /* returns the next due time */
 void older_walked(struct journal *, const struct message_walked *, struct view places);
-bool older_has(const struct journal *, unsigned backup, const struct catalog_version *);
+bool older_has(const struct journal *, unsigned backup, const struct catalog_row *);
 void older_close(struct journal *);
 
 /* silence.c */
@@ -450,6 +473,7 @@ void on_unfound(void *, struct envelope *);
 bool journal_is_changing(const struct journal *, const char *path);
 /* Pack the backup's held files below the path, each with a NUL. False: too many files. */
 bool extras_pack(struct journal *, unsigned backup, const char *path, struct body *);
+void extras_pruned(struct journal *, uint64_t store, const char *path); /* a file that was aside */
 void extras_survey(struct journal *, const struct message_survey *);
 uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
 

@@ -83,7 +83,7 @@ older_work(struct journal *self)
 }
 
 bool
-older_has(const struct journal *self, unsigned backup, const struct catalog_version *version)
+older_has(const struct journal *self, unsigned backup, const struct catalog_row *version)
 {
     return version->seq < self->older[backup].than_seq;
 }
@@ -92,9 +92,9 @@ static void
 count(struct journal *self, unsigned backup, const struct message_place *place)
 {
     char *path = view_dup(place->path);
-    struct catalog_version version;
+    struct catalog_row version;
     const bool is_newer =
-        catalog_version_get(self->catalog, path, &version) && !older_has(self, backup, &version);
+        catalog_row_get(self->catalog, path, &version) && !older_has(self, backup, &version);
 
     if (!place->is_directory && !is_newer && !plan_rule(self->conf, backup, path, place->size))
         self->older[backup].files++;

@@ -69,9 +69,11 @@ struct noted {
 /* ---- reading -------------------------------------------------------------------- */
 
 static struct op *
-op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
+op_of_promise(const struct journal *self, const struct message_promise *m, uint64_t seq,
+    struct view body)
 {
     struct op *op = memory_new(sizeof *op);
+    struct attributes hash;
 
     op->seq = seq;
     op->kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
@@ -85,9 +87,8 @@ op_of_promise(const struct message_promise *m, uint64_t seq, struct view body)
     op->mtime_ns = m->mtime_ns;
     op->inode = m->inode;
     op->content_id = m->content_id;
-    op->has_hash = m->hash.length == sizeof op->hash;
-    if (op->has_hash)
-        memcpy(op->hash, m->hash.at, sizeof op->hash);
+    catalog_decrypt(self->catalog, m->hash, &hash);
+    content_hash_from(op->hash, attributes_view(&hash));
     op->was_ns = m->was_ns;
     op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
@@ -136,7 +137,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     if (record->seq <= self->checkpoint_seq && !is_pending_record)
         return DONE;
     again = memory_new(sizeof *again);
-    again->op = op_of_promise(&m->promise, record->seq, body);
+    again->op = op_of_promise(self, &m->promise, record->seq, body);
     again->seq = record->seq;
     again->ids_length = m->promise.targets.length;
     again->ids = memory_copy(m->promise.targets.at, again->ids_length);
@@ -294,12 +295,12 @@ enqueue_all_again(struct journal *self, struct report *report)
     for (struct again *again = redo->found; again; again = again->hh.next) {
         if (again->seq >= redo->begin_seq && !redo->has_stubs)
             outcome = load_stubs(self, report);
-        if (redo->is_restored)
-            again->op->has_hash = false; /* the restored file may have older content */
-        if (!again->is_aborted) {
-            version_note(self, again->op);
+        if (again->is_aborted)
+            rows_doubt(self, again->op);
+        else if (!rows_have(self, again->op))
+            rows_note(self, again->op);
+        if (!again->is_aborted)
             redirected_note(self, again->op);
-        }
         enqueue_again(self, again);
     }
     if (!redo->has_stubs)
@@ -467,6 +468,17 @@ find_void_after_restore(struct journal *self)
 }
 
 static void
+end_redo(struct journal *self)
+{
+    struct report report;
+
+    if (scan_primary(self, &report) == DONE)
+        checkpoint_begin(self);
+    else
+        journal_break(self, &report);
+}
+
+static void
 apply_all_again(struct journal *self)
 {
     struct redo *redo = self->redo;
@@ -484,7 +496,7 @@ apply_all_again(struct journal *self)
         forget(redo, again);
     }
     if (redo->left == 0)
-        checkpoint_begin(self);
+        end_redo(self);
 }
 
 enum outcome
@@ -552,7 +564,7 @@ recovery_applied(struct journal *self, const struct message_applied *m)
         journal_break(self, &report);
     }
     if (redo->left == 0 && !redo->is_stopped)
-        checkpoint_begin(self);
+        end_redo(self);
 }
 
 /*

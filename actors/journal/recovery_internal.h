@@ -56,6 +56,9 @@ void recovery_compare(struct journal *, unsigned backup); /* if necessary */
 /* After all records are read: enqueue pending changes, and repeat changes on the primary. */
 enum outcome recovery_begin(struct journal *, struct report *);
 
+/* After the repeated changes: scan the primary, if a scan is expected. */
+enum outcome scan_primary(struct journal *, struct report *);
+
 /* The backups must have ids.  `since` as in journal_args. */
 enum outcome take_over(struct journal *, const struct metafile_home *primary, uint64_t since,
     struct report *);

@@ -31,6 +31,8 @@ journal_expect_restored(struct catalog *catalog, struct report *report)
 
     if (outcome == DONE)
         outcome = catalog_set_number(catalog, PRIMARY_SEQ, 0, report);
+    if (outcome == DONE)
+        outcome = journal_expect_scan(catalog, SCAN_REPLACES, report);
     return outcome == DONE ? catalog_checkpoint(catalog, catalog_checkpoint_seq(catalog), report)
                            : outcome;
 }
@@ -388,6 +390,21 @@ open_backups(struct journal *self, const struct journal_args *args, struct repor
     return outcome == DONE ? recovery_retire_others(self, report) : outcome;
 }
 
+/* With durability "process", a power cut may leave changes on the primary that the log has lost. */
+static enum outcome
+open_rows(struct journal *self, struct report *report)
+{
+    const struct encrypted_args *encrypted = &self->primary.encrypted;
+    const bool has_crashed =
+        catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
+    const enum outcome outcome =
+        catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
+
+    if (outcome != DONE || !has_crashed || !self->primary.is_careless)
+        return outcome;
+    return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
+}
+
 enum outcome
 recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
@@ -400,6 +417,8 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     self->redo = memory_new(sizeof *self->redo);
     if (outcome == DONE)
         outcome = open_directory(self, args->directory, report);
+    if (outcome == DONE)
+        outcome = open_rows(self, report);
     if (outcome == DONE)
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)

@@ -136,8 +136,7 @@ reload_replan(struct journal *self, struct op *op)
         .path = op->path,
         .to = op->to,
         .size = op->size,
-        .is_directory = op->inode != 0,
-        .is_stub = op->content_id != 0 };
+        .is_directory = op->inode != 0 };
     const struct plan plan = plan_change(self->conf, receivers, &subject);
 
     if (op->kind == STUB)

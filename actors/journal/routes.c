@@ -87,9 +87,9 @@ static bool
 is_excluded(const struct route *self, unsigned backup)
 {
     struct journal *journal = self->journal;
-    struct catalog_version version;
+    struct catalog_row version;
 
-    return catalog_version_get(journal->catalog, self->path, &version) && version.kind != MKDIR &&
+    return catalog_row_get(journal->catalog, self->path, &version) && version.kind != MKDIR &&
         plan_rule(journal->conf, backup, self->path, version.size);
 }
 
@@ -119,11 +119,13 @@ may_serve(struct route *self, unsigned backup)
 static void
 send_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refused)
 {
-    struct catalog_version version = { .seq = 0 };
+    struct catalog_row version = { .seq = 0 };
+    struct fingerprint wanted;
     struct body lacks;
 
     if (copies != 0 && self->is_settled)
-        catalog_version_get(self->journal->catalog, self->path, &version);
+        catalog_row_get(self->journal->catalog, self->path, &version);
+    wanted = row_fingerprint(&version);
     body_init(&lacks);
     if (self->used > 0)
         body_copy(&lacks, (struct view){ self->lacks, self->used });
@@ -134,8 +136,7 @@ send_routed(struct route *self, uint64_t request, uint64_t copies, uint64_t refu
                 .copies = copies,
                 .refused = refused,
                 .seq = self->seq,
-                .size = version.size,
-                .hash = version_hash(&version),
+                .wanted = fingerprint_view(&wanted),
                 .ahead = self->min_seq > 0 && !is_made(self->journal, self->min_seq) },
         },
         &lacks);
@@ -169,22 +170,49 @@ on_route(void *arg, struct envelope *envelope)
     free(path);
 }
 
-/* The backups with the current version of the path. They are asked if the primary cannot read. */
-size_t
-routes_fresh(struct journal *self, const char *path, uint64_t serials[BACKUPS_MAX])
+/* ---- damage ------------------------------------------------------------------------------ */
+
+static bool
+is_fresh(struct journal *self, unsigned backup, const char *path)
 {
-    const uint64_t seq = settled_seq(self, path);
-    size_t count = 0;
     struct staleness stale;
 
-    for (unsigned b = 0; b < self->backup_count && seq == self->next_seq - 1; b++)
-        if (self->backups[b].receives && !(self->spared >> b & 1) &&
-            !queue_is_down(self->queues, b) && !queue_is_pending(self->queues, b, path, &stale))
-            serials[count++] = self->conf->backups[b].serial;
+    return self->backups[backup].receives && !(self->spared >> backup & 1) &&
+        !journal_is_changing(self, path) && !queue_is_pending(self->queues, backup, path, &stale);
+}
+
+/* Failed copies of the damaged file can open the breaker of a backup that is well. */
+size_t
+routes_for_damage(struct journal *self, const char *path, bool has_hash,
+    uint64_t serials[BACKUPS_MAX])
+{
+    size_t count = 0;
+
+    for (unsigned is_last_resort = 0; is_last_resort <= has_hash; is_last_resort++)
+        for (unsigned b = 0; b < self->backup_count; b++)
+            if ((queue_down_by(self->queues, b) || !is_fresh(self, b, path)) == is_last_resort)
+                serials[count++] = self->conf->backups[b].serial;
     return count;
 }
 
-/* A read has skipped the backup's damaged copy: enqueue the path again. */
+void
+journal_mend_primary(struct journal *self, const char *path)
+{
+    host_post(self->host, "router",
+        &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path), .damaged = true } },
+        NULL);
+}
+
+void
+journal_compare_file(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    struct staleness stale;
+
+    if (!journal_is_changing(self, path) && !queue_is_pending(self->queues, backup, path, &stale))
+        queue_compare_file(self->queues, backup, path, journal_done_seq(self), size);
+}
+
+/* A read has skipped the backup's damaged copy. */
 void
 on_mend(void *arg, struct envelope *envelope)
 {
@@ -194,6 +222,6 @@ on_mend(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path);
 
     if (backup < self->backup_count && self->backups[backup].receives)
-        journal_enqueue(self, backup, PUT, path, 0);
+        journal_compare_file(self, backup, path, 0);
     free(path);
 }

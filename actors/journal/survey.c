@@ -181,6 +181,7 @@ pack_lag(struct packing *p, unsigned b)
                 .read_rested = reads.rested,
                 .older = state.older,
                 .held = state.held,
+                .set_aside = catalog_aside_count(self->catalog, self->ids[b]),
                 .missing = state.missing,
                 .left_out = self->older[b].files,
                 .gap = view_of(gap_of(self, b, &state)),
@@ -195,8 +196,10 @@ pack_tally(struct packing *p)
     struct message message;
 
     while (message_next(&reads, &message))
-        if (message.tag == TALLY)
+        if (message.tag == TALLY) {
+            message.tally.set_aside = catalog_aside_count(p->journal->catalog, 0);
             pack(p, &message);
+        }
 }
 
 static const char *
@@ -239,8 +242,7 @@ pack_target(struct packing *p, const char *backup, const struct target *t, bool 
 
 /* The rule that excludes a path from a backup, or "". */
 static const char *
-rule_of(const struct journal *self, unsigned backup, const struct catalog_version *version,
-    bool lacks)
+rule_of(const struct journal *self, unsigned backup, const struct catalog_row *version, bool lacks)
 {
     const char *rule =
         version->kind == MKDIR ? NULL : plan_rule(self->conf, backup, version->path, version->size);
@@ -252,7 +254,7 @@ rule_of(const struct journal *self, unsigned backup, const struct catalog_versio
 
 /* Pack the state of one of the primary's paths on every backup. false: no room. */
 static bool
-pack_path(struct packing *p, const struct catalog_version *version)
+pack_path(struct packing *p, const struct catalog_row *version)
 {
     struct journal *self = p->journal;
     size_t used = p->used;
@@ -269,11 +271,12 @@ pack_path(struct packing *p, const struct catalog_version *version)
             };
         struct staleness stale; /* the path may be pending as part of a parent directory */
         const bool lacks = queue_target(self->queues, b, version->path, &lacking);
+        const bool is_in_sync = !lacks && !queue_is_pending(self->queues, b, version->path, &stale);
 
-        lacking.compares = false; /* the comparison may stand for the recorded change */
+        /* A comparison may stand for the recorded change, unless a scan has made the row. */
+        lacking.compares = is.compares = version->seq == 0 && !is_in_sync;
         if (!self->backups[b].receives ||
-            pack_target(p, self->backups[b].name, lacks ? &lacking : &is,
-                !lacks && !queue_is_pending(self->queues, b, version->path, &stale),
+            pack_target(p, self->backups[b].name, lacks ? &lacking : &is, is_in_sync,
                 rule_of(self, b, version, lacks)))
             continue;
         p->used = used; /* all backups of a path, or none */
@@ -286,7 +289,7 @@ pack_path(struct packing *p, const struct catalog_version *version)
 /* Rows are copied, because other lookups run while the rows are used. */
 struct version_row {
     struct version_row *next;
-    struct catalog_version version;
+    struct catalog_row version;
     char path[];
 };
 
@@ -296,7 +299,7 @@ struct version_rows {
 };
 
 static void
-keep_version(void *context, const struct catalog_version *version)
+keep_version(void *context, const struct catalog_row *version)
 {
     struct version_rows *rows = context;
     size_t length = strlen(version->path);
@@ -316,7 +319,7 @@ pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
     struct version_rows rows = { NULL, 0 };
     bool has_room = true;
 
-    catalog_versions(p->journal->catalog, path, after, limit, keep_version, &rows);
+    catalog_rows(p->journal->catalog, path, after, limit, keep_version, &rows);
     while (rows.first) {
         struct version_row *row = rows.first;
 
@@ -336,10 +339,10 @@ pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
 static void
 pack_gone(void *context, const struct target *target)
 {
-    struct catalog_version version;
+    struct catalog_row version;
     struct packing *p = context;
 
-    if (p->used < p->room / 2 && !catalog_version_get(p->journal->catalog, target->path, &version))
+    if (p->used < p->room / 2 && !catalog_row_get(p->journal->catalog, target->path, &version))
         pack_target(p, p->backup, target, false, "");
 }
 

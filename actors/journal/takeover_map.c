@@ -139,9 +139,10 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
 static struct looking
 look_at_former(struct maps *self, unsigned b, const char *path)
 {
-    struct catalog_version version;
+    struct catalog_row version;
 
-    if (!self->formers[b] || catalog_version_get(self->journal->catalog, path, &version))
+    if (!self->formers[b] ||
+        (catalog_row_get(self->journal->catalog, path, &version) && version.seq > 0))
         return (struct looking){ .outcome = REFUSED, .is_missing = true };
     return look(self->journal->backups[b].kind, self->formers[b], path);
 }

@@ -37,15 +37,6 @@ plan_redirect(const struct conf *conf, const char *path, uint64_t size,
     return rule;
 }
 
-/* The content will leave the primary. A target needs a fresh copy: the old copy may be damaged. */
-static bool
-leaves(const struct conf *conf, const struct subject *s)
-{
-    const struct conf_targets *targets;
-
-    return !s->is_stub && plan_redirect(conf, s->to, s->size, &targets);
-}
-
 struct plan
 plan_change(const struct conf *conf, uint64_t receivers, const struct subject *s)
 {
@@ -65,7 +56,7 @@ plan_change(const struct conf *conf, uint64_t receivers, const struct subject *s
         if (plan_rule(conf, b, path, s->size)) {
             plan.targets &= ~backup;
             plan.compared |= backup;
-        } else if (s->kind == RENAME && (plan_rule(conf, b, s->path, s->size) || leaves(conf, s))) {
+        } else if (s->kind == RENAME && plan_rule(conf, b, s->path, s->size)) {
             plan.compared |= backup;
         }
     }

@@ -11,8 +11,7 @@
  *     CHMOD                     gets the change                nothing
  *     RENAME of a file          gets the change; compares      compares both names
  *                                 both names if the old name
- *                                 was excluded, or the file
- *                                 now leaves the primary
+ *                                 was excluded
  *
  * To compare means to make a path equal to the primary's current version. An excluded file counts
  * as absent. So the backup removes a file that grew over a limit, or was written under other
@@ -36,7 +35,6 @@ struct subject {
     const char *path, *to;
     uint64_t size; /* of the file, after the change */
     bool is_directory;
-    bool is_stub; /* the content has already left the primary */
 };
 
 /* `receivers` is the set of backups that receive changes. */

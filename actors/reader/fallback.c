@@ -1,8 +1,11 @@
 #include "actors/reader/fallback.h"
 
+#include "actors/place/proof.h"
+#include "actors/place/proved.h"
 #include "actors/reader/replica.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "conf/conf.h"
 
 #include <assert.h>
@@ -11,11 +14,13 @@
 #include <uthash.h>
 
 enum {
-    PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
-    LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
-    OPENING_MS = 3000,        /* after a start, places may not be open yet */
-    CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
-    BACKOFF_MS = 20,          /* delay between attempts during that time */
+    PATIENCE_MS = 1000,        /* timeout for a keeper, if another keeper remains */
+    LAST_PATIENCE_MS = 10000,  /* timeout for the last keeper */
+    OPENING_MS = 3000,         /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,         /* at a reload, the old stores end before that */
+    BACKOFF_MS = 20,           /* delay between attempts during that time */
+    PROOF_BYTES_PER_MS = 2000, /* a slow backup; the time for its proof adds to the timeout */
+    CHECKS_MAX = 256,
 };
 
 struct fallback_read {
@@ -29,13 +34,17 @@ struct fallback_read {
     struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
     enum outcome outcome;
     bool is_damaged; /* the primary has the file, but damaged */
-    bool has_hash;
-    uint8_t hash[CONTENT_HASH_BYTES];
+    struct fingerprint wanted;
+    struct body paths; /* as in LOCATED */
 };
 
 struct fallbacks {
     struct fallback fallback; /* first member: the backend returns a pointer to it */
     struct host *host;
+    const struct backend_kind *kind;
+    struct backend **backend;
+    struct fibers checks;
+    struct proved proved;
     struct fallback_read *reads;
     uint64_t next_ticket;
     uint64_t opening_until_ms;
@@ -59,7 +68,8 @@ locate(struct fallbacks *self, struct fallback_read *task)
             .tag = LOCATE,
             .locate = { .ticket = task->ticket,
                 .content_id = task->reading->entry.content_id,
-                .path = view_of(task->reading->path) },
+                .path = view_of(task->reading->path),
+                .damaged = task->is_damaged },
         },
         NULL);
 }
@@ -70,6 +80,7 @@ read_elsewhere(struct fallback *fallback, struct reading *reading, enum outcome 
 {
     struct fallback_read *task = memory_new(sizeof *task);
 
+    body_init(&task->paths);
     task->reading = reading;
     task->outcome = outcome;
     task->is_damaged = why != NULL;
@@ -78,6 +89,12 @@ read_elsewhere(struct fallback *fallback, struct reading *reading, enum outcome 
     else
         report_set(&task->report, RETRY, CAUSE_NETWORK, "nobody is known to keep it");
     locate((struct fallbacks *) fallback, task);
+}
+
+static void
+check_here(struct fallback *fallback, struct reading *reading)
+{
+    read_elsewhere(fallback, reading, DONE, NULL);
 }
 
 void
@@ -97,11 +114,14 @@ fallbacks_renew(struct fallbacks *self)
 }
 
 struct fallbacks *
-fallbacks_new(struct host *host)
+fallbacks_new(struct host *host, const struct backend_kind *kind, struct backend **backend)
 {
     struct fallbacks *self = memory_new(sizeof *self);
 
-    self->fallback.read = read_elsewhere;
+    self->fallback = (struct fallback){ read_elsewhere, check_here };
+    self->kind = kind;
+    self->backend = backend;
+    self->checks = (struct fibers){ .owner = self, .limit = CHECKS_MAX };
     self->host = host;
     self->opening_until_ms = clock_ms() + OPENING_MS;
     return self;
@@ -111,6 +131,7 @@ static void
 forget(struct fallbacks *self, struct fallback_read *task)
 {
     HASH_DEL(self->reads, task);
+    body_clear(&task->paths);
     free(task);
 }
 
@@ -121,6 +142,8 @@ fallbacks_free(struct fallbacks **fallbacks)
 
     if (!*fallbacks)
         return;
+    fibers_cancel(&(*fallbacks)->checks);
+    proved_fini(&(*fallbacks)->proved);
     HASH_ITER(hh, (*fallbacks)->reads, task, next)
     {
         forget(*fallbacks, task);
@@ -151,6 +174,7 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
 {
     const struct reading *reading = task->reading;
     char name[REPLICA_NAME_BYTES];
+    struct body paths;
 
     if (task->keeper_count == 0 && clock_ms() < self->opening_until_ms) {
         task->is_backing_off = true;
@@ -168,6 +192,9 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
     task->keeper_count--;
     memmove(task->keepers, task->keepers + 1, task->keeper_count * sizeof *task->keepers);
     task->due_ms = clock_ms() + (task->keeper_count ? PATIENCE_MS : LAST_PATIENCE_MS);
+    if (task->is_damaged || (task->keeper_count == 0 && task->wanted.size <= PROVED_FIRST_BYTES))
+        task->due_ms += task->wanted.size / PROOF_BYTES_PER_MS;
+    body_share(&paths, &task->paths);
     host_wake_at(self->host, task->due_ms);
     host_post(self->host, name,
         &(struct message){
@@ -177,9 +204,10 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
                 .path = view_of(reading->path),
                 .offset = reading->offset,
                 .length = reading->length,
-                .shows_damage = reading->shows_damage },
+                .shows_damage = reading->shows_damage,
+                .wanted = fingerprint_view(&task->wanted) },
         },
-        NULL);
+        &paths);
 }
 
 static struct fallback_read *
@@ -191,8 +219,70 @@ find(struct fallbacks *self, uint64_t ticket)
     return task;
 }
 
+/* If a client has replaced the file since the read, the hash may belong to the new file. */
+static enum outcome
+check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report)
+{
+    struct fallbacks *self = fallbacks;
+    struct fallback_read *task = arg;
+    const struct blocking primary = { self->kind, *self->backend, fiber };
+    struct reading again = *task->reading;
+    struct lookup now = { .path = again.path };
+    struct report untold;
+    enum outcome outcome;
+
+    again.if_version = again.entry.version;
+    again.attributes = NULL;
+    again.shows_damage = true;
+    outcome = proved_read(&self->proved, primary, &again, &task->wanted, false, report);
+    if (outcome != DONE &&
+        (is_absent(blocking_lookup(primary, &now, &untold), &untold) ||
+            (now.entry.version != 0 && now.entry.version != again.if_version)))
+        outcome = DONE;
+    number(self, task);
+    return outcome;
+}
+
+static void
+on_checked(void *self, void *arg, enum outcome outcome, const struct report *report)
+{
+    struct fallback_read *task = arg;
+
+    task->outcome = outcome;
+    task->report = *report;
+    task->is_damaged = is_wrong_copy(outcome, report);
+    if (!task->is_damaged) {
+        end(self, task, outcome);
+        return;
+    }
+    HASH_DEL(((struct fallbacks *) self)->reads, task);
+    locate(self, task);
+}
+
+/* An edit by another program is served as it is. */
+static void
+begin_check(struct fallbacks *self, struct fallback_read *task)
+{
+    const struct entry *entry = &task->reading->entry;
+
+    if (!fingerprint_covers(&task->wanted, entry->size, entry->mtime_ns)) {
+        end(self, task, DONE);
+        return;
+    }
+    HASH_DEL(self->reads, task);
+    fiber_start(&self->checks, check_job, on_checked, task);
+}
+
+/* With another time, the row is not about the file that the read has found. */
+static bool
+is_other_version(const struct fallback_read *task)
+{
+    return task->is_damaged && fingerprint_is_known(&task->wanted) &&
+        !mtime_is_near(task->reading->entry.mtime_ns, task->wanted.mtime_ns);
+}
+
 void
-fallback_located(struct fallbacks *self, const struct message_located *m)
+fallback_located(struct fallbacks *self, const struct message_located *m, struct body *take)
 {
     struct fallback_read *task = find(self, m->ticket);
 
@@ -201,13 +291,20 @@ fallback_located(struct fallbacks *self, const struct message_located *m)
     assert(m->keepers.length <= sizeof task->keepers);
     task->keeper_count = m->keepers.length / sizeof *task->keepers;
     memcpy(task->keepers, m->keepers.at, m->keepers.length);
-    task->has_hash = m->hash.length == sizeof task->hash;
-    if (task->has_hash)
-        memcpy(task->hash, m->hash.at, sizeof task->hash);
+    if (!task->reading->shows_damage) {
+        task->wanted = fingerprint_from(m->wanted);
+        body_clear(&task->paths);
+        body_move(&task->paths, take);
+    }
     if (m->absent.length > 0)
         report_set(&task->report, RETRY, CAUSE_NETWORK,
             "its content is kept by %.*s, which is not configured any more", VIEW(m->absent));
-    ask_next(self, task);
+    if (task->outcome == DONE)
+        begin_check(self, task);
+    else if (is_other_version(task))
+        end(self, task, task->outcome);
+    else
+        ask_next(self, task);
 }
 
 /* For a damaged file, keep the primary's report, which is more useful. */
@@ -220,9 +317,8 @@ excuse(struct fallback_read *task, enum outcome outcome, enum cause cause, const
 }
 
 /*
- * Compare the mtime, which is the time of the change, and the size unless the damage hides it. A
- * backup without pending paths can still have an older file: from before it became a backup, or
- * from a time when it received no changes. A copy without checksums may have lost its end.
+ * For a file that is not hashed yet: compare the time, and the size unless the damage hides it. A
+ * mend sets the primary's bytes aside, so this guess loses nothing.
  */
 static bool
 is_same(const struct fallback_read *task, const struct message_kept_response *m)
@@ -237,22 +333,6 @@ is_same(const struct fallback_read *task, const struct message_kept_response *m)
     return task->is_damaged ? !entry_difference(entry, &kept_response) : m->size == entry->size;
 }
 
-/*
- * Only a whole file can be checked. The last keeper is not checked: a wrong record must not make
- * the only copy unreadable.
- */
-static bool
-has_other_hash(const struct fallback_read *task, const struct message_kept_response *m,
-    struct view bytes)
-{
-    uint8_t hash[CONTENT_HASH_BYTES];
-
-    if (!task->has_hash || task->keeper_count == 0 || bytes.length != m->size)
-        return false;
-    content_hash_write(hash, XXH3_128bits(bytes.at, bytes.length));
-    return memcmp(hash, task->hash, sizeof hash) != 0;
-}
-
 void
 fallback_answered(struct fallbacks *self, const struct message_kept_response *m, struct view bytes)
 {
@@ -262,14 +342,19 @@ fallback_answered(struct fallbacks *self, const struct message_kept_response *m,
     if (!task)
         return;
     reading = task->reading;
-    if (m->outcome == DONE && is_same(task, m) && bytes.length <= reading->length &&
-        !has_other_hash(task, m, bytes)) {
+    if (m->outcome == DONE && bytes.length <= reading->length &&
+        (fingerprint_is_known(&task->wanted) || is_same(task, m))) {
         memcpy(reading->into, bytes.at, bytes.length);
         reading->got = bytes.length;
         reading->encrypted_size = 0;
         reading->entry.size = m->size; /* a damaged file may show a wrong size */
         reading->served_by = 1 + (unsigned) m->backup;
         end(self, task, DONE);
+        return;
+    }
+    if (m->cause == CAUSE_CONFLICT && !task->is_damaged) { /* earlier pieces may be bad, too */
+        excuse(task, RETRY, CAUSE_CONFLICT, "", m->reason);
+        end(self, task, RETRY);
         return;
     }
     if (m->outcome == DONE)
@@ -301,4 +386,11 @@ fallbacks_woken(struct fallbacks *self)
             host_wake_at(self->host, task->due_ms);
         }
     }
+}
+
+void
+fallbacks_settled(struct fallbacks *self)
+{
+    if (fibers_resume(&self->checks))
+        host_wake_at(self->host, clock_ms());
 }

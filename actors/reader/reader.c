@@ -13,6 +13,7 @@
 
 #include "actors/reader/browse.h"
 #include "actors/reader/fallback.h"
+#include "actors/reader/inspection.h"
 #include "actors/reader/search.h"
 #include "actors/reader/transfers.h"
 #include "base/clock.h"
@@ -51,7 +52,8 @@ struct reader {
     struct fallbacks *fallbacks;
     struct transfers *transfers;
     struct browse *browses;
-    struct fibers searches;
+    bool is_plain; /* the primary has no encrypted files */
+    struct fibers searches, inspections;
     struct task *tasks; /* all searches */
     struct task *ready; /* searches that can continue, the next one first */
 };
@@ -313,6 +315,56 @@ on_walk(void *state, struct envelope *envelope)
         send_page(self, true, walk->ticket, outcome, &report, &(struct page){ 0 });
 }
 
+/* ---- inspections ---------------------------------------------------------------------------- */
+
+struct inspection {
+    uint64_t ticket;
+    struct body rows;
+};
+
+static enum outcome
+inspect_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct reader *self = owner;
+    struct inspection *inspection = arg;
+    struct bytes found = { NULL, 0, 0 };
+    struct body body;
+
+    (void) report;
+    inspection_run((struct blocking){ self->kind, self->backend, fiber }, self->is_plain,
+        body_view(&inspection->rows), &found);
+    if (!fiber_is_cancelled(fiber)) {
+        body_copy(&body, bytes_view(&found));
+        host_post(self->host, "journal",
+            &(struct message){ .tag = INSPECTED, .inspected = { inspection->ticket } }, &body);
+    }
+    bytes_free(&found);
+    body_clear(&inspection->rows);
+    free(inspection);
+    return DONE;
+}
+
+static void
+on_inspect(void *state, struct envelope *envelope)
+{
+    struct reader *self = state;
+    struct inspection *inspection = memory_new(sizeof *inspection);
+
+    inspection->ticket = envelope_message(envelope)->inspect.ticket;
+    body_move(&inspection->rows, envelope_body(envelope));
+    fiber_start(&self->inspections, inspect_job, NULL, inspection);
+}
+
+static void
+settled(void *state)
+{
+    struct reader *self = state;
+
+    if (fibers_resume(&self->inspections))
+        host_wake_at(self->host, clock_ms());
+    fallbacks_settled(self->fallbacks);
+}
+
 /* ---- the actor ------------------------------------------------------------------------------ */
 
 static enum outcome
@@ -327,8 +379,10 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     self->kind = args->kind;
     self->searches = (struct fibers){ .owner = self, .limit = SEARCHES_MAX };
     host_drive(host, self->kind, &self->backend);
-    self->transfers = transfers_new(host, self->kind, &self->backend);
-    self->fallbacks = fallbacks_new(host);
+    self->inspections = (struct fibers){ .owner = self, .limit = 1 };
+    self->is_plain = !backend.encrypted.keys;
+    self->fallbacks = fallbacks_new(host, self->kind, &self->backend);
+    self->transfers = transfers_new(host, self->kind, &self->backend, fallback_of(self->fallbacks));
     backend.is_reader = true;
     backend.fallback = fallback_of(self->fallbacks);
     outcome = self->kind->open(&self->backend, &backend, report);
@@ -350,6 +404,7 @@ reader_close(void *state)
     fallbacks_free(&self->fallbacks);
     transfers_free(&self->transfers);
     fibers_cancel(&self->searches);
+    fibers_cancel(&self->inspections);
 }
 
 static void
@@ -365,7 +420,8 @@ on_located(void *state, struct envelope *envelope)
 {
     struct reader *self = state;
 
-    fallback_located(self->fallbacks, &envelope_message(envelope)->located);
+    fallback_located(self->fallbacks, &envelope_message(envelope)->located,
+        envelope_body(envelope));
 }
 
 static void
@@ -388,6 +444,7 @@ static const struct handler handlers[] = {
     { READ_REQUEST, on_read_request },
     { FETCH, on_fetch },
     { WALK, on_walk },
+    { INSPECT, on_inspect },
     { LOCATED, on_located },
     { KEPT_RESPONSE, on_kept_response },
     { RECONFIGURE, on_reconfigure },
@@ -398,6 +455,7 @@ const struct actor_kind reader_actor = {
     .size = sizeof(struct reader),
     .open = reader_open,
     .close = reader_close,
+    .settled = settled,
     .woken = woken,
     HANDLERS(handlers),
 };

@@ -1,30 +1,31 @@
 #include "actors/reader/replica.h"
 
 #include "actors/place/place.h"
+#include "actors/place/proof.h"
+#include "actors/place/proved.h"
 #include "actors/reader/browse.h"
 #include "actors/reader/content.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "conf/conf.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <utlist.h>
 
 enum {
     OPEN_AGAIN_MS = 200, /* pause after a failed open; reads get the same error */
+    JOBS_MAX = 256,
 };
 
-struct replica;
-
+/* A READ_BACKUP or a READ_KEPT. */
 struct task {
-    struct reading reading; /* first: the backend hands back a pointer to it */
-    struct replica *replica;
-    struct task *prev, *next;
-    uint64_t request;
-    bool is_loan; /* requested by a READ_KEPT */
-    char path[];  /* followed by the owner path, for which the file is read */
+    uint64_t request, offset, length, content_id;
+    bool is_for_reader, shows_damage;
+    struct fingerprint wanted;
+    struct body other_paths; /* as in READ_KEPT */
+    char path[];
 };
 
 struct replica {
@@ -40,8 +41,10 @@ struct replica {
     struct report down;
     uint64_t open_next_ms;
     bool is_doubtful; /* a read failed: open the place again */
+    bool is_ending;   /* cancelled jobs send no answer */
 
-    struct task *tasks;
+    struct fibers jobs;
+    struct proved proved;
     struct browse *browses;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
 };
@@ -97,37 +100,15 @@ send_answer(struct replica *self, uint64_t request, const struct reading *readin
 
 /* ---- the handle --------------------------------------------------------------------- */
 
-static void
-answer(struct task *task, enum outcome outcome, const struct report *report, struct body *take_body)
-{
-    (task->is_loan ? send_kept_response : send_answer)(task->replica, task->request, &task->reading,
-        outcome, report, take_body);
-}
-
-static void
-end_task(struct task *task)
-{
-    struct replica *self = task->replica;
-
-    DL_DELETE(self->tasks, task);
-    free(task->reading.into);
-    free(task);
-}
-
 /* After the close, no request completes by itself. */
 static void
 close_place(struct replica *self)
 {
-    struct task *task, *next;
-
     self->kind->close(&self->backend);
     self->is_doubtful = false;
     report_set(&self->down, RETRY, CAUSE_NETWORK, "%s is not open", self->args.name);
-    DL_FOREACH_SAFE(self->tasks, task, next)
-    {
-        answer(task, RETRY, &self->down, NULL);
-        end_task(task);
-    }
+    fibers_cancel(&self->jobs);
+    proved_fini(&self->proved);
     browses_end(&self->browses, &self->down);
 }
 
@@ -151,7 +132,7 @@ open_place(struct replica *self)
 static bool
 is_open(struct replica *self)
 {
-    if (self->backend && self->is_doubtful && !self->tasks && !self->browses)
+    if (self->backend && self->is_doubtful && self->jobs.running_count == 0 && !self->browses)
         close_place(self);
     if (!self->backend && self->may_open && clock_ms() >= self->open_next_ms)
         open_place(self);
@@ -172,66 +153,100 @@ on_opened(void *arg, struct envelope *envelope)
 
 /* ---- reading ------------------------------------------------------------------------ */
 
-static void
-on_read(struct reading *reading, enum outcome outcome, const struct report *report)
+/* A copy may stand in for one piece of a damaged file, so no hash on the way would be complete. */
+static enum outcome
+read_copy(struct replica *self, struct fiber *fiber, const struct task *task,
+    struct reading *reading, struct report *report)
 {
-    struct task *task = (struct task *) reading;
-    struct replica *self = task->replica;
-    struct body body;
+    const struct blocking place = { self->kind, self->backend, fiber };
+    const bool is_suspect = task->is_for_reader && !path_is_internal(view_of(reading->path));
+    enum outcome outcome;
 
-    body_init(&body);
-    if (outcome == DONE)
-        content_body(reading, &body);
-    else if (outcome == RETRY)
-        self->is_doubtful = true;
-    answer(task, outcome, report, &body);
-    if (!self->spare) {
-        self->spare = reading->into;
-        reading->into = NULL;
-    }
-    end_task(task);
+    if (!fingerprint_is_known(&task->wanted))
+        return blocking_read(place, reading, report);
+    outcome = proved_read(&self->proved, place, reading, &task->wanted, is_suspect, report);
+    if (is_wrong_copy(outcome, report) && !task->is_for_reader && reading->entry.version != 0 &&
+        !mtime_is_near(reading->entry.mtime_ns, task->wanted.mtime_ns))
+        report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
+    return outcome;
 }
 
-/* `read_kept` is NULL for a READ_BACKUP. */
-static void
-begin_read(struct replica *self, const struct message_read_backup *m,
-    const struct message_read_kept *read_kept, struct view owner)
+/* If no path has a right copy, the report is about the first path. */
+static enum outcome
+read_any_copy(struct replica *self, struct fiber *fiber, const struct task *task,
+    struct reading *reading, struct report *report)
 {
-    struct task *task = memory_new(sizeof *task + m->path.length + 1 + owner.length + 1);
+    const struct view paths = body_view(&task->other_paths);
+    const enum outcome outcome = read_copy(self, fiber, task, reading, report);
+    struct report untold;
 
-    memcpy(task->path, m->path.at, m->path.length);
-    memcpy(task->path + m->path.length + 1, owner.at, owner.length);
-    task->replica = self;
-    task->request = m->request;
-    task->is_loan = read_kept != NULL;
-    task->reading = (struct reading){
-        .path = task->path,
-        .owner = task->path + m->path.length + 1,
-        .offset = m->offset,
+    for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
+        reading->path = paths.at + at;
+        if (read_copy(self, fiber, task, reading, &untold) == DONE)
+            return DONE;
+    }
+    return outcome;
+}
+
+static enum outcome
+read_job(struct fiber *fiber, void *replica, void *arg, struct report *report)
+{
+    struct replica *self = replica;
+    struct task *task = arg;
+    char kept[KEPT_PATH_BYTES];
+    struct reading reading = { .path = task->content_id ? kept : task->path,
+        .owner = task->path,
+        .offset = task->offset,
         .into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES),
-        .length = m->length < CHUNK_BYTES ? (size_t) m->length : CHUNK_BYTES,
-        .shows_damage = read_kept && read_kept->shows_damage,
-        .ended = on_read,
-    };
+        .length = task->length < CHUNK_BYTES ? (size_t) task->length : CHUNK_BYTES,
+        .shows_damage = task->shows_damage };
+    enum outcome outcome;
+    struct body body;
+
     self->spare = NULL;
-    DL_APPEND(self->tasks, task);
-    self->kind->read(self->backend, &task->reading);
+    kept_path(kept, task->content_id);
+    outcome = read_any_copy(self, fiber, task, &reading, report);
+    body_init(&body);
+    if (outcome == DONE)
+        content_body(&reading, &body);
+    else if (fiber_is_cancelled(fiber))
+        *report = self->down;
+    else if (outcome == RETRY && report->cause != CAUSE_CONFLICT)
+        self->is_doubtful = true;
+    if (!self->is_ending)
+        (task->is_for_reader ? send_kept_response : send_answer)(self, task->request, &reading,
+            outcome, report, &body);
+    free(self->spare);
+    self->spare = reading.into;
+    body_clear(&task->other_paths);
+    free(task);
+    return outcome;
+}
+
+static void
+begin_read(struct replica *self, const struct task *fields, struct view path, struct body *take)
+{
+    struct task *task = memory_new(sizeof *task + path.length + 1);
+
+    *task = *fields;
+    memcpy(task->path, path.at, path.length);
+    body_move(&task->other_paths, take);
+    fiber_start(&self->jobs, read_job, NULL, task);
 }
 
 static void
 on_read_backup(void *arg, struct envelope *envelope)
 {
     const struct message_read_backup *m = &envelope_message(envelope)->read_backup;
-    struct message_read_backup read = *m;
+    const struct task task = { .request = m->request,
+        .offset = m->offset,
+        .length = m->length,
+        .content_id = m->content_id,
+        .wanted = fingerprint_from(m->wanted) };
     struct replica *self = arg;
-    char path[KEPT_PATH_BYTES];
 
-    if (m->content_id) {
-        kept_path(path, m->content_id);
-        read.path = view_of(path);
-    }
     if ((m->named || !self->is_ahead) && is_open(self))
-        begin_read(self, &read, NULL, m->path);
+        begin_read(self, &task, m->path, envelope_body(envelope));
     else
         send_answer(self, m->request, NULL, RETRY, &self->down, NULL);
 }
@@ -252,17 +267,17 @@ static void
 on_read_kept(void *arg, struct envelope *envelope)
 {
     const struct message_read_kept *m = &envelope_message(envelope)->read_kept;
+    const struct task task = { .request = m->ticket,
+        .offset = m->offset,
+        .length = m->length,
+        .content_id = m->content_id,
+        .is_for_reader = true,
+        .shows_damage = m->shows_damage,
+        .wanted = fingerprint_from(m->wanted) };
     struct replica *self = arg;
-    char path[KEPT_PATH_BYTES];
 
-    kept_path(path, m->content_id);
     if (!self->is_ahead && is_open(self))
-        begin_read(self,
-            &(struct message_read_backup){ .request = m->ticket,
-                .path = m->content_id ? view_of(path) : m->path,
-                .offset = m->offset,
-                .length = m->length },
-            m, m->path);
+        begin_read(self, &task, m->path, envelope_body(envelope));
     else
         send_kept_response(self, m->ticket, NULL, RETRY, &self->down, NULL);
 }
@@ -279,6 +294,7 @@ replica_open(void *arg, struct host *host, const void *replica_args, struct repo
     self->host = host;
     self->backup = args->backup;
     self->kind = args->kind;
+    self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     host_drive(host, self->kind, &self->backend);
     backend_args_keep(&self->args, &args->backend);
     self->args.is_reader = true;
@@ -288,13 +304,23 @@ replica_open(void *arg, struct host *host, const void *replica_args, struct repo
 }
 
 static void
+replica_settled(void *arg)
+{
+    struct replica *self = arg;
+
+    if (fibers_resume(&self->jobs))
+        host_wake_at(self->host, clock_ms());
+}
+
+static void
 replica_close(void *arg)
 {
     struct replica *self = arg;
 
     self->kind->close(&self->backend);
-    while (self->tasks)
-        end_task(self->tasks);
+    self->is_ending = true;
+    fibers_cancel(&self->jobs);
+    proved_fini(&self->proved);
     browses_end(&self->browses, NULL);
     free(self->spare);
     backend_args_drop(&self->args);
@@ -313,5 +339,6 @@ const struct actor_kind replica_actor = {
     .size = sizeof(struct replica),
     .open = replica_open,
     .close = replica_close,
+    .settled = replica_settled,
     HANDLERS(handlers),
 };

@@ -17,7 +17,7 @@
  * has the place open. At that time the place is verified and contains all changes that were
  * acknowledged from the store's log.
  *
- * The replica reports the files as they are. The caller decides whether to trust the answer.
+ * If a request names the wanted version, only a copy with its hash is read (proved.h).
  */
 
 #include "actors/runtime/actor.h"

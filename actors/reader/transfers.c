@@ -18,6 +18,7 @@ struct transfer {
     uint64_t number; /* the number of the READ_REQUEST or FETCH */
     char *mailbox;   /* of the FETCH, else NULL */
     char *path;
+    bool is_for_mend;             /* the primary is not read; reading.entry is the wanted version */
     bool is_carried;              /* the content comes from a backup */
     bool *has_ended;              /* set if the transfer ends while read() runs; else NULL */
     struct transfer *prev, *next; /* in `waiting`, then in `under_way` */
@@ -32,6 +33,7 @@ struct transfers {
     struct host *host;
     const struct backend_kind *kind;
     struct backend **backend;
+    struct fallback *fallback;
     struct line of_clients, of_stores;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
 };
@@ -121,11 +123,15 @@ begin(struct transfer *transfer)
     transfer->reading.into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES);
     self->spare = NULL;
     transfer->has_ended = &has_ended;
-    self->kind->read(*self->backend, &transfer->reading);
+    if (transfer->is_for_mend)
+        self->fallback->read(self->fallback, &transfer->reading, REFUSED,
+            &(struct report){ CAUSE_DAMAGED, "no copy has the recorded hash" });
+    else
+        self->kind->read(*self->backend, &transfer->reading);
     if (has_ended)
         return;
     transfer->has_ended = NULL;
-    transfer->is_carried = transfer->reading.entry.content_id != 0;
+    transfer->is_carried = transfer->is_for_mend || transfer->reading.entry.content_id != 0;
     line->carried += transfer->is_carried;
 }
 
@@ -205,6 +211,7 @@ transfers_read(struct transfers *self, const struct message_read_request *asked)
 void
 transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
 {
+    const struct fingerprint wanted = fingerprint_from(fetch->wanted);
     struct transfer *transfer = memory_new(sizeof *transfer);
 
     transfer->number = fetch->attempt;
@@ -214,6 +221,8 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
         .if_version = fetch->version,
         .shows_damage = fetch->shows_damage,
         .takes_encrypted = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
+    transfer->is_for_mend = fingerprint_is_known(&wanted);
+    transfer->reading.entry = (struct entry){ .size = wanted.size, .mtime_ns = wanted.mtime_ns };
     if (fetch->offset == 0 && fetch->length > 0)
         transfer->reading.attributes = memory_new(sizeof(struct attributes));
     ask(self, transfer, fetch->path);
@@ -234,13 +243,15 @@ readable_path(struct view path, struct report *report)
 }
 
 struct transfers *
-transfers_new(struct host *host, const struct backend_kind *kind, struct backend **backend)
+transfers_new(struct host *host, const struct backend_kind *kind, struct backend **backend,
+    struct fallback *fallback)
 {
     struct transfers *self = memory_new(sizeof *self);
 
     self->host = host;
     self->kind = kind;
     self->backend = backend;
+    self->fallback = fallback;
     return self;
 }
 

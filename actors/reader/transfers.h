@@ -19,7 +19,7 @@ enum outcome readable_path(struct view path, struct report *);
 
 /* Open `backend` before the first transfer, and close `backend` before transfers_free. */
 struct transfers *transfers_new(struct host *, const struct backend_kind *,
-    struct backend **backend);
+    struct backend **backend, struct fallback *);
 void transfers_free(struct transfers **);
 void transfers_read(struct transfers *,
     const struct message_read_request *); /* READER_READ; sends READ_RESPONSE */

@@ -46,7 +46,6 @@ plan_of(struct request *r, enum change_kind kind)
         .to = r->to,
         .size = kind == PUT ? r->result_size : r->old.size,
         .is_directory = r->old.is_directory,
-        .is_stub = r->old.content_id != 0,
     };
 
     if (kind == STUB)
@@ -105,7 +104,7 @@ change_plan(struct request *r, struct message_commit *m)
     m->timeout_ms = timeout_of(r);
 }
 
-/* The encryption keys, or NULL. With encryption, only the client gets the content hash. */
+/* The encryption keys, or NULL. */
 static struct keys *
 keys_of(const struct request *r)
 {
@@ -128,7 +127,7 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
             .size = size_of(r, kind),
             .mode = r->mode,
             .mtime_ns = mtime_ns,
-            .hash = { (const char *) r->hash, r->has_hash && !keys_of(r) ? sizeof r->hash : 0 },
+            .hash = { (const char *) r->hash, r->has_hash ? sizeof r->hash : 0 },
             .inode = inode,
             .content_id = kind == STUB ? r->content_id : kind == RENAME ? r->old.content_id : 0,
             .was_ns = r->was_ns,
@@ -140,6 +139,9 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
         attributes_encrypt(keys_of(r), r->path, r->attributes);
     if (r->attributes)
         message.commit.attributes = attributes_view(r->attributes);
+    r->base.mtime_ns = r->old.mtime_ns;
+    if (r->old.version != 0 && r->base.size == r->old.size)
+        message.commit.base = fingerprint_view(&r->base);
     r->is_committed = true;
     change_plan(r, &message.commit);
     body_move(&body, &r->body);
@@ -192,7 +194,7 @@ change_commit_small(struct request *r, enum change_kind kind)
 {
     struct view bytes = body_view(&r->body);
 
-    content_hash_write(r->hash, XXH3_128bits(bytes.at, bytes.length));
+    content_hash_of(bytes, r->hash);
     r->has_hash = true;
     r->result_size = bytes.length;
     if (keys_of(r))

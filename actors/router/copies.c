@@ -91,6 +91,19 @@ renumber(struct request *r)
     HASH_ADD(hh, self->requests, number, sizeof r->number, r);
 }
 
+/* The recorded hash says nothing about a copy that may lack changes. */
+static bool
+is_current(const struct request *r, const struct copy *copy)
+{
+    struct view lacks = body_view(&r->body);
+    struct message message;
+
+    while (message_next(&lacks, &message))
+        if (message.stale.backup == copy->backup)
+            return false;
+    return true;
+}
+
 static void
 read_backup(struct request *r, struct copy *copy)
 {
@@ -110,7 +123,8 @@ read_backup(struct request *r, struct copy *copy)
             .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = r->offset,
-                .length = r->length },
+                .length = r->length,
+                .wanted = is_current(r, copy) ? fingerprint_view(&r->wanted) : view_of("") },
         },
         NULL);
 }
@@ -184,10 +198,7 @@ on_routed(void *arg, struct envelope *envelope)
     r->turn = r->is_for_primary ? self->copy_count : 0;
     r->refused = m->refused;
     r->seq = m->seq;
-    r->size = m->size;
-    r->has_hash = m->hash.length == sizeof r->hash;
-    if (r->has_hash)
-        memcpy(r->hash, m->hash.at, sizeof r->hash);
+    r->wanted = fingerprint_from(m->wanted);
     body_clear(&r->body);
     body_move(&r->body, envelope_body(envelope));
     ask_next(r);
@@ -353,26 +364,6 @@ answer_from_copy(struct request *r, struct copy *copy, struct found *found, stru
     read_answer(r, found, take_body);
 }
 
-/* Other bytes count as a miss, because a client may have written the file after the ROUTE. */
-static void
-answer_if_right(struct request *r, struct copy *copy, struct found *found, struct body *take_body)
-{
-    const enum bytes_verdict verdict = checksums_judge(r, copy, found, body_view(take_body));
-    struct report report;
-
-    if (verdict == BYTES_PASS) {
-        answer_from_copy(r, copy, found, take_body);
-    } else if (verdict == BYTES_WRONG) {
-        copy->misses++;
-        ask_next(r);
-    } else {
-        copy->failures++;
-        report_set(&report, RETRY, CAUSE_DAMAGED,
-            "the copy on '%s' is damaged; read again, and run knarr verify --repair", copy->name);
-        request_answer(r, RETRY, &report);
-    }
-}
-
 void
 on_backup_response(void *arg, struct envelope *envelope)
 {
@@ -398,7 +389,7 @@ on_backup_response(void *arg, struct envelope *envelope)
     }
     copies_forget(r);
     if (m->outcome == DONE && (r->version == 0 || r->version == found.version)) {
-        answer_if_right(r, copy, &found, envelope_body(envelope));
+        answer_from_copy(r, copy, &found, envelope_body(envelope));
         return;
     }
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)

@@ -52,16 +52,19 @@ static void
 commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t size)
 {
     const struct view fresh = body_view(&r->body);
-    char *bytes = memory_new(size);
+    const uint64_t needed = r->old.size < size ? r->old.size : size;
+    const uint64_t read = size > 0 && is_small(r, r->old.size) ? r->old.size : needed;
+    char *bytes = memory_new(read > size ? read : size);
     struct report report;
-    const enum outcome outcome =
-        read_whole(r, r->old.size < size ? r->old.size : size, bytes, &report);
+    const enum outcome outcome = read_whole(r, read, bytes, &report);
 
     if (outcome != DONE) {
         free(bytes);
         request_failed(r, outcome, &report);
         return;
     }
+    r->base.size = read;
+    content_hash_of((struct view){ bytes, read }, r->base.hash);
     if (fresh.length > 0)
         memcpy(bytes + head, fresh.at, fresh.length);
     body_clear(&r->body);
@@ -205,8 +208,6 @@ granted_write(struct request *r)
         return;
     }
     r->old = old;
-    if (r->repairs)
-        checksums_forget(r->router);
     if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r, &old) || was_emptied(r, &old)))
         return;
     if (r->mode == 0)
@@ -457,6 +458,7 @@ decide(struct request *r)
     case MAKE: granted_make(r); break;
     case MOVE: granted_move(r); break;
     case MODE: granted_mode(r); break;
+    case REPAIR:
     case OFFLOAD: granted_offload(r); break;
     default: break;
     }

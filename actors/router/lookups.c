@@ -474,7 +474,7 @@ on_extras(void *arg, struct envelope *envelope)
     const struct message_extras *m = &envelope_message(envelope)->extras;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && is_backup(r, m->backup))
+    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
                 .tag = SURVEY,
@@ -492,7 +492,7 @@ on_prune(void *arg, struct envelope *envelope)
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && is_backup(r, m->backup))
+    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
                 .tag = RETRY_PATHS,
@@ -507,9 +507,13 @@ on_repair(void *arg, struct envelope *envelope)
     const struct message_repair *m = &envelope_message(envelope)->repair;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !is_backup(r, m->backup) || !copy_path(r, m->path, false))
+    if (!r || (m->backup.length > 0 && !is_backup(r, m->backup)) || !copy_path(r, m->path, false))
         return;
-    checksums_forget(r->router);
+    if (m->backup.length == 0) {
+        r->is_damaged = true;
+        change_lock(r);
+        return;
+    }
     send_journal(r->router,
         &(struct message){
             .tag = ENQUEUE,

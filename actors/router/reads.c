@@ -147,8 +147,8 @@ on_small_read(struct reading *reading, enum outcome outcome, const struct report
     struct request *r = ((struct small_read *) reading)->request;
     struct body body;
 
-    if (outcome != DONE && is_elsewhere(report->cause)) {
-        read_by_reader(r); /* the reader can get the content from a backup */
+    if (outcome == DONE ? reading->is_unchecked : is_elsewhere(report->cause)) {
+        read_by_reader(r); /* the reader can get the hash, and the content from a backup */
         return;
     }
     if (outcome != DONE) {

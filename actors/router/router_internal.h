@@ -37,7 +37,6 @@ enum {
     UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
     LOOKUPS_AT_WORK = 8,         /* per session; further lookups wait */
     DIRECTORIES_REMEMBERED = 1024,
-    CHECKSUMS_REMEMBERED = 1024,
     MENDED_REMEMBERED = 64,
 };
 
@@ -128,6 +127,7 @@ struct request {
     uint64_t seq;        /* the primary's seq of the path, or 0 */
     bool is_encrypted;   /* the body is encrypted, for the journal */
     enum change_kind encrypted_for;
+    struct fingerprint wanted;        /* from the ROUTED */
     uint64_t refused;                 /* backups that may not answer, by index */
     size_t turn;                      /* index in router.copies of the next backup to ask */
     struct copy *asked;               /* the backup that is being asked, or NULL */
@@ -144,10 +144,11 @@ struct request {
     bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
     bool has_parent;     /* parents_fit() has found the parent directory */
 
-    uint64_t content_id; /* as in OFFLOAD; else the content that was recalled last */
-    struct entry old;    /* the entry at path, read under the lock; zeros: no entry */
+    uint64_t content_id;     /* as in OFFLOAD; else the content that was recalled last */
+    struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
+    struct fingerprint base; /* of the first bytes of `old` that the change has read */
 
-    /* for the answer; of a READ, the hash and `size` are from the ROUTED */
+    /* for the answer */
     uint64_t result_size;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash;
@@ -190,7 +191,6 @@ struct router {
         uint64_t version, mtime_ns; /* of a damaged file, before it was written again */
     } mended[MENDED_REMEMBERED];
     size_t mended_count;
-    struct checksum *checksums[CHECKSUMS_REMEMBERED];
     struct request *at_backups;                   /* the request with the earliest deadline first */
     struct request *naming;                       /* likewise, for requests that name a backup */
     struct message_tally tally;                   /* counts of finished READs */
@@ -361,12 +361,6 @@ void copies_woken(struct router *);
 void copies_pack(const struct router *, struct body *); /* TALLY and READS */
 void on_routed(void *, struct envelope *);
 void on_backup_response(void *, struct envelope *);
-
-/* checksums.c */
-enum bytes_verdict { BYTES_PASS, BYTES_WRONG, EARLIER_BYTES_WRONG };
-enum bytes_verdict checksums_judge(struct request *, const struct copy *, const struct found *,
-    struct view bytes);
-void checksums_forget(struct router *);
 
 /* lookups.c */
 /* A lookup of the session has ended, or an answer was sent: waiting lookups may begin. */

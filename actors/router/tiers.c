@@ -6,6 +6,7 @@
  *     a change that builds on a stub ──RECALL──▶ RECALLED ──▶ as if granted now
  *     OFFLOAD with id 0 ──▶ lock ──RECALL──▶ RECALLED    the content is elsewhere, not
  *                                                        encrypted as it should be, or damaged
+ *     REPAIR of the primary ──▶ the same, and the client gets the result
  *
  * Both directions hold the lock on the path, so no client sees a partial file.
  */
@@ -21,7 +22,7 @@ static bool
 is_being_mended(const struct router *self, struct view path)
 {
     for (const struct request *r = self->requests; r; r = r->hh.next)
-        if (r->tag == OFFLOAD && r->is_damaged && view_is(path, r->path))
+        if (r->is_damaged && view_is(path, r->path))
             return true;
     return false;
 }
@@ -71,6 +72,20 @@ on_offload(void *arg, struct envelope *envelope)
         begin_offload(arg, m);
 }
 
+static void
+send_recall(struct request *r)
+{
+    send_journal(r->router,
+        &(struct message){
+            .tag = RECALL,
+            .recall = { .request = r->number,
+                .path = view_of(r->path),
+                .rewrite = r->tag == OFFLOAD || r->is_damaged,
+                .damaged = r->is_damaged },
+        },
+        NULL);
+}
+
 void
 granted_offload(struct request *r)
 {
@@ -84,6 +99,10 @@ granted_offload(struct request *r)
     if (r->is_damaged && is_there && !was_mended(r->router, entry.version, entry.mtime_ns))
         r->router->mended[r->router->mended_count++ % MENDED_REMEMBERED] =
             (struct mended){ entry.version, entry.mtime_ns };
+    if (r->is_damaged && (is_there || r->tag == REPAIR)) {
+        send_recall(r);
+        return;
+    }
     if (r->content_id == 0 && is_there && recall(r, &entry))
         return;
     if (r->content_id == 0 ||
@@ -113,7 +132,7 @@ did_not_come_back(struct request *r)
 bool
 recall(struct request *r, const struct entry *old)
 {
-    const bool rewrites = r->tag == OFFLOAD && (old->is_odd || r->is_damaged);
+    const bool rewrites = r->tag == OFFLOAD && old->is_odd;
 
     if (old->content_id == 0 && !rewrites)
         return false;
@@ -124,14 +143,7 @@ recall(struct request *r, const struct entry *old)
         }
         r->content_id = old->content_id;
     }
-    send_journal(r->router,
-        &(struct message){
-            .tag = RECALL,
-            .recall = { .request = r->number,
-                .path = view_of(r->path),
-                .rewrite = r->tag == OFFLOAD },
-        },
-        NULL);
+    send_recall(r);
     return true;
 }
 
@@ -147,7 +159,9 @@ on_recalled(void *arg, struct envelope *envelope)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     r->is_damaged = false;
-    if (m->outcome == DONE)
+    if (r->tag == REPAIR)
+        request_answer(r, m->outcome, &report);
+    else if (m->outcome == DONE)
         change_granted(r);
     else if (r->tag == OFFLOAD)
         request_free(r);

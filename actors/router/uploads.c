@@ -64,6 +64,7 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
 {
     snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->number);
     r->is_staging = true;
+    r->base.size = base ? head : SIZE_UNKNOWN;
     r->heard_ms = clock_ms();
     host_post(r->router->host, "store/0",
         &(struct message){
@@ -222,6 +223,7 @@ on_staged(void *arg, struct envelope *envelope)
     }
     r->is_staged = true;
     r->result_size = m->size;
+    content_hash_from(r->base.hash, m->head_hash);
     r->has_hash = m->hash.length == sizeof r->hash;
     if (r->has_hash)
         memcpy(r->hash, m->hash.at, sizeof r->hash);

@@ -30,7 +30,8 @@ struct staging {
     bool is_reading; /* the next slice of base is being read */
     struct held *held;
     uint64_t size; /* current size of the stage */
-    XXH3_state_t *hash;
+    struct content_hash *hash;
+    uint8_t head_hash[CONTENT_HASH_BYTES];
 };
 
 /* A slice of a base that is being read. The stage may be gone when the read completes. */
@@ -87,7 +88,7 @@ staging_free(struct staging *s)
     free(s->path);
     free(s->base);
     free(s->owner);
-    XXH3_freeState(s->hash);
+    content_hash_free(&s->hash);
     free(s);
 }
 
@@ -138,7 +139,7 @@ send_staged(struct staging *s, enum outcome outcome, const struct report *report
 
     if (outcome == DONE && s->skips_head)
         prefixes_put(s->all->prefixes, s->base, s->size, s->change.mtime_ns, s->hash);
-    content_hash_write(hash, XXH3_128bits_digest(s->hash));
+    content_hash_result(s->hash, hash);
     host_post(s->all->host, "router",
         &(struct message){
             .tag = STAGED,
@@ -150,6 +151,7 @@ send_staged(struct staging *s, enum outcome outcome, const struct report *report
                 .size = s->size,
                 .hash = { (const char *) hash, s->base && s->head == UINT64_MAX
                         ? 0 : sizeof hash },
+                .head_hash = content_hash_view(s->head_hash),
             },
         },
         NULL);
@@ -207,7 +209,7 @@ append(struct staging *s, struct body *take)
     if (body_view(take).length == 0)
         return true;
     bytes = held_add(&s->held, take);
-    XXH3_128bits_update(s->hash, bytes.at, bytes.length);
+    content_hash_add(s->hash, bytes.at, bytes.length);
     s->size += bytes.length;
     all->kind->write(all->backend, &s->change, bytes.at, bytes.length);
     return find(all, request) != NULL;
@@ -225,7 +227,7 @@ take_slice(struct staging *s, struct slice *slice)
         reading->got = reading->length;
     s->copied += reading->got;
     if (s->skips_head) {
-        XXH3_128bits_update(s->hash, reading->into, reading->got);
+        content_hash_add(s->hash, reading->into, reading->got);
         s->size += reading->got;
         return;
     }
@@ -327,6 +329,7 @@ step(struct staging *s)
         if (s->copied < s->head)
             return true;
         s->phase = FRESH;
+        content_hash_result(s->hash, s->head_hash);
         if (s->head > 0)
             send_room(s, 0);
     }

@@ -301,6 +301,7 @@ store_settled(void *arg)
 
     if (store_is_dropping(self))
         return;
+    fibers_resume(&self->fibers);
     if (self->stagings && stagings_work(self->stagings))
         host_wake_at(self->host, clock_ms());
     if (!self->is_flushing)
@@ -315,6 +316,8 @@ store_settled(void *arg)
     if (!self->is_flushing && self->is_lost)
         handle_give_up(self);
     pace_work(self);
+    if (self->fibers.paused)
+        host_wake_at(self->host, clock_ms());
     if (self->applied.count > 0 && !self->is_flushing) /* else the flush's end wakes the store */
         host_wake_at(self->host, self->flush_due_ms);
     if (self->intake && !self->is_flushing)

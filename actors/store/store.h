@@ -30,7 +30,9 @@
 #include "backends/backend.h"
 #include "conf/conf.h"
 
-#define ASIDE_INFIX ".aside-" /* in the name of a version that was set aside; see store_aside.c */
+/* The second names of files that are set aside; see store_aside.c. */
+#define ASIDE_DIRECTORY "/" INTERNAL_PREFIX "-aside"
+#define ASIDE_INFIX ".aside-"
 
 /*
  * The store starts even if a backup cannot be opened. Until the place opens, every APPLY is
@@ -58,7 +60,7 @@ extern const struct actor_kind store_actor;
 void store_args_set_flush(struct store_args *);
 
 /* Further values of APPLY.kind: see actors/store/prune.h and actors/journal/redirect/offload.c. */
-enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE };
+enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE, APPLY_ASIDE, APPLY_MEND };
 
 /*
  * A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/crypto/cipher.h).

@@ -14,7 +14,8 @@ apply_free(struct apply *apply)
     if (apply->store->turns)
         turn_end(apply);
     held_drop(&apply->held);
-    proof_free(&apply->growth);
+    growth_free(&apply->growth);
+    fetch_drop_hash(apply);
     body_clear(&apply->body);
     free(apply->attributes);
     free(apply->path);
@@ -111,14 +112,13 @@ on_consumed(struct change *change, size_t bytes)
         fetch_more(apply);
 }
 
-/* The hash of the content to fetch. With encryption, the hash does not match the fetched bytes. */
+/* For the backend. With encryption, the hash does not match the stored bytes. */
 static const uint8_t *
 hash_of(const struct apply *apply)
 {
-    const struct view hash = body_view(&apply->body);
     const bool is_of_bytes = !apply->is_inlined && !is_encrypting(&apply->store->opened.encrypted);
 
-    return is_of_bytes && hash.length == CONTENT_HASH_BYTES ? (const uint8_t *) hash.at : NULL;
+    return is_of_bytes && fingerprint_is_known(&apply->wanted) ? apply->wanted.hash : NULL;
 }
 
 void
@@ -146,9 +146,12 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->compares = m->compares;
     apply->sets_aside = m->sets_aside;
     apply->was_ns = m->was_ns;
+    apply->wanted = fingerprint_from(m->wanted);
+    apply->wanted_seq = m->wanted_seq;
     apply->grows = m->kind & IS_GROWING;
     apply->may_extend = m->kind & IS_TAIL;
-    apply->is_recall = self->number == 0 && m->kind == PUT && !m->inlined;
+    apply->is_recall = self->number == 0 &&
+        ((m->kind == PUT && !m->inlined) || m->kind == APPLY_ASIDE || m->kind == APPLY_MEND);
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){
         .kind = (enum change_kind)(m->kind & ~KIND_FLAGS),
@@ -237,6 +240,16 @@ apply_place(const struct apply *apply)
     return (struct blocking){ apply->store->kind, apply->store->backend, apply->fiber };
 }
 
+enum outcome
+apply_prove(const struct apply *apply, const char *path, struct report *report)
+{
+    struct proof copy = { .path = path, .owner = apply->path };
+    const enum outcome outcome = prove_copy(apply_place(apply), &copy, &apply->wanted, report);
+
+    proof_fini(&copy);
+    return outcome;
+}
+
 static void
 forget_prefixes(const struct apply *apply)
 {
@@ -268,7 +281,10 @@ start(struct apply *apply)
         apply_run(apply, sweep_job);
     else if ((unsigned) kind == APPLY_NOTE)
         apply_run(apply, note_job);
-    else if ((unsigned) kind == APPLY_PRUNE || (kind == PUT && !apply->is_inlined))
+    else if ((unsigned) kind == APPLY_ASIDE)
+        apply_run(apply, aside_job);
+    else if ((unsigned) kind == APPLY_PRUNE || (unsigned) kind == APPLY_MEND ||
+        (kind == PUT && !apply->is_inlined))
         fetch_start(apply);
     else if (apply_begin(apply) && has_content)
         apply_give(apply, &apply->body);

@@ -11,12 +11,17 @@
  * For a path that a comparison found, the first FETCH asks for no bytes. An equal copy
  * stays. A different copy is reported to the journal (CONFLICT).
  *
+ * Bytes with the size and time of the recorded version must have its hash. Otherwise the file never
+ * gets its last bytes, so damage on the primary replaces no copy.
+ *
  * A change has at most one open FETCH, so every CHUNK for the change answers its last FETCH.
  */
 
 #include "actors/store/store_internal.h"
 
 #include "actors/policy/plan.h"
+#include "backends/request.h"
+#include "base/crypto/cipher.h"
 
 enum {
     FETCH_TRIES = 16, /* replacements of a file during a fetch; then the path backs off */
@@ -51,6 +56,7 @@ send_fetch(struct apply *apply, const char *path, uint64_t length)
                 .version = apply->version,
                 .plain = apply->compares && length > 0,
                 .shows_damage = apply->growth != NULL,
+                .wanted = apply->is_mend ? fingerprint_view(&apply->wanted) : view_of(""),
             },
         },
         NULL);
@@ -187,6 +193,8 @@ fetch_start(struct apply *apply)
     apply->store->reserved += apply->reserved;
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         apply_run(apply, prune_job);
+    else if ((unsigned) apply->change.kind == APPLY_MEND)
+        apply_run(apply, mend_job);
     else if (apply->compares || apply_is_excluded(apply, apply->path, 0))
         fetch_request(apply, apply->path, 0); /* only size, time and mode are needed */
     else if (apply->was_ns)
@@ -203,7 +211,7 @@ fetch_start(struct apply *apply)
 void
 fetch_from_start(struct apply *apply)
 {
-    proof_free(&apply->growth);
+    growth_free(&apply->growth);
     apply->change.whole = 0;
     apply->fetched = 0;
     apply->version = 0;
@@ -290,19 +298,73 @@ size_of(const struct message_chunk *m)
     return m->encrypted_size ? m->encrypted_size : m->size;
 }
 
+void
+fetch_drop_hash(struct apply *apply)
+{
+    content_hash_free(&apply->fetched_hash);
+    decryptor_free(&apply->decryptor);
+}
+
 /* false: the change has ended, by a refusal, or as an empty file of a kind that ends at once. */
 static bool
 fetch_begins(struct apply *apply, const struct message_chunk *m)
 {
-    apply->version = m->version;
-    if (apply->change.size != m->size)
+    fetch_drop_hash(apply);
+    if (fingerprint_fits(&apply->wanted, m->size, m->mtime_ns))
+        apply->fetched_hash = content_hash_new();
+    else
         apply->change.hash = NULL; /* the file has changed */
+    if (m->encrypted_size > 0)
+        apply->decryptor = decryptor_new(apply->store->opened.encrypted.keys, apply->path);
+    apply->version = m->version;
     apply->change.size = size_of(m);
     apply->change.is_encrypted = m->encrypted_size > 0;
-    apply->change.mode = (uint32_t) m->mode;
     apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
-    apply_set_attributes(apply, m->attributes);
+    if (!apply->is_mend) { /* a mend has the mode and the attributes of the row */
+        apply->change.mode = (uint32_t) m->mode;
+        apply_set_attributes(apply, m->attributes);
+    }
     return apply_begin(apply);
+}
+
+/* False: the bytes cannot be decrypted, or complete a file without the wanted hash. */
+static bool
+hash_bytes(struct apply *apply, struct view bytes)
+{
+    const bool is_last = apply->fetched + bytes.length >= apply->change.size;
+    struct bytes plain = { NULL, 0, 0 };
+    struct report untold;
+    bool is_right = true;
+
+    if (apply->decryptor) {
+        is_right = decryptor_add(apply->decryptor, bytes, &plain, &untold) == DONE &&
+            (!is_last || decryptor_end(apply->decryptor, &plain, &untold) == DONE);
+        bytes = bytes_view(&plain);
+    }
+    if (apply->fetched_hash) {
+        content_hash_add(apply->fetched_hash, bytes.at, bytes.length);
+        is_right &= !is_last || content_hash_is(apply->fetched_hash, apply->wanted.hash);
+    }
+    if (plain.at)
+        explicit_bzero(plain.at, plain.length);
+    bytes_free(&plain);
+    return is_right;
+}
+
+static void
+refuse_damage(struct apply *apply)
+{
+    struct report report;
+
+    if (apply->store->number > 0)
+        host_post(apply->store->host, "router",
+            &(struct message){ .tag = OFFLOAD,
+                .offload = { .path = view_of(apply->path), .damaged = true } },
+            NULL);
+    report_set(&report, REFUSED, CAUSE_DAMAGED, "primary: %s is damaged. Run knarr verify --repair",
+        path_excerpt(apply->path).text);
+    apply_cancel(apply);
+    apply_end(apply, REFUSED, &report);
 }
 
 void
@@ -330,6 +392,8 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         return;
     }
     if (!apply->is_begun && m->content_id && !apply->has_none_kept && apply->store->number > 0) {
+        if (!fingerprint_fits(&apply->wanted, m->size, m->mtime_ns))
+            apply->wanted = (struct fingerprint){ .size = m->size };
         apply->content_id = m->content_id;
         apply->change.mode = (uint32_t) m->mode;
         apply_run(apply, link_kept_job);
@@ -346,7 +410,10 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         fetch_again(apply, &report);
         return;
     }
-    fetch_give(apply, body, size_of(m));
+    if (hash_bytes(apply, body_view(body)))
+        fetch_give(apply, body, size_of(m));
+    else
+        refuse_damage(apply);
 }
 
 void

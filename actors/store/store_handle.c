@@ -128,6 +128,8 @@ handle_open(struct store *self, struct report *report)
         self->down = *report;
     if (outcome != DONE)
         let_look(self, was_ahead);
+    else
+        asides_report(self);
     handle_send_reached(self);
     if (outcome != DONE && is_first && self->number > 0)
         LOG(WARN, "backup_not_opened", "backup=%s reason=%s", self->opened.name,

@@ -11,15 +11,16 @@
  *     append/grow.c   fetches only the new bytes of a file that grows
  *     store_pace.c    limits the rate of fetches
  *     store_compare.c checks whether a copy is already equal
- *     store_aside.c   gives a newer version on the backup a second name
+ *     store_aside.c   keeps bytes that no client has replaced; mends the primary
  *     store_intake.c  logs a change first if a client waits for the change
  *     store_keep.c    content that this backup keeps instead of the primary
  *     store_handle.c  the backend's handle: opened, given up, opened again
  *     store_place.c   checks that the place belongs to this backup
  */
 
+#include "actors/place/proof.h"
 #include "actors/runtime/held.h"
-#include "actors/store/append/proof.h"
+#include "actors/store/append/growth.h"
 #include "actors/store/intake.h"
 #include "actors/store/prune.h"
 #include "actors/store/staging.h"
@@ -38,15 +39,20 @@ struct apply {
     struct apply *prev, *next; /* in `asking`, `waiting`, then `started` */
     UT_hash_handle hh;         /* in `fetching`, by change.seq */
     char *path, *to;
-    struct body body; /* inlined content */
-    char *attributes; /* owns the bytes of change.attributes; or NULL */
-    uint64_t was_ns;  /* as in APPLY */
+    struct body body;          /* inlined content */
+    char *attributes;          /* owns the bytes of change.attributes; or NULL */
+    uint64_t was_ns;           /* as in APPLY */
+    struct fingerprint wanted; /* as in APPLY, like the next field */
+    uint64_t wanted_seq;
+    struct content_hash *fetched_hash; /* while the wanted version is fetched; else NULL */
+    struct decryptor *decryptor;       /* for that hash, if the bytes arrive encrypted */
+    bool is_mend;                      /* fetch the wanted version from a backup */
     bool is_inlined, is_barrier, is_begun;
     bool is_sated;   /* fetch more only after the earlier bytes are consumed */
     bool is_delayed; /* the next FETCH waits for pace_work() */
     bool is_awaited, is_logged;
     bool removes, compares, sets_aside; /* as in APPLY */
-    bool is_recall;      /* a recall to the primary: not recorded, so no flush waits for it */
+    bool is_recall;      /* the journal's own work on the primary, which no flush waits for */
     bool is_fetching;    /* waits for the reader; else, if not begun, for the backend */
     bool *has_ended;     /* set if the change ends while begin() runs; else NULL */
     struct fiber *fiber; /* of the running job, or NULL */
@@ -54,7 +60,7 @@ struct apply {
     bool is_answered;       /* the job's fetch_await() is over */
     struct envelope *chunk; /* the answer for fetch_await(), while the job continues */
     bool grows, may_extend; /* IS_GROWING, IS_TAIL */
-    struct proof *growth;   /* append/grow.c, else NULL */
+    struct growth *growth;  /* append/grow.c, else NULL */
     uint64_t content_id;    /* the content id of a file that was fetched as a stub */
     bool has_none_kept;
     struct held *held;
@@ -168,12 +174,15 @@ void apply_end(struct apply *, enum outcome, const struct report *);
  */
 void apply_run(struct apply *, enum outcome (*job)(struct apply *, struct report *));
 struct blocking apply_place(const struct apply *); /* for the job */
+/* For the job: prove_copy() of the wanted version at this path. */
+enum outcome apply_prove(const struct apply *, const char *path, struct report *);
 /* Begin the waiting changes that are no longer blocked. */
 void applies_advance(struct store *);
 
 /* store_fetch.c */
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
+void fetch_drop_hash(struct apply *);
 /* `length` 0 asks for metadata. UINT64_MAX asks for content of apply.path, and may be delayed. */
 void fetch_request(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
@@ -205,12 +214,16 @@ void pace_work(struct store *);
 
 /* store_compare.c */
 void compare_on_chunk(struct apply *, const struct message_chunk *, const struct report *);
-/* Set only the attributes if the copy has the time `was_ns`. Otherwise fetch the file. */
+/* Set only the attributes if the copy is right. Otherwise fetch the file. */
 enum outcome attributes_job(struct apply *, struct report *);
 
 /* store_aside.c */
-/* For a job: keep the newer file under a second name. DONE: the primary's file may replace it. */
-enum outcome aside_keep(struct apply *, const struct entry *newer, struct report *);
+/* For a job: give a wrong copy a second name. DONE: another file may replace the copy. */
+enum outcome aside_keep(struct apply *, const struct proof *wrong, struct report *);
+enum outcome aside_keep_newer(struct apply *, const struct proof *newer, struct report *);
+enum outcome aside_job(struct apply *, struct report *); /* an APPLY_ASIDE */
+enum outcome mend_job(struct apply *, struct report *);  /* an APPLY_MEND */
+void asides_report(struct store *);                      /* after the place is opened */
 
 /* store_keep.c */
 enum outcome keep_job(struct apply *, struct report *);  /* an APPLY_KEEP */

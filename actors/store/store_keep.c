@@ -1,8 +1,8 @@
 /*
  * Kept content: a backup holds the content of a redirected file instead of the primary.
  *
- *     APPLY_KEEP   path ──same size and time?──▶ linked to /.knarr-kept/NAME
- *                  without a name, the file is only checked
+ *     APPLY_KEEP   path ──the recorded hash?──▶ linked to /.knarr-kept/NAME
+ *                  without a name, only size, time and encryption are checked
  *     a fetch      that names content which this backup keeps:
  *                  /.knarr-kept/NAME ──linked──▶ path
  *     APPLY_SWEEP  removes kept content that is no longer needed
@@ -66,7 +66,11 @@ keep_job(struct apply *apply, struct report *report)
     outcome = blocking_lookup(apply_place(apply), &here, report);
     if (outcome != DONE)
         return outcome;
-    if ((!apply->to && !is_well_encrypted(apply, &here.entry)) ||
+    if (fingerprint_is_known(&apply->wanted) && !entry_difference(&here.entry, &expected))
+        outcome = apply_prove(apply, apply->path, report);
+    if (outcome != DONE && !is_wrong_copy(outcome, report))
+        return outcome;
+    if (outcome != DONE || (!apply->to && !is_well_encrypted(apply, &here.entry)) ||
         entry_difference(&here.entry, &expected))
         return report_set(report, REFUSED,
             here.entry.is_directory && !apply->to ? CAUSE_IS_A_DIRECTORY : CAUSE_CONFLICT,
@@ -90,8 +94,10 @@ link_kept_job(struct apply *apply, struct report *report)
     enum outcome outcome;
 
     kept_path(stored, apply->content_id);
-    outcome = blocking_change(apply_place(apply), &change, NULL, report);
-    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND) {
+    outcome = apply_prove(apply, stored, report);
+    if (outcome == DONE || report->cause == CAUSE_PERMISSION_DENIED) /* a mode without read bits */
+        outcome = blocking_change(apply_place(apply), &change, NULL, report);
+    if (is_absent(outcome, report) || is_wrong_copy(outcome, report)) {
         apply->has_none_kept = true;
         fetch_from_start(apply);
     }

@@ -118,7 +118,7 @@ skip_piece(struct backend *self, struct call *call)
     const size_t length = given->left < call->there ? given->left : (size_t) call->there;
     struct change *change = call->change;
 
-    XXH3_128bits_update(call->hash, given->at, length);
+    content_hash_add(call->hash, given->at, length);
     call->there -= length;
     if (call->there == 0 && !content_hash_is(call->hash, call->their_hash)) {
         refuse_others(self, call);
@@ -185,7 +185,7 @@ call_forget_bytes(struct backend *self, struct call *call)
 {
     if (call->given_bytes && !call->awaits)
         DL_DELETE(self->senders, call);
-    XXH3_freeState(call->hash);
+    content_hash_free(&call->hash);
     while (call->given_bytes) {
         struct given *given = call->given_bytes;
 

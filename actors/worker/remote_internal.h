@@ -50,7 +50,7 @@ struct call {
     bool awaits;    /* waits for FAR_HAS before sending content */
     uint64_t there; /* bytes at the worker, not yet compared */
     uint8_t their_hash[CONTENT_HASH_BYTES];
-    struct XXH3_state_s *hash;
+    struct content_hash *hash;
     bool is_over;   /* the caller has finished the content */
     uint64_t given; /* bytes from the caller */
     struct given *given_bytes;

@@ -1,6 +1,6 @@
 /*
  * Executes the server's changes, and writes their content as the content arrives.  The tail of an
- * append waits until the worker has hashed its copy (actors/store/append/proof.h).
+ * append waits until the worker has hashed its copy (actors/store/append/growth.h).
  */
 #include "actors/worker/worker_internal.h"
 
@@ -42,7 +42,7 @@ refuse_tail(struct job *job)
 }
 
 /* NULL if the place cannot append the tail.  A kept version needs a file of its own. */
-static struct proof *
+static struct growth *
 proof_for(struct mount *mount, const struct change *change)
 {
     struct report report;
@@ -52,13 +52,13 @@ proof_for(struct mount *mount, const struct change *change)
         backend_look(kind_of(mount), mount->backend, change->path, &copy, &report) != DONE ||
         copy.size + change->size != change->whole)
         return NULL;
-    return proof_new(&mount->prefixes, change->path, &copy, change->whole);
+    return growth_new(&mount->prefixes, change->path, &copy, change->whole);
 }
 
 bool
 change_reads_head(const struct job *job)
 {
-    return job->proof && proof_lacks_head(job->proof);
+    return job->proof && growth_lacks_head(job->proof);
 }
 
 /* The server's credit limits the early bytes. */
@@ -71,7 +71,7 @@ give(struct job *job, struct body *take)
         bytes_add(&job->early, bytes);
         return;
     }
-    if (job->proof && !proof_add(job->proof, &job->mount->prefixes, &job->change, bytes)) {
+    if (job->proof && !growth_add(job->proof, &job->mount->prefixes, &job->change, bytes)) {
         refuse_tail(job);
         return;
     }
@@ -85,7 +85,7 @@ change_read_head(struct job *job)
 {
     struct body early;
 
-    if (!proof_read(job->proof, kind_of(job->mount), job->mount->backend, job->path)) {
+    if (!growth_read(job->proof, kind_of(job->mount), job->mount->backend, job->path)) {
         refuse_tail(job);
     } else if (!change_reads_head(job) && job->early.length > 0) {
         body_copy(&early, (struct view){ job->early.at, job->early.length });

@@ -14,7 +14,7 @@
  */
 
 #include "actors/runtime/held.h"
-#include "actors/store/append/proof.h"
+#include "actors/store/append/growth.h"
 #include "actors/worker/worker.h"
 #include "base/bytes.h"
 #include "transport/link.h"
@@ -86,10 +86,10 @@ struct job {
     struct attributes *attributes;    /* of the change, or for the answer; or NULL */
     struct held *held;                /* bytes not yet written */
     uint64_t came; /* bytes received of a large PUT; no came_hash: the PUT is small */
-    struct XXH3_state_s *came_hash;
-    struct proof *proof; /* of a PUT with only a tail; else NULL */
-    struct bytes early;  /* bytes of the tail that came while the proof read the head */
-    bool *has_ended;     /* job_free() sets the flag; NULL outside of a backend call */
+    struct content_hash *came_hash;
+    struct growth *proof; /* of a PUT with only a tail; else NULL */
+    struct bytes early;   /* bytes of the tail that came while the proof read the head */
+    bool *has_ended;      /* job_free() sets the flag; NULL outside of a backend call */
     bool tells_taken;
     struct bytes names;
 };

@@ -6,7 +6,6 @@
 #include "base/memory.h"
 
 #include <utlist.h>
-#include <xxhash.h>
 
 struct job *
 job_new(struct mount *mount, enum message_tag tag, uint64_t ticket, struct view path,
@@ -30,8 +29,8 @@ job_free(struct job *job)
     HASH_DEL(job->mount->jobs, job);
     if (job->has_ended)
         *job->has_ended = true;
-    XXH3_freeState(job->came_hash);
-    proof_free(&job->proof);
+    content_hash_free(&job->came_hash);
+    growth_free(&job->proof);
     bytes_free(&job->early);
     free(job->into);
     free(job->attributes);

@@ -130,7 +130,7 @@ put_send_has(struct job *job)
 
     if (!job->came_hash)
         job->came_hash = content_hash_new();
-    content_hash_write(hash, XXH3_128bits_digest(job->came_hash));
+    content_hash_result(job->came_hash, hash);
     worker_send(job->mount->worker, job->mount->channel,
         &(struct message){ .tag = FAR_HAS,
             .far_has = { .ticket = job->ticket,
@@ -145,5 +145,5 @@ put_note(struct job *job, struct view bytes)
     if (!job->came_hash)
         return;
     job->came += bytes.length;
-    XXH3_128bits_update(job->came_hash, bytes.at, bytes.length);
+    content_hash_add(job->came_hash, bytes.at, bytes.length);
 }

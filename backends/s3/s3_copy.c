@@ -29,7 +29,7 @@ struct copying {
 /* ---- metadata ------------------------------------------------------------------------------- */
 
 static const char *const label_names[] = { "content-type", MODE, TIME, "x-amz-meta-knarr-seq",
-    "x-amz-meta-sha256", "x-amz-meta-knarr-xxh3", PART_BYTES, S3_BLOCKS_LABEL, NULL };
+    "x-amz-meta-sha256", "x-amz-meta-knarr-sha256", PART_BYTES, S3_BLOCKS_LABEL, NULL };
 
 /* The value for the copy, or NULL. */
 static const char *

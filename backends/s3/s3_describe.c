@@ -72,7 +72,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct ask *ask)
         ask_header(ask, METADATA "knarr-part-bytes", "%" PRIu64, part_bytes);
         object_hash(change, hash);
         if (*hash)
-            ask_header(ask, METADATA "knarr-xxh3", "%s", hash);
+            ask_header(ask, METADATA "knarr-sha256", "%s", hash);
         if (!task->job.place->is_encrypted)
             ask_header(ask, S3_BLOCKS_LABEL, S3_BLOCKS_BESIDE);
     }
@@ -107,7 +107,7 @@ bool
 object_in_parts_is_made(const struct task *task, const struct ask *head, bool has_tag)
 {
     const struct change *change = task->change;
-    const char *there = http_header(&head->http, METADATA "knarr-xxh3");
+    const char *there = http_header(&head->http, METADATA "knarr-sha256");
     char hash[S3_HASH_TEXT_BYTES];
     struct entry entry;
 

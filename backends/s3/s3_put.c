@@ -31,11 +31,11 @@ struct put {
     size_t given_count;
     bool is_over; /* no more bytes will arrive */
     bool is_committing, is_working;
-    XXH3_state_t *hash;  /* of the received bytes, if a hash was announced; else NULL */
-    struct view whole;   /* the caller's bytes, if one write() had the whole file */
-    struct bytes buffer; /* bytes not sent yet */
-    struct bytes spare;  /* buffer of a sent part; allocating costs more than filling */
-    struct part *parts;  /* being sent */
+    struct content_hash *hash; /* of the received bytes, if a hash was announced; else NULL */
+    struct view whole;         /* the caller's bytes, if one write() had the whole file */
+    struct bytes buffer;       /* bytes not sent yet */
+    struct bytes spare;        /* buffer of a sent part; allocating costs more than filling */
+    struct part *parts;        /* being sent */
     unsigned sending;
 };
 
@@ -184,7 +184,7 @@ copy_in(struct task *task, struct view bytes)
         make_room(task);
     bytes_add(&put->buffer, bytes);
     if (put->hash)
-        XXH3_128bits_update(put->hash, bytes.at, bytes.length);
+        content_hash_add(put->hash, bytes.at, bytes.length);
     pool_lock(task->job.place);
 }
 
@@ -345,7 +345,7 @@ gather_free(struct task *task)
     multipart_release(&put->upload);
     bytes_free(&put->buffer);
     bytes_free(&put->spare);
-    XXH3_freeState(put->hash);
+    content_hash_free(&put->hash);
     free(put->given);
     free(put);
     task->put = NULL;

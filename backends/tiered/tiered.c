@@ -127,6 +127,8 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
     else if (outcome != DONE && self->fallback && !reading->shows_damage &&
         is_unreadable(reading, report->cause))
         self->fallback->read(self->fallback, reading, outcome, report);
+    else if (outcome == DONE && self->fallback && reading->is_unchecked && !reading->is_hashed)
+        self->fallback->check(self->fallback, reading);
     else
         reading->ended(reading, outcome, report);
 }

@@ -2,11 +2,18 @@
 
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/memory.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
+
+/* Replaces the XXH3 functions with faster ones for this processor. The hashes stay the same. */
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>
+#endif
 
 enum {
     FORMAT = 1,
@@ -384,7 +391,9 @@ add_to_block(struct summing *self, const void *bytes, size_t length)
         return;
     }
     if (!self->block)
-        self->block = content_hash_new();
+        self->block = XXH3_createState();
+    if (!self->block)
+        memory_exhausted();
     if (used == 0)
         XXH3_64bits_reset_withSeed(self->block, offset);
     XXH3_64bits_update(self->block, bytes, length);

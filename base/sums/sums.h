@@ -25,10 +25,11 @@
  * is limited, too. A file of more than 25 GiB has no record.
  */
 
-#include "base/content_hash.h"
-
+#include <stdbool.h>
+#include <stdint.h>
 #include <sys/stat.h>
 #include <sys/types.h>
+#include <xxhash.h>
 
 #define SUMS_XATTR "user.knarr.sums"
 

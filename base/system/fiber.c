@@ -12,6 +12,8 @@ enum { SPARE_MAX = 32 }; /* stacks that wait for the next job */
 /* A queued fiber has no coroutine yet, and a spare fiber has no job. */
 struct fiber {
     struct fiber *prev, *next;
+    struct fiber *paused_prev, *paused_next;
+    bool is_resumed;
     struct fibers *fibers;
     struct coroutine *coroutine;
     enum { RUNS, WAITS, HAS_ENDED } state;
@@ -156,6 +158,27 @@ fiber_wake(struct fiber *self)
 {
     if (self->state == WAITS)
         resume(self);
+}
+
+void
+fiber_pause(struct fiber *self)
+{
+    if (!self)
+        return;
+    self->is_resumed = false;
+    DL_APPEND2(self->fibers->paused, self, paused_prev, paused_next);
+    fiber_wait(self, &self->is_resumed);
+    DL_DELETE2(self->fibers->paused, self, paused_prev, paused_next);
+}
+
+bool
+fibers_resume(struct fibers *fibers)
+{
+    if (fibers->paused) {
+        fibers->paused->is_resumed = true;
+        fiber_wake(fibers->paused);
+    }
+    return fibers->paused != NULL;
 }
 
 void

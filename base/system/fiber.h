@@ -28,7 +28,7 @@ struct fibers {
     /* Jobs at once; more wait in order. 0: the jobs never wait, and run at once without a fiber. */
     size_t limit;
 
-    struct fiber *running, *queued, *spare;
+    struct fiber *running, *queued, *spare, *paused;
     size_t running_count, spare_count;
     bool is_starting, is_cancelled;
 };
@@ -43,6 +43,10 @@ void fiber_start(struct fibers *, fiber_job *, fiber_ended *, void *arg);
 bool fiber_wait(struct fiber *, const bool *is_over);
 void fiber_wake(struct fiber *); /* no effect unless the fiber waits */
 bool fiber_is_cancelled(const struct fiber *);
+/* Let the thread do other work in a long job, until fibers_resume(). No effect for NULL. */
+void fiber_pause(struct fiber *);
+/* Continue the job that has paused first. True: some job is paused now, so call again soon. */
+bool fibers_resume(struct fibers *);
 
 /*
  * Run all jobs to their end without a wait and without `ended`, and free the stacks. New jobs may

@@ -58,7 +58,7 @@ more(void *context, void *into, size_t room)
     else
         progress_add(&self->progress, (uint64_t) got);
     if (got > 0 && self->hash)
-        XXH3_128bits_update(self->hash, into, (size_t) got);
+        content_hash_add(self->hash, into, (size_t) got);
     return got;
 }
 
@@ -98,7 +98,7 @@ starts_with(struct source *self, uint64_t size, const uint8_t *hash)
         got = read(self->fd, bytes, size < sizeof bytes ? (size_t) size : sizeof bytes);
         if (got <= 0)
             return false;
-        XXH3_128bits_update(self->hash, bytes, (size_t) got);
+        content_hash_add(self->hash, bytes, (size_t) got);
     }
     return content_hash_is(self->hash, hash);
 }
@@ -129,7 +129,7 @@ put_tail(struct source *self, const struct knarr_entry *head, struct knarr *knar
     self->size -= head->size;
     source_put(self, knarr, uri, &append, result);
     self->size += head->size;
-    content_hash_write(hash, XXH3_128bits_digest(self->hash));
+    content_hash_result(self->hash, hash);
     hex_write(text, hash, sizeof hash);
     if (result->seq > 0 && strcmp(text, result->hash) == 0)
         return true;
@@ -150,8 +150,7 @@ source_put_grown(struct source *self, struct knarr *knarr, const char *uri,
         return source_put(self, knarr, uri, wish, result);
     self->hash = content_hash_new();
     is_sent = starts_with(self, head.size, hash) && put_tail(self, &head, knarr, uri, wish, result);
-    XXH3_freeState(self->hash);
-    self->hash = NULL;
+    content_hash_free(&self->hash);
     if (is_sent && self->whole)
         progress_add(self->whole, head.size);
     if (is_sent)

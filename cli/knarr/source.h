@@ -22,7 +22,7 @@ struct source {
     uint64_t mtime_ns;      /* of a regular file before the first read, else 0 */
     struct progress *whole; /* the progress of many files, set by the caller; or NULL */
     struct progress progress;
-    XXH3_state_t *hash; /* of the bytes so far, during source_put_grown(); else NULL */
+    struct content_hash *hash; /* of the bytes so far, during source_put_grown(); else NULL */
 };
 
 /* "-" is standard input.  False: see errno; a directory is EISDIR. */

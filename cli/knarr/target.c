@@ -71,15 +71,6 @@ is_conflict(const struct knarr_result *result)
     return result->outcome == KNARR_RETRY && strcmp(result->cause, "conflict") == 0;
 }
 
-static bool
-rewind_sparse(void *context)
-{
-    struct target *self = context;
-
-    self->written = 0;
-    return ftruncate(self->fd, 0) == 0;
-}
-
 static enum knarr_outcome
 fill(struct target *self, struct knarr *knarr, const char *uri, const struct knarr_need *need,
     struct knarr_result *result)
@@ -88,7 +79,7 @@ fill(struct target *self, struct knarr *knarr, const char *uri, const struct kna
         progress_begin(&self->progress, local_name(uri), UINT64_MAX);
         self->progress.whole = self->whole;
         self->written = 0;
-        checked_get(knarr, uri, take_sparse, rewind_sparse, self, need, result);
+        checked_get(knarr, uri, take_sparse, self, need, result);
         progress_end(&self->progress);
         if (!is_conflict(result) || i == TRIES)
             return result->outcome;
@@ -170,7 +161,7 @@ write_through(struct knarr *knarr, const struct knarr_entry *entry, const char *
         self.error = errno;
     } else {
         progress_begin(&self.progress, local_name(entry->uri), UINT64_MAX);
-        checked_get(knarr, entry->uri, take, NULL, &self, need, result);
+        checked_get(knarr, entry->uri, take, &self, need, result);
         progress_end(&self.progress);
         close(self.fd);
     }
@@ -295,7 +286,7 @@ target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t len
     /* On a terminal, the progress line would overwrite the content. */
     progress_begin(&self.progress, isatty(STDOUT_FILENO) ? NULL : local_name(uri), UINT64_MAX);
     if (offset == 0 && length == UINT64_MAX)
-        checked_get(knarr, uri, take, NULL, &self, need, result);
+        checked_get(knarr, uri, take, &self, need, result);
     else
         knarr_get(knarr, uri, offset, length, take, &self, need, result);
     progress_end(&self.progress);

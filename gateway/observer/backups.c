@@ -39,10 +39,11 @@ seconds(double value)
 static json_t *
 numbers(const struct knarr_lag *lag)
 {
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending", (json_int_t) lag->pending,
-        "pending_bytes", (json_int_t) lag->pending_bytes, "older", (json_int_t) lag->older,
-        "quarantined", (json_int_t) lag->quarantined, "dead", (json_int_t) lag->dead, "held",
-        (json_int_t) lag->held, "missing", (json_int_t) lag->missing);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
+        (json_int_t) lag->pending, "pending_bytes", (json_int_t) lag->pending_bytes, "older",
+        (json_int_t) lag->older, "quarantined", (json_int_t) lag->quarantined, "dead",
+        (json_int_t) lag->dead, "held", (json_int_t) lag->held, "missing",
+        (json_int_t) lag->missing, "set_aside", (json_int_t) lag->set_aside);
 }
 
 /* The oldest change may belong to any account, so only the role root sees the URI. */

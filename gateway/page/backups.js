@@ -161,6 +161,9 @@ function handsOf(backup) {
     if (backup.held > 0)
         hands.push(hand(`${backup.name} has ${count(backup.held, "file")} that the primary never had.`,
             "To list and remove them:", `knarr prune ${backup.name}`));
+    if (backup.set_aside > 0)
+        hands.push(hand(`A repair has set ${count(backup.set_aside, "file")} aside on ${backup.name}.`,
+            "To list and remove them:", `knarr prune ${backup.name}`));
     return hands;
 }
 

@@ -1,6 +1,7 @@
 #include "gateway/server/plain.h"
 
 #include "base/attributes.h"
+#include "base/content_hash.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -65,6 +66,7 @@ is_settled(int fd, const struct stat *stat)
     return !disk_is_marked(fd) && disk->stat(fd, &again) == 0 && is_same(stat, &again);
 }
 
+/* Only the server can check a file without checksums. */
 int
 plain_open(struct request *request, const char *uri, struct stat *stat)
 {
@@ -75,14 +77,14 @@ plain_open(struct request *request, const char *uri, struct stat *stat)
         return -1;
     fd = open_path(request, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd >= 0 &&
-        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_settled(fd, stat))) {
+        (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_settled(fd, stat) ||
+            !sums_load(&request->plain.sums, fd, stat))) {
         disk->close(fd);
         fd = -1;
     }
     if (fd < 0)
         return -1;
-    if (sums_load(&request->plain.sums, fd, stat))
-        stat->st_size = (off_t) request->plain.sums.size;
+    stat->st_size = (off_t) request->plain.sums.size;
     request->plain.version = read_version((uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
     return fd;
 }

@@ -37,27 +37,22 @@ a_change_goes_where_policies_let_it(void)
         struct subject subject;
         uint64_t targets, compared;
     } rows[] = {
-        { "an ordinary file", { PUT, "/a.txt", NULL, 1, false, false }, RECEIVERS, 0 },
-        { "an excluded extension", { PUT, "/a.ZIP", NULL, 1, false, false }, ALL | NO_LARGE,
-            NO_ZIP },
-        { "an excluded size", { PUT, "/a.txt", NULL, MIB + 1, false, false }, ALL | NO_ZIP,
-            NO_LARGE },
-        { "both", { PUT, "/a.zip", NULL, MIB + 1, false, false }, ALL, NO_ZIP | NO_LARGE },
-        { "just not too large", { PUT, "/a.txt", NULL, MIB, false, false }, RECEIVERS, 0 },
-        { "a directory", { MKDIR, "/a.zip", NULL, 0, false, false }, RECEIVERS, 0 },
-        { "a tree that goes", { REMOVE_TREE, "/a.zip", NULL, 0, true, false }, RECEIVERS, 0 },
-        { "the mode of a directory", { CHMOD, "/a.zip", NULL, 0, true, false }, RECEIVERS, 0 },
-        { "the mode of a file", { CHMOD, "/a.zip", NULL, 1, false, false }, ALL | NO_LARGE,
-            NO_ZIP },
-        { "a file that goes", { REMOVE, "/a.zip", NULL, 1, false, false }, ALL | NO_LARGE, NO_ZIP },
-        { "a directory gets a name", { RENAME, "/a", "/a.zip", 0, true, false }, RECEIVERS, 0 },
-        { "a file stays outside", { RENAME, "/a.txt", "/b.txt", 1, false, false }, RECEIVERS, 0 },
-        { "a file goes in", { RENAME, "/a.txt", "/b.zip", 1, false, false }, ALL | NO_LARGE,
-            NO_ZIP },
-        { "a file comes out", { RENAME, "/a.zip", "/b.txt", 1, false, false }, RECEIVERS, NO_ZIP },
-        { "a file stays inside", { RENAME, "/a.zip", "/b.zip", 1, false, false }, ALL | NO_LARGE,
-            NO_ZIP },
-        { "a large file", { RENAME, "/a", "/b", MIB + 1, false, false }, ALL | NO_ZIP, NO_LARGE },
+        { "an ordinary file", { PUT, "/a.txt", NULL, 1, false }, RECEIVERS, 0 },
+        { "an excluded extension", { PUT, "/a.ZIP", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
+        { "an excluded size", { PUT, "/a.txt", NULL, MIB + 1, false }, ALL | NO_ZIP, NO_LARGE },
+        { "both", { PUT, "/a.zip", NULL, MIB + 1, false }, ALL, NO_ZIP | NO_LARGE },
+        { "just not too large", { PUT, "/a.txt", NULL, MIB, false }, RECEIVERS, 0 },
+        { "a directory", { MKDIR, "/a.zip", NULL, 0, false }, RECEIVERS, 0 },
+        { "a tree that goes", { REMOVE_TREE, "/a.zip", NULL, 0, true }, RECEIVERS, 0 },
+        { "the mode of a directory", { CHMOD, "/a.zip", NULL, 0, true }, RECEIVERS, 0 },
+        { "the mode of a file", { CHMOD, "/a.zip", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
+        { "a file that goes", { REMOVE, "/a.zip", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
+        { "a directory gets a name", { RENAME, "/a", "/a.zip", 0, true }, RECEIVERS, 0 },
+        { "a file stays outside", { RENAME, "/a.txt", "/b.txt", 1, false }, RECEIVERS, 0 },
+        { "a file goes in", { RENAME, "/a.txt", "/b.zip", 1, false }, ALL | NO_LARGE, NO_ZIP },
+        { "a file comes out", { RENAME, "/a.zip", "/b.txt", 1, false }, RECEIVERS, NO_ZIP },
+        { "a file stays inside", { RENAME, "/a.zip", "/b.zip", 1, false }, ALL | NO_LARGE, NO_ZIP },
+        { "a large file", { RENAME, "/a", "/b", MIB + 1, false }, ALL | NO_ZIP, NO_LARGE },
     };
 
     make_rules();
@@ -89,11 +84,10 @@ a_redirected_file_is_for_its_targets_only(void)
     struct conf_targets targets = { .set = ALL | NO_LARGE, .count = 2, .at = { 2, 0 } };
     struct conf redirecting = conf;
     const struct conf_targets *found;
-    const struct subject zip = { PUT, "/a.zip", NULL, 1, false, false };
-    const struct subject away = { RENAME, "/a.txt", "/a.zip", 1, false, false };
-    const struct subject within = { RENAME, "/b.zip", "/a.zip", 1, false, true };
-    const struct subject older_than_rule = { RENAME, "/b.zip", "/a.zip", 1, false, false };
-    const struct subject back = { RENAME, "/a.zip", "/a.txt", 1, false, false };
+    const struct subject zip = { PUT, "/a.zip", NULL, 1, false };
+    const struct subject away = { RENAME, "/a.txt", "/a.zip", 1, false };
+    const struct subject within = { RENAME, "/b.zip", "/a.zip", 1, false };
+    const struct subject back = { RENAME, "/a.zip", "/a.txt", 1, false };
     struct plan plan;
 
     policies_begin(&redirecting.redirects, 0, memory_print("zip goes"));
@@ -102,11 +96,9 @@ a_redirected_file_is_for_its_targets_only(void)
     plan = plan_change(&redirecting, RECEIVERS, &zip);
     check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
     plan = plan_change(&redirecting, RECEIVERS, &away);
-    check(plan.targets == (ALL | NO_LARGE) && plan.compared == RECEIVERS);
+    check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
     plan = plan_change(&redirecting, RECEIVERS, &within);
     check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
-    plan = plan_change(&redirecting, RECEIVERS, &older_than_rule);
-    check(plan.targets == (ALL | NO_LARGE) && plan.compared == RECEIVERS);
     plan = plan_change(&redirecting, RECEIVERS, &back);
     check(plan.targets == RECEIVERS && plan.compared == NO_ZIP);
     check(strcmp(plan_rule(&redirecting, 1, "/a.zip", 1), "zip goes") == 0);

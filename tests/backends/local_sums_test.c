@@ -2,6 +2,7 @@
 
 #include "base/disk.h"
 #include "base/fault/fault.h"
+#include "base/memory.h"
 #include "base/sums/sums.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"

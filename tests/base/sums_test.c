@@ -2,6 +2,7 @@
 
 #include "base/attributes.h"
 #include "base/disk.h"
+#include "base/memory.h"
 #include "tests/check.h"
 
 #include <errno.h>

@@ -340,7 +340,7 @@ answer_with_copies(struct fake *fake, const struct message *message, struct view
             .cause = CAUSE_QUORUM,
             .reason = view_of("1 of 2"),
             .seq = 7,
-            .hash = view_of("0123456789abcdef0123456789abcdef and more than fits"),
+            .hash = view_of("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef and more than fits"),
             .required = 2,
             .acked = 1,
         },
@@ -375,7 +375,8 @@ copies(void)
     check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_RETRY);
     check(strcmp(result.cause, "sync_write_quorum") == 0);
     check(strcmp(result.reason, "1 of 2") == 0);
-    check(strcmp(result.hash, "0123456789abcdef0123456789abcdef") == 0);
+    check(strcmp(result.hash, "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef") ==
+        0);
     check(result.seq == 7 && result.required == 2 && result.acked == 1);
     check(result.copy_count == 2);
     check(strcmp(result.copies[1].backup, "az2") == 0);

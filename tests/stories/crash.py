@@ -12,15 +12,19 @@ Every server this starts, it ends.  Times are CLOCK_MONOTONIC, as in the history
 
 import json
 import os
+import pathlib
 import select
 import shutil
 import signal
 import subprocess
 import time
 
+import rows
+
 # Only what hangs takes so long, however busy the machine is.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
 LAST_LINES = 20
+SETTLE_SECONDS = 20  # for the rows of changes that have failed
 
 
 class Broken(Exception):
@@ -101,6 +105,7 @@ class Lane:
         self.primary = os.path.join(self.records, "seen") if self.is_redirected else \
             os.path.join(directory, "data", "viking")
         self.endpoint = "ipc://" + os.path.join(directory, "socket")
+        self.is_durable = settings.get("durability", "power") == "power"
         self.environment = dict(os.environ)
         if settings.pop("encrypts", False):
             settings["key_file"] = self.environment["KNARR_SNAPSHOT_KEY"] = \
@@ -281,6 +286,23 @@ class Lane:
     def see_primary(self):
         if not self.is_redirected or self._fetch_all():
             self.see([("primary", self.primary)])
+            self.check_rows()
+
+    def check_rows(self):
+        """The catalog has the size, time and hash of every file, and no other file."""
+        key_file = not self.is_redirected and self.environment.get("KNARR_SNAPSHOT_KEY")
+        deadline = time.monotonic() + SETTLE_SECONDS
+        key = key_file and bytes.fromhex(pathlib.Path(key_file).read_text())
+        while self.is_durable:
+            try:
+                wrong = rows.differences(rows.recorded(self.endpoint, self.is_running), rows.on_disk(self.primary, key))
+            except ConnectionError:
+                return  # the next start is checked
+            if not wrong or self.fired():
+                return
+            if time.monotonic() > deadline:
+                raise Broken("rows differ from the primary: %s" % wrong)
+            time.sleep(0.05)
 
     def _fetch_all(self):
         """All that a client gets from the server, as the primary would have it; False if a

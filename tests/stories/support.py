@@ -297,6 +297,13 @@ def content_of(path):
         return file.read()
 
 
+def content_if_there(path):
+    try:
+        return content_of(path)
+    except FileNotFoundError:
+        return None
+
+
 FAILURES = ("network", "timeout", "unavailable", "io")  # of the service; "not_found" is an answer
 
 

@@ -2,7 +2,7 @@
  * records - the journal's part in a repair.
  *
  * A client compares the copies of a file with the file's record (cli/knarr/repair/). The journal
- * reports the records, and makes the path of a wrong copy pending. If the primary is wrong, the
+ * reports the records, and makes the path of a wrong copy pending. If attributes are lost, the
  * client writes the file again, and the journal accepts only the recorded content.
  */
 
@@ -37,8 +37,7 @@ is_pending(struct journal *self, unsigned backup, const char *path)
 }
 
 static void
-add_backups(struct journal *self, const struct catalog_version *version,
-    struct message_record *record)
+add_backups(struct journal *self, const struct catalog_row *version, struct message_record *record)
 {
     for (unsigned b = 0; b < self->backup_count; b++) {
         const uint64_t backup = UINT64_C(1) << b;
@@ -55,13 +54,14 @@ add_backups(struct journal *self, const struct catalog_version *version,
 }
 
 static struct message_record
-record_of(struct journal *self, const char *path, uint64_t size, struct catalog_version *version)
+record_of(struct journal *self, const char *path, uint64_t size, struct catalog_row *version)
 {
     struct message_record record = { .path = view_of(path) };
     struct catalog_redirected redirected;
 
-    if (!catalog_version_get(self->catalog, path, version) || version->kind == MKDIR)
-        *version = (struct catalog_version){ .path = path, .size = size };
+    record.recorded = catalog_row_get(self->catalog, path, version) && version->kind != MKDIR;
+    if (!record.recorded)
+        *version = (struct catalog_row){ .path = path, .size = size };
     if (catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_stub) {
         record.content_id = redirected.content_id;
         record.keepers = journal_targets(self, redirected.keepers);
@@ -69,10 +69,9 @@ record_of(struct journal *self, const char *path, uint64_t size, struct catalog_
     }
     record.seq = version->seq;
     record.size = version->size;
-    record.hash = version_hash(version);
-    record.authentic =
-        is_encrypting(&self->primary.encrypted) && !self->primary.encrypted.allows_other;
-    record.changing = journal_is_changing(self, path);
+    record.mtime_ns = version->mtime_ns;
+    record.hash = content_hash_view(version->hash);
+    record.changing = version->is_doubted || journal_is_changing(self, path);
     add_backups(self, version, &record);
     return record;
 }
@@ -84,7 +83,7 @@ add_path(struct page *page, const char *path)
 }
 
 static void
-add_version(void *context, const struct catalog_version *version)
+add_version(void *context, const struct catalog_row *version)
 {
     struct page *page = context;
 
@@ -116,7 +115,7 @@ find_paths(struct page *page, const struct message_find_records *m)
         count = catalog_redirected_files(catalog, false, strtoull(text, NULL, 10), PAGE_RECORDS,
             add_redirected, page);
     else
-        count = catalog_versions(catalog, "/", text, PAGE_RECORDS, add_version, page);
+        count = catalog_rows(catalog, "/", text, PAGE_RECORDS, add_version, page);
     free(text);
     return count == PAGE_RECORDS;
 }
@@ -131,7 +130,7 @@ on_find_records(void *arg, struct envelope *envelope)
     struct body body;
 
     for (size_t at = 0; at < page.paths.length; at += strlen(page.paths.at + at) + 1) {
-        struct catalog_version version;
+        struct catalog_row version;
         const struct message message = { .tag = RECORD,
             .record = record_of(page.journal, page.paths.at + at, m->size, &version) };
 
@@ -187,11 +186,11 @@ on_enqueue(void *arg, struct envelope *envelope)
 enum outcome
 records_check(struct journal *self, const struct op *op, bool is_lost, struct report *report)
 {
-    struct catalog_version version = { .seq = 0 };
+    struct catalog_row version = { .seq = 0 };
     const bool is_recorded =
-        catalog_version_get(self->catalog, op->path, &version) && version.kind != MKDIR;
-    const struct view hash = version_hash(&version);
-    const bool is_other = hash.length > 0 && op->has_hash && memcmp(hash.at, op->hash, hash.length);
+        catalog_row_get(self->catalog, op->path, &version) && version.kind != MKDIR;
+    const struct view hash = content_hash_view(version.hash);
+    const bool is_other = hash.length > 0 && memcmp(hash.at, op->hash, hash.length);
 
     if (is_recorded ? !is_other && version.size == op->size : !is_lost) {
         LOG(WARN, "repairing", "path=%s", log_quote(op->path));

@@ -6,7 +6,7 @@
  *
  *     wanted                    found                     action
  *     ----------------------    ----------------------    -------------------------------------
- *     on backups instead of     on the primary            redirect like a new write, copy again
+ *     on backups instead of     on the primary            redirect like a new write
  *       the primary             on some targets           the other targets keep it, too
  *                               also on other backups     the other backups release it
  *     on the primary            kept by backups           recall the content
@@ -193,24 +193,17 @@ put(struct journal *self, const struct catalog_redirected *redirected)
     offload_soon(self);
 }
 
-/* A target's old copy may be damaged, so copy again before another place releases the content. */
-static void
-copy_again(struct journal *self, uint64_t targets, const char *path, uint64_t size)
-{
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (targets >> b & 1)
-            journal_enqueue(self, b, PUT, path, size);
-}
-
 void
 migrate_redirect(struct journal *self, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode)
 {
     const struct conf_targets *targets;
+    struct catalog_row row;
 
     if (!plan_redirect(self->conf, path, size, &targets))
         return;
-    copy_again(self, targets->set, path, size);
+    if (!catalog_row_get(self->catalog, path, &row) && !row.is_doubted)
+        rows_doubt_path(self, path); /* another program has added the file */
     put(self,
         &(struct catalog_redirected){ .path = path,
             .content_id = content_id_generate(self),
@@ -261,8 +254,6 @@ change_keepers(struct journal *self, struct catalog_redirected *redirected, uint
 
     if (wanted & ~keepers) {
         note_wrong(self);
-        if (!redirected->is_open && keepers) /* without a keeper, an old copy is the only copy */
-            copy_again(self, wanted & ~keepers, redirected->path, redirected->size);
         redirected->is_open = true;
         put(self, redirected);
     } else if (keepers & ~wanted) {
@@ -370,7 +361,10 @@ migrate_checked(struct journal *self, const struct offload_task *task,
         return;
     }
     note_wrong(self);
-    journal_enqueue(self, backup, PUT, task->path, task->size);
+    if (is_wanted && is_there && !has_directory)
+        journal_compare_file(self, backup, task->path, task->size);
+    else
+        journal_enqueue(self, backup, PUT, task->path, task->size);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
@@ -395,14 +389,34 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
         ask_store(self, 0, path, place);
 }
 
+/* True if the file is not the recorded version. Copies of the recorded version must stay. */
+static bool
+is_edited(struct journal *self, const char *path, const struct message_place *place)
+{
+    struct fingerprint recorded;
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, path, &row);
+    recorded = row_fingerprint(&row);
+    if (!fingerprint_is_known(&recorded) ||
+        fingerprint_fits(&recorded, place->size, place->mtime_ns))
+        return false;
+    if (row.seq > self->migration.since || journal_is_changing(self, path))
+        self->migration.is_right = false; /* the walk may be older than a client's change */
+    else
+        LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(path));
+    return true;
+}
+
 static void
 look_at(struct journal *self, const struct message_place *place)
 {
     char *path = view_dup(place->path);
+    const bool stays = is_edited(self, path, place);
 
-    if (!place->is_directory)
+    if (!place->is_directory && !stays)
         look_at_file(self, path, place);
-    for (unsigned b = 0; b < self->backup_count; b++)
+    for (unsigned b = 0; b < self->backup_count && !stays; b++)
         ask_backup(self, b, path, place);
     free(path);
 }

@@ -3,8 +3,10 @@
  *
  *     PUT        the file is on the primary and pending for its targets, as usual
  *       │ a target has the file
- *     KEEP       if size and time match the primary, the target links the content to a
+ *     KEEP       if its copy has the recorded hash, the target links the content to a
  *       │          private name, which no rename, removal or comparison of paths touches
+ *     ASIDE      if the primary's bytes have another hash, they are set aside
+ *       │
  *     OFFLOAD    the router waits until no client changes the file
  *       │
  *     STUB       is logged like any change; the primary removes the content
@@ -55,17 +57,34 @@ offload_note(struct journal *self, const char *path, const struct message_apply 
 }
 
 static void
-ask_router(struct journal *self, const struct catalog_redirected *redirected)
+ask_router(struct journal *self, const char *path, uint64_t content_id)
 {
-    if (offload_task_find(self, redirected->content_id))
+    if (offload_task_find(self, content_id))
         return;
-    offload_task_new(self, ASKED, redirected->content_id, "")->until_ms = clock_ms() + ASK_AGAIN_MS;
+    offload_task_new(self, ASKED, content_id, "")->until_ms = clock_ms() + ASK_AGAIN_MS;
     host_post(self->host, "router",
         &(struct message){
             .tag = OFFLOAD,
-            .offload = { .path = view_of(redirected->path), .content_id = redirected->content_id },
+            .offload = { .path = view_of(path), .content_id = content_id },
         },
         NULL);
+}
+
+/* Another program may have edited the primary's file, and kept its size and time. */
+static void
+release(struct journal *self, const struct catalog_redirected *redirected)
+{
+    const struct fingerprint wanted = redirected_wanted(self, redirected);
+    const struct message_apply apply = { .kind = APPLY_ASIDE,
+        .inlined = true,
+        .wanted = fingerprint_view(&wanted) };
+
+    if (!redirected->is_stub && fingerprint_is_known(&wanted) &&
+        !offload_task_find(self, redirected->content_id) &&
+        !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
+        !journal_is_changing(self, redirected->path))
+        offload_task_send(self, RELEASING, 0, redirected->path, &apply, NULL)->content_id =
+            redirected->content_id;
 }
 
 /* ---- keeping ------------------------------------------------------------------------- */
@@ -73,6 +92,7 @@ ask_router(struct journal *self, const struct catalog_redirected *redirected)
 static void
 ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirected *redirected)
 {
+    const struct fingerprint wanted = redirected_wanted(self, redirected);
     char stored[KEPT_PATH_BYTES];
     struct offload_task *task;
 
@@ -82,7 +102,8 @@ ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirect
             .to = view_of(stored),
             .size = redirected->size,
             .mtime_ns = redirected->mtime_ns,
-            .inlined = true },
+            .inlined = true,
+            .wanted = fingerprint_view(&wanted) },
         NULL);
     task->backup = backup;
     task->content_id = redirected->content_id;
@@ -145,6 +166,13 @@ note_keeper(struct journal *self, const struct offload_task *task)
         map_changes(self, task->path);
 }
 
+/* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
+static bool
+is_taken_over(const struct catalog_redirected *redirected)
+{
+    return redirected->is_stub && redirected->keepers.length == 0;
+}
+
 static void
 keeping_ended(struct journal *self, const struct offload_task *task,
     const struct message_applied *m)
@@ -159,14 +187,12 @@ keeping_ended(struct journal *self, const struct offload_task *task,
         self->offload.unfit_until_ms[task->backup] = clock_ms() + UNFIT_BACKOFF_MS;
     if (m->outcome == RETRY && task->content_id > self->offload.doubted)
         self->offload.doubted = task->content_id;
-    if (task->content_id < self->next_seq &&
-        (m->cause == CAUSE_CONFLICT ||
-            m->cause == CAUSE_NOT_FOUND)) { /* the backup's copy is not as expected */
-        journal_enqueue(self, task->backup, REMOVE_TREE, task->path, 0);
-        if (catalog_redirected_get(self->catalog, task->path, &redirected) &&
-            redirected.content_id == task->content_id)
-            ask_router(self, &redirected); /* or the primary has a different version */
-    }
+    if ((m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND) ||
+        !catalog_redirected_get(self->catalog, task->path, &redirected) ||
+        redirected.content_id != task->content_id || is_taken_over(&redirected))
+        return;
+    journal_compare_file(self, task->backup, task->path, redirected.size);
+    release(self, &redirected); /* or the primary has a different version */
 }
 
 /* ---- leaving the primary ---------------------------------------------------------------- */
@@ -199,13 +225,6 @@ forget_row(struct journal *self, const struct catalog_redirected *redirected)
     catalog_redirected_forget(self->catalog, redirected->path);
 }
 
-/* True for a stub imported from a map: backups have the file, but no backup is a keeper yet. */
-static bool
-is_taken_over(const struct catalog_redirected *redirected)
-{
-    return redirected->is_stub && redirected->keepers.length == 0;
-}
-
 static bool
 may_keep(const struct journal *self, unsigned backup)
 {
@@ -235,12 +254,30 @@ struct row {
     char path[];
 };
 
+/* No content moves without a hash. A file that another program has edited stays on the primary. */
+static void
+await_hash(struct journal *self, const struct catalog_redirected *redirected)
+{
+    struct catalog_row row;
+    const bool is_file =
+        catalog_row_get(self->catalog, redirected->path, &row) && row.kind != MKDIR;
+
+    if (!row.is_doubted && !redirected->is_stub &&
+        (!is_file || content_hash_view(row.hash).length > 0))
+        forget_row(self, redirected);
+}
+
 static void
 consider(struct journal *self, const struct catalog_redirected *redirected)
 {
+    const struct fingerprint version = redirected_wanted(self, redirected);
     const struct conf_targets *targets;
     uint64_t keepers = journal_targets(self, redirected->keepers), wanted;
 
+    if (!fingerprint_is_known(&version) && !is_taken_over(redirected)) {
+        await_hash(self, redirected);
+        return;
+    }
     wanted =
         plan_redirect(self->conf, redirected->path, redirected->size, &targets) ? targets->set : 0;
     if (is_taken_over(redirected))
@@ -248,7 +285,7 @@ consider(struct journal *self, const struct catalog_redirected *redirected)
     if (wanted & ~keepers)
         ask_missing(self, redirected, wanted & ~keepers);
     if (!redirected->is_stub && wanted && keepers)
-        ask_router(self, redirected);
+        release(self, redirected);
     else if (!redirected->is_stub && !wanted)
         forget_row(self, redirected);
     else if (!(wanted & ~keepers)) /* all targets are keepers */
@@ -353,6 +390,42 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
         NULL);
 }
 
+/* After a mend, the file gets a new content id, and the old content becomes garbage. */
+static void
+set_kept_aside(struct journal *self, const struct catalog_redirected *redirected)
+{
+    const struct fingerprint wanted = redirected_wanted(self, redirected);
+    char stored[KEPT_PATH_BYTES];
+
+    kept_path(stored, redirected->content_id);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (catalog_is_keeper(redirected->keepers, self->ids[b]))
+            offload_task_send(self, SETTING_ASIDE, b + 1, redirected->path,
+                &(struct message_apply){ .kind = APPLY_ASIDE,
+                    .to = view_of(stored),
+                    .inlined = true,
+                    .barrier = true,
+                    .wanted = fingerprint_view(&wanted) },
+                NULL);
+}
+
+/* The store fetches the content. */
+static struct offload_task *
+send_recall(struct journal *self, const char *path, bool is_mend)
+{
+    struct fingerprint wanted;
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, path, &row);
+    wanted = row_fingerprint(&row);
+    return offload_task_send(self, RECALLING, 0, path,
+        &(struct message_apply){ .kind = is_mend ? APPLY_MEND : PUT,
+            .mode = row.mode,
+            .attributes = row.attributes,
+            .wanted = fingerprint_view(&wanted) },
+        NULL);
+}
+
 void
 offload_recall(struct journal *self, const struct op *op)
 {
@@ -365,12 +438,14 @@ offload_recall(struct journal *self, const struct op *op)
         send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
-    task = offload_task_send(self, RECALLING, 0, op->path, &(struct message_apply){ .kind = PUT },
-        NULL); /* the store fetches the content */
+    if (is_stub && op->is_damaged)
+        set_kept_aside(self, &redirected);
+    task = send_recall(self, op->path, op->is_damaged && !is_stub);
     self->offload.recalls++;
     task->request = op->request;
     task->content_id = is_stub ? redirected.content_id : 0;
     task->rewrites = op->rewrites;
+    task->is_mend = op->is_damaged;
 }
 
 /*
@@ -413,6 +488,13 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
         if (task->rewrites)
             migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
                 redirected.mode);
+        for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
+            if (self->backups[b].receives) /* a copy may have the old encryption */
+                journal_compare_file(self, b, task->path, redirected.size);
+    }
+    for (unsigned b = 0; b < self->backup_count && task->is_mend && m->outcome == DONE; b++) {
+        catalog_held_delete(self->catalog, self->ids[b], task->path); /* no longer missing */
+        queue_retry(self->queues, b, task->path);
     }
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
     offload_task_end(self, task);
@@ -462,6 +544,15 @@ offload_applied(struct journal *self, const struct message_applied *m)
             return true;
         }
         break;
+    case RELEASING:
+        if (m->outcome == DONE || cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY)
+            ask_router(self, task->path, task->content_id);
+        break;
+    case PRUNING:
+        if (m->outcome == DONE)
+            extras_pruned(self, m->store, task->path);
+        break;
+    case SETTING_ASIDE:
     case ASKED: break;
     }
     offload_task_end(self, task);

@@ -18,7 +18,19 @@ enum {
     TASKS_MAX = 256, /* in flight */
 };
 
-enum offload_task_kind { KEEPING, CLEANING, SWEEPING, TIDYING, RECALLING, NOTING, ASKED, CHECKING };
+enum offload_task_kind {
+    KEEPING,
+    CLEANING,
+    SWEEPING,
+    TIDYING,
+    RECALLING,
+    NOTING,
+    ASKED,
+    CHECKING,
+    RELEASING,
+    SETTING_ASIDE,
+    PRUNING
+};
 
 struct offload_task {
     UT_hash_handle hh; /* by number */
@@ -28,6 +40,7 @@ struct offload_task {
     uint64_t content_id;
     uint64_t request;  /* the router's RECALL */
     bool rewrites;     /* from the RECALL: replace the content that backups keep */
+    bool is_mend;      /* from the RECALL: the file is damaged */
     uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
     uint64_t store;    /* CHECKING: the store that is asked; 0 is the primary */
     uint64_t size;     /* CHECKING: the size of the file */
@@ -66,6 +79,9 @@ void garbage_sweep(struct journal *);
 void migrate_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
 void migrate_checked(struct journal *, const struct offload_task *, const struct message_applied *);
+
+/* The recorded version of the content. Unknown if the row has no hash, or is of another version. */
+struct fingerprint redirected_wanted(struct journal *, const struct catalog_redirected *);
 
 /* A callback for catalog_redirected_files: store the content id in the uint64_t at `context`. */
 void redirected_note_id(void *context, const struct catalog_redirected *);

@@ -22,6 +22,7 @@
 #include "actors/store/store.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/tiered/tiered.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -30,6 +31,8 @@
 #include <inttypes.h>
 #include <string.h>
 #include <utlist.h>
+
+enum { FORMER_PATHS_MAX = 64 }; /* at which a backup that lags is searched for a copy */
 
 void
 redirected_note_id(void *context, const struct catalog_redirected *redirected)
@@ -256,6 +259,7 @@ on_recall(void *arg, struct envelope *envelope)
     op->request = m->request;
     op->path = view_dup(m->path);
     op->rewrites = m->rewrite;
+    op->is_damaged = m->damaged;
     body_init(&op->body);
     DL_APPEND(self->offload.later, op);
     if (self->offload.later == op)
@@ -425,19 +429,34 @@ order_keepers(struct journal *self, struct view keepers, uint64_t order[BACKUPS_
     return count;
 }
 
-/* Find backups with a copy of a damaged file, and have the primary's file rewritten. */
-static size_t
-find_copies(struct journal *self, struct view damaged, uint64_t order[BACKUPS_MAX])
+/* A backup that lags has its copy under a former name. */
+static void
+pack_paths(struct journal *self, const char *current, bool has_current, struct body *body)
 {
-    char *path = view_dup(damaged);
-    const size_t count = routes_fresh(self, path, order);
+    struct bytes paths = { NULL, 0, 0 };
+    char path[PATH_BYTES_MAX + 1];
+    uint64_t seq = self->next_seq;
 
-    free(path);
-    if (count > 0)
-        host_post(self->host, "router",
-            &(struct message){ .tag = OFFLOAD, .offload = { .path = damaged, .damaged = true } },
-            NULL);
-    return count;
+    strcpy(path, current);
+    if (has_current)
+        bytes_add(&paths, (struct view){ path, strlen(path) + 1 });
+    for (int i = 0; i < FORMER_PATHS_MAX && catalog_former_path(self->catalog, path, &seq); i++)
+        bytes_add(&paths, (struct view){ path, strlen(path) + 1 });
+    body_copy(body, bytes_view(&paths));
+    bytes_free(&paths);
+}
+
+struct fingerprint
+redirected_wanted(struct journal *self, const struct catalog_redirected *redirected)
+{
+    struct fingerprint wanted;
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, redirected->path, &row);
+    wanted = row_fingerprint(&row);
+    if (fingerprint_fits(&wanted, redirected->size, redirected->mtime_ns))
+        return wanted;
+    return (struct fingerprint){ .size = redirected->size };
 }
 
 void
@@ -448,28 +467,37 @@ on_locate(void *arg, struct envelope *envelope)
     struct naming naming = { 0 };
     uint64_t order[BACKUPS_MAX];
     struct catalog_redirected redirected;
-    struct catalog_version version = { .seq = 0 };
+    struct fingerprint wanted = { .size = 0 };
     char *path = view_dup(m->path);
+    struct body paths;
     size_t count = 0;
 
-    if (!journal_is_changing(self, path))
-        catalog_version_get(self->catalog, path, &version);
-    free(path);
-    if (m->content_id == 0) {
-        count = find_copies(self, m->path, order);
-    } else if (catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
+    if (m->content_id == 0)
+        wanted = rows_wanted(self, path);
+    if (m->damaged) {
+        count = routes_for_damage(self, path, fingerprint_is_known(&wanted), order);
+    } else if (m->content_id &&
+        catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
+        redirected.path = path;
+        wanted = redirected_wanted(self, &redirected);
         naming.keepers = redirected.keepers;
         count = order_keepers(self, redirected.keepers, order);
         if (count == 0) /* no keeper is configured */
             catalog_backups(self->catalog, name_absent, &naming);
     }
+    if (m->damaged && count > 0)
+        journal_mend_primary(self, path);
+    body_init(&paths);
+    if (count > 0 && fingerprint_is_known(&wanted))
+        pack_paths(self, path, m->content_id != 0, &paths);
+    free(path);
     host_post(self->host, "reader",
         &(struct message){
             .tag = LOCATED,
             .located = { .ticket = m->ticket,
                 .keepers = { (const char *) order, count * sizeof *order },
                 .absent = view_of(naming.names),
-                .hash = version_hash(&version) },
+                .wanted = fingerprint_view(&wanted) },
         },
-        NULL);
+        &paths);
 }

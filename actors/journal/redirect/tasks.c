@@ -58,7 +58,7 @@ offload_forget_backups(struct journal *self)
     HASH_ITER(hh, self->offload.tasks, task, next)
     {
         if (task->kind == KEEPING || task->kind == CLEANING || task->kind == SWEEPING ||
-            task->kind == CHECKING)
+            task->kind == CHECKING || task->kind == SETTING_ASIDE)
             offload_task_end(self, task);
     }
     self->offload.swept = 0;

@@ -3,7 +3,7 @@
  *
  *     hash the copy here, if the copy may be the head ──▶ fetch the rest ──▶ compare the hash
  *
- * The hash in the APPLY is the only proof (proof.h). It shows that the copy here is the head of the
+ * The hash in the APPLY is the only proof (growth.h). It shows that the copy here is the head of the
  * file, and that no other file has replaced the primary's file meanwhile. A worker has the copy, so
  * the worker makes the proof. After a difference, and after any other surprise, the store fetches
  * the whole file as usual (store_fetch.c). The reads skip the checksums of the places
@@ -28,7 +28,7 @@ backend_proves(const struct apply *apply)
 static bool
 is_hashing(const struct apply *apply)
 {
-    return proof_lacks_head(apply->growth) && !backend_proves(apply);
+    return growth_lacks_head(apply->growth) && !backend_proves(apply);
 }
 
 /* A FETCH of no bytes comes back after the other messages of the store. */
@@ -50,7 +50,7 @@ grow_job(struct apply *apply, struct report *report)
         blocking_lookup(apply_place(apply), &copy, report) == DONE &&
         copy.entry.size < apply->change.size;
 
-    apply->growth = proof_new(&self->prefixes, apply->path, may_be_head ? &copy.entry : NULL,
+    apply->growth = growth_new(&self->prefixes, apply->path, may_be_head ? &copy.entry : NULL,
         apply->change.size);
     go_on(apply);
     return DONE;
@@ -72,16 +72,16 @@ bytes_fit(struct apply *apply, struct view bytes)
     if (!apply->change.hash) /* the backend has refused the tail: see fetch_unnamed() */
         return false;
     if (is_hashing(apply))
-        return proof_read(apply->growth, self->kind, self->backend, apply->path);
+        return growth_read(apply->growth, self->kind, self->backend, apply->path);
     if (backend_proves(apply))
         return bytes.length > 0;
-    return proof_add(apply->growth, &self->prefixes, &apply->change, bytes);
+    return growth_add(apply->growth, &self->prefixes, &apply->change, bytes);
 }
 
 void
 grow_on_chunk(struct apply *apply, const struct message_chunk *m, struct body *take)
 {
-    const struct proof *growth = apply->growth;
+    const struct growth *growth = apply->growth;
     const bool was_hashing = is_hashing(apply);
 
     if (m->outcome != DONE || m->content_id || m->encrypted_size ||

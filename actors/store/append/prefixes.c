@@ -1,8 +1,12 @@
 #include "actors/store/append/prefixes.h"
 
+#include "base/memory.h"
+
+#include <xxhash.h>
+
 struct prefix {
     uint64_t key, size, mtime_ns;
-    XXH3_state_t *hash;
+    struct content_hash *hash;
 };
 
 static uint64_t
@@ -16,7 +20,7 @@ clear(struct prefixes *self, size_t slot)
 {
     if (!self->slots[slot])
         return;
-    XXH3_freeState(self->slots[slot]->hash);
+    content_hash_free(&self->slots[slot]->hash);
     free(self->slots[slot]);
     self->slots[slot] = NULL;
     self->count--;
@@ -24,11 +28,11 @@ clear(struct prefixes *self, size_t slot)
 
 void
 prefixes_put(struct prefixes *self, const char *path, uint64_t size, uint64_t mtime_ns,
-    const XXH3_state_t *hash)
+    const struct content_hash *hash)
 {
     const struct prefix prefix = { key_of(path), size, mtime_ns, content_hash_new() };
 
-    XXH3_copyState(prefix.hash, hash);
+    content_hash_copy(prefix.hash, hash);
     clear(self, prefix.key % PREFIXES_MAX);
     self->slots[prefix.key % PREFIXES_MAX] = memory_copy(&prefix, sizeof prefix);
     self->count++;
@@ -36,7 +40,7 @@ prefixes_put(struct prefixes *self, const char *path, uint64_t size, uint64_t mt
 
 bool
 prefixes_get(const struct prefixes *self, const char *path, const struct entry *entry,
-    XXH3_state_t *into)
+    struct content_hash *into)
 {
     const uint64_t key = key_of(path);
     const struct prefix *prefix = self->slots[key % PREFIXES_MAX];
@@ -47,7 +51,7 @@ prefixes_get(const struct prefixes *self, const char *path, const struct entry *
                 .mtime_ns = prefix->mtime_ns,
                 .has_no_mode = true }))
         return false;
-    XXH3_copyState(into, prefix->hash);
+    content_hash_copy(into, prefix->hash);
     return true;
 }
 

@@ -20,10 +20,10 @@ struct prefixes {
 
 /* `hash` has seen all bytes of the file with this size and time. */
 void prefixes_put(struct prefixes *, const char *path, uint64_t size, uint64_t mtime_ns,
-    const XXH3_state_t *hash);
+    const struct content_hash *hash);
 /* Copy the hash of the file to `into`. False: unknown. */
 bool prefixes_get(const struct prefixes *, const char *path, const struct entry *,
-    XXH3_state_t *into);
+    struct content_hash *into);
 /* NULL: forget all paths, and free all memory. */
 void prefixes_forget(struct prefixes *, const char *path);
 

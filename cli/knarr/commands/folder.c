@@ -9,7 +9,6 @@
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
-#include "cli/knarr/repair/checked.h"
 #include "cli/knarr/source.h"
 #include "cli/knarr/target.h"
 
@@ -298,7 +297,6 @@ get_batch(struct folder *self)
     bool is_stored[KNARR_BATCH_FILES];
 
     knarr_read_batch(self->plan.knarr, batch->files, batch->count, self->need);
-    checked_batch(self->plan.knarr, batch->files, batch->count); /* get_alone() looks closer */
     target_store_batch(batch->files, batch->paths, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];

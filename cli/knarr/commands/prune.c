@@ -1,5 +1,6 @@
 /*
- * prune: lists and removes files that a backup has and the primary never had.
+ * prune: lists and removes files that a backup has and the primary never had, and files that a
+ * repair has set aside.
  */
 
 #include "cli/knarr/call.h"
@@ -64,7 +65,7 @@ prune_without_server(const struct call *call)
 static enum exit_code
 run_prune(struct call *call)
 {
-    if (!call_is_served())
+    if (!call_is_served() && strcmp(call->arguments[0], "primary") != 0)
         return prune_without_server(call);
     if (!call_connect(call))
         return call->status;
@@ -73,13 +74,16 @@ run_prune(struct call *call)
 }
 
 static const struct poptOption prune_options[] = {
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the held files", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the files that are held or set aside",
+        NULL },
     { NULL, 0, POPT_ARG_INCLUDE_TABLE, (void *) (uintptr_t) json_option, 0, NULL, NULL },
     POPT_TABLEEND,
 };
 
 const struct command prune_commands[] = {
-    { "prune", "NAME", "List the files that only backup NAME has; with --yes, remove them there.",
+    { "prune", "NAME",
+        "List the files that only backup NAME has, or that a repair set aside there or on the "
+        "primary; with --yes, remove them.",
         prune_options, 1, 1, run_prune },
     { NULL, NULL, NULL, NULL, 0, 0, NULL },
 };

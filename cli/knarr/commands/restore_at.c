@@ -59,20 +59,20 @@ static bool
 take_for_hash(void *context, const void *bytes, size_t length, uint64_t size)
 {
     (void) size;
-    XXH3_128bits_update(context, bytes, length);
+    content_hash_add(context, bytes, length);
     return true;
 }
 
 static bool
-hash_file(struct knarr *knarr, const char *name, const struct knarr_need *need, XXH128_hash_t *hash)
+hash_file(struct knarr *knarr, const char *name, const struct knarr_need *need, uint8_t *hash)
 {
-    XXH3_state_t *state = content_hash_new();
+    struct content_hash *state = content_hash_new();
     struct knarr_result result;
     const bool is_read =
         knarr_get(knarr, name, 0, UINT64_MAX, take_for_hash, state, need, &result) == KNARR_DONE;
 
-    *hash = XXH3_128bits_digest(state);
-    XXH3_freeState(state);
+    content_hash_result(state, hash);
+    content_hash_free(&state);
     knarr_result_clear(&result);
     return is_read;
 }
@@ -82,10 +82,10 @@ has_same_content(struct restoring *all, const char *path, const char *uri)
 {
     const struct knarr_need backup = { .backup = all->backup };
     const struct knarr_need fresh = { .consistency = KNARR_FRESH };
-    XXH128_hash_t one, other;
+    uint8_t one[CONTENT_HASH_BYTES], other[CONTENT_HASH_BYTES];
 
-    return hash_file(all->reader->knarr, path, &backup, &one) &&
-        hash_file(all->writer->knarr, uri, &fresh, &other) && XXH128_isEqual(one, other);
+    return hash_file(all->reader->knarr, path, &backup, one) &&
+        hash_file(all->writer->knarr, uri, &fresh, other) && memcmp(one, other, sizeof one) == 0;
 }
 
 /* On a disk with coarse times, two versions may have one time, and one version two times. */
@@ -184,11 +184,12 @@ may_replace(struct restoring *all, const char *path, const char *uri)
 
 /* True if the backup has this version with other bytes. */
 static bool
-disagrees(struct restoring *all, const struct restored_file *file, char *backup, XXH128_hash_t hash)
+disagrees(struct restoring *all, const struct restored_file *file, char *backup,
+    const uint8_t *hash)
 {
     struct knarr_entry there = { .is_directory = true };
     struct knarr_result result;
-    XXH128_hash_t other;
+    uint8_t other[CONTENT_HASH_BYTES];
 
     knarr_list_copy(all->reader->knarr, backup, file->path, true, call_keep_entry, &there, &result);
     if (strcmp(result.cause, "timeout") == 0)
@@ -196,13 +197,13 @@ disagrees(struct restoring *all, const struct restored_file *file, char *backup,
     knarr_result_clear(&result);
     return !there.is_directory && there.mtime_ns == file->entry.mtime_ns &&
         hash_file(all->reader->knarr, file->path, &(struct knarr_need){ .backup = backup },
-            &other) &&
-        !XXH128_isEqual(hash, other);
+            other) &&
+        memcmp(hash, other, sizeof other) != 0;
 }
 
 /* The right copy is unknown, so the restored file stays. */
 static void
-compare_backups(struct restoring *all, const struct restored_file *file, XXH128_hash_t hash,
+compare_backups(struct restoring *all, const struct restored_file *file, const uint8_t *hash,
     const char *uri)
 {
     for (char **name = all->backups; *name; name++) {

@@ -270,7 +270,7 @@ print_status(struct call *call)
     if (!call_connect(call))
         return call->status;
     find_path(uri, path);
-    knarr_status(call->knarr, uri, options.json ? status_tally_json : NULL,
+    knarr_status(call->knarr, uri, options.json ? status_tally_json : status_tally,
         options.json ? status_lag_json : status_lag,
         options.json ? status_target_json : status_target, &status, &result);
     if (options.json)

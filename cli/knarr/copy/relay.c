@@ -1,13 +1,11 @@
 #include "cli/knarr/copy/relay.h"
 
-#include "cli/knarr/repair/checked.h"
-
 #include <string.h>
 
 struct stream {
     struct relay *relay;
     struct knarr_result read; /* the last read */
-    XXH3_state_t *hash;
+    struct content_hash *hash;
     uint64_t offset;
     char *into;
 };
@@ -17,7 +15,7 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
 {
     struct stream *self = context;
 
-    XXH3_128bits_update(self->hash, bytes, length);
+    content_hash_add(self->hash, bytes, length);
     memcpy(self->into, bytes, length);
     self->into += length;
     return self->relay->size == KNARR_SIZE_UNKNOWN || self->relay->size == size;
@@ -33,7 +31,7 @@ read_more(void *context, void *into, size_t room)
     self->into = into;
     if (relay->size == KNARR_SIZE_UNKNOWN && self->read.version != 0 &&
         self->offset == self->read.size)
-        return checked_is_damaged(relay->reader, relay->source, self->hash, &self->read) ? -1 : 0;
+        return 0;
     knarr_result_clear(&self->read);
     if (knarr_get(relay->reader, relay->source, self->offset, room, take, self, &relay->need,
             &self->read) != KNARR_DONE)
@@ -52,8 +50,8 @@ relay_put(struct relay *relay, struct knarr *writer, const char *uri, const stru
     struct stream self = { .relay = relay, .hash = content_hash_new() };
 
     knarr_put(writer, uri, relay->size, read_more, &self, wish, result);
-    relay->hash = XXH3_128bits_digest(self.hash);
-    XXH3_freeState(self.hash);
+    content_hash_result(self.hash, relay->hash);
+    content_hash_free(&self.hash);
     if (self.read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self.read;

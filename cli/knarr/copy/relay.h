@@ -20,7 +20,7 @@ struct relay {
     /* KNARR_SIZE_UNKNOWN: read to the end, and compare the content with its record (checked.h) */
     uint64_t size;
     struct progress *progress;
-    XXH128_hash_t hash; /* a result: of the content */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* a result: of the content */
 };
 
 /* After a failed read, the result has the reason of the read. */

@@ -17,11 +17,11 @@ bool
 extras_print(void *extras, const struct knarr_target *target)
 {
     struct extras *self = extras;
-    const bool is_held = strcmp(target->op, "held") == 0;
     char bytes[TEXT_SIZE_BYTES];
 
-    self->held += is_held;
-    self->missing += !is_held;
+    self->held += strcmp(target->op, "held") == 0;
+    self->missing += strcmp(target->op, "missing") == 0;
+    self->set_aside += strcmp(target->op, "aside") == 0;
     if (self->is_json) {
         json_open(&self->json, NULL, '{');
         json_text(&self->json, "uri", target->uri);
@@ -38,7 +38,17 @@ extras_print(void *extras, const struct knarr_target *target)
 static void
 print_sum(const struct extras *self)
 {
-    if (self->held + self->missing == 0)
+    const bool is_primary = strcmp(self->backup, "primary") == 0;
+
+    if (self->set_aside > 0)
+        printf("%" PRIu64 " set aside by a repair: damaged, or edited by another program. To "
+               "remove them: knarr prune %s --yes\n",
+            self->set_aside, self->backup);
+    else if (is_primary)
+        puts("No file is set aside on the primary.");
+    if (is_primary)
+        return;
+    if (self->held + self->missing + self->set_aside == 0)
         printf("'%s' has no file that the primary does not have, as far as the server knows.\n",
             self->backup);
     if (self->held > 0)

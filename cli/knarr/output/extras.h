@@ -11,7 +11,7 @@
 struct extras {
     const char *backup;
     bool is_json;
-    uint64_t held, missing;
+    uint64_t held, missing, set_aside;
     struct json json;
 };
 

@@ -22,6 +22,14 @@ print_oldest(const struct knarr_lag *lag)
         printf("    next probe in %.1f s\n", (double) lag->probe_ms / 1000);
 }
 
+static void
+print_set_aside(const char *start, uint64_t files, const char *place)
+{
+    if (files > 0)
+        printf("%s%" PRIu64 " %s set aside by a repair: knarr prune %s lists and removes %s\n",
+            start, files, files == 1 ? "file" : "files", place, files == 1 ? "it" : "them");
+}
+
 /* Problems that the operator can solve, with the command for each. */
 static void
 print_others(const struct knarr_lag *lag)
@@ -47,6 +55,14 @@ print_others(const struct knarr_lag *lag)
                " %s that the primary never had: knarr prune %s lists and removes %s\n",
             lag->held, lag->held == 1 ? "file" : "files", lag->backup,
             lag->held == 1 ? "it" : "them");
+    print_set_aside("    ", lag->set_aside, lag->backup);
+}
+
+bool
+status_tally(void *context, const struct knarr_tally *tally)
+{
+    ((struct status *) context)->set_aside = tally->set_aside;
+    return true;
 }
 
 bool
@@ -111,5 +127,6 @@ status_end(struct status *self, bool is_done)
 {
     if (is_done && !self->has_begun)
         puts("There are no backups.");
+    print_set_aside("The primary has ", self->set_aside, "primary");
     free(self->current);
 }

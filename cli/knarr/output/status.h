@@ -27,8 +27,10 @@ struct status {
     struct excluded *excluded;
     size_t excluded_count;
     uint64_t paths, pending;
+    uint64_t set_aside; /* on the primary */
 };
 
+bool status_tally(void *status, const struct knarr_tally *);
 bool status_lag(void *status, const struct knarr_lag *);
 bool status_target(void *status, const struct knarr_target *);
 void status_end(struct status *, bool is_done);

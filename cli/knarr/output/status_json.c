@@ -52,6 +52,7 @@ status_tally_json(void *context, const struct knarr_tally *tally)
     json_number(&self->json, "redirect_hits", tally->redirect);
     json_number(&self->json, "misses", tally->misses);
     json_close(&self->json, '}');
+    json_number(&self->json, "primary_set_aside", tally->set_aside);
     return true;
 }
 
@@ -83,6 +84,7 @@ status_lag_json(void *context, const struct knarr_lag *lag)
     json_number(json, "promised", lag->promised);
     json_number(json, "older", lag->older);
     json_number(json, "held", lag->held);
+    json_number(json, "set_aside", lag->set_aside);
     json_number(json, "missing", lag->missing);
     json_number(json, "left_out", lag->left_out);
     json_open(json, "reads", '{');

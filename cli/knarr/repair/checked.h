@@ -2,17 +2,7 @@
 #define CLI_KNARR_REPAIR_CHECKED_H
 
 /*
- * checked - compares a downloaded file with the hash that the server has recorded.
- *
- *     equal, no recorded hash, or the file has changed meanwhile     the bytes pass
- *     a backup has the recorded content, with the time of the file   the bytes are damaged
- *     a backup has that content with another time; a longer file     the bytes pass, with a warning
- *     otherwise                                                      the bytes count as damaged
- *
- * The third row is a direct edit of the primary. The check costs one request after the read, so the
- * server's reads stay as fast as they are.
- *
- * The server checks most files itself (base/sums/sums.h). This check is for the other files.
+ * checked - what commands need from the records of the server. The server itself finds damage.
  */
 
 #include "base/content_hash.h"
@@ -25,26 +15,9 @@ char **checked_backups(struct knarr *);
 bool checked_hash(struct knarr *, const char *uri, uint64_t *size,
     uint8_t hash[CONTENT_HASH_BYTES]);
 
-/*
- * Call after knarr_read_batch(). A file gets KNARR_RETRY if the server has recorded other content,
- * or does not answer. The requests overlap, so the check costs one round trip for the whole batch.
- */
-void checked_batch(struct knarr *, struct knarr_file *, size_t count);
-
-/*
- * Call after a successful read of the whole file. `hash` has seen the bytes. True: the bytes are
- * damaged, and `read` has become an error.
- */
-bool checked_is_damaged(struct knarr *, const char *uri, const XXH3_state_t *hash,
-    struct knarr_result *read);
-
-/*
- * Like knarr_get of a whole file. `take` gets the last piece only after the check. Instead of a
- * damaged file, a right copy is read if `take` has no piece yet, or if `rewind` succeeds. Else the
- * result is an error. `rewind` may be NULL.
- */
+/* Like knarr_get of a whole file, with a warning if another program has edited the file. */
 enum knarr_outcome checked_get(struct knarr *, const char *uri,
-    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
-    bool (*rewind)(void *context), void *context, const struct knarr_need *, struct knarr_result *);
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_need *, struct knarr_result *);
 
 #endif

@@ -22,10 +22,11 @@ enum copy_state {
 
 enum remedy {
     REMEDY_NONE,
-    REMEDY_COPY,    /* from the primary */
-    REMEDY_COMPARE, /* like REMEDY_COPY, but a newer version is set aside first */
+    REMEDY_COPY,    /* from the primary; the place has no bytes to lose */
+    REMEDY_COMPARE, /* like REMEDY_COPY, but wrong bytes are set aside first */
     REMEDY_HOLD,    /* list the file for `knarr prune` */
-    REMEDY_WRITE,   /* write the file again from file.right */
+    REMEDY_MEND,    /* the server takes the primary's or the kept content from any right copy */
+    REMEDY_WRITE,   /* write the file again from file.right, for its attributes */
 };
 
 struct attributes_seen {
@@ -46,18 +47,17 @@ struct copy {
     /* Set by judge_file(). */
     bool is_right;
     bool has_wrong_attributes;
-    const char
-        *problem; /* damaged, different, attributes, missing, extra, unread, unsure; or NULL */
-    const char *advice; /* why there is no remedy; or NULL */
+    const char *problem; /* damaged, different, attributes, missing, extra, unread; or NULL */
+    const char *advice;  /* why there is no remedy; or NULL */
     enum remedy remedy;
 };
 
 /* As in the message RECORD. */
 struct record {
-    uint64_t seq, size, content_id;
+    uint64_t seq, content_id;
     uint64_t keepers, wanted, excluded, pending;
-    uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash, is_changing, is_authentic;
+    struct fingerprint version;
+    bool is_recorded, is_changing;
 };
 
 struct file {
@@ -65,7 +65,6 @@ struct file {
     uint64_t suspected; /* backups for which verify has named the path */
     struct record record;
     struct attributes_seen attributes; /* as clients see them, also of a redirected file */
-    bool is_incomplete;                /* a backup that should have the file was not asked */
     /* The primary comes first, unless the file is redirected. */
     struct copy copies[1 + 2 * COPIES_MAX];
     size_t count;
@@ -90,7 +89,7 @@ void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t
     struct copy *);
 /* `backup` NULL: `path` is a URI, and the primary answers. */
 struct attributes_seen inspect_attributes(struct knarr *, const char *path, const char *backup);
-/* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD. */
+/* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD; or REMEDY_MEND with the backup "". */
 enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup, enum remedy,
     struct knarr_result *);
 /*

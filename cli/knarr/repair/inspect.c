@@ -4,11 +4,13 @@
 
 #include "cli/knarr/repair/file.h"
 
+#include "base/memory.h"
 #include "cli/knarr/call.h"
 #include "client/change.h"
 #include "client/pages.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 /* ---- records ----------------------------------------------------------------------------- */
 
@@ -27,17 +29,15 @@ on_record(void *context, const struct message *message, struct texts *texts)
     if (message->tag != RECORD)
         return READ_GARBLED;
     record = (struct record){ .seq = m->seq,
-        .size = m->size,
+        .version = { .size = m->size, .mtime_ns = m->mtime_ns },
         .content_id = m->content_id,
         .keepers = m->keepers,
         .wanted = m->wanted,
         .excluded = m->excluded,
         .pending = m->pending,
-        .has_hash = m->hash.length == sizeof record.hash,
         .is_changing = m->changing,
-        .is_authentic = m->authentic };
-    if (record.has_hash)
-        memcpy(record.hash, m->hash.at, sizeof record.hash);
+        .is_recorded = m->recorded };
+    content_hash_from(record.version.hash, m->hash);
     return read_on_if(listener->found(listener->context, texts_add(texts, m->path), &record));
 }
 
@@ -76,7 +76,7 @@ struct stream {
     struct knarr *knarr;
     struct message_read_copy next;
     struct message_content last;
-    XXH3_state_t *state; /* of the bytes so far */
+    struct content_hash *state; /* of the bytes so far */
     struct knarr_result result;
 };
 
@@ -93,7 +93,7 @@ stream_init(struct stream *self, struct knarr *knarr, const char *path, const ch
 static void
 stream_fini(struct stream *self)
 {
-    XXH3_freeState(self->state);
+    content_hash_free(&self->state);
     knarr_result_clear(&self->result);
 }
 
@@ -111,7 +111,7 @@ take_piece(struct stream *self, struct envelope *envelope, void *into, struct re
         return report_set(report, RETRY, CAUSE_BUSY, "the file changed while it was read");
     self->last = *content;
     self->next.offset += bytes.length;
-    XXH3_128bits_update(self->state, bytes.at, bytes.length);
+    content_hash_add(self->state, bytes.at, bytes.length);
     if (into && bytes.length > 0)
         memcpy(into, bytes.at, bytes.length);
     return DONE;
@@ -209,7 +209,7 @@ inspect_copy(struct knarr *knarr, const char *path, const char *backup, uint64_t
     copy->size = stream.last.size;
     copy->mtime_ns = stream.last.mtime_ns;
     copy->mode = (uint32_t) stream.last.mode;
-    content_hash_write(copy->hash, XXH3_128bits_digest(stream.state));
+    content_hash_result(stream.state, copy->hash);
     snprintf(copy->reason, sizeof copy->reason, "%s", stream.result.reason);
     stream_fini(&stream);
     if (*backup && (copy->state == COPY_DAMAGED || copy->state == COPY_ABSENT))
@@ -250,7 +250,7 @@ order_copy(struct knarr *knarr, const struct file *file, const char *backup, enu
         .repair = { .path = view_of(file->path),
             .backup = view_of(backup),
             .size = file->right ? file->right->size : 0,
-            .compares = remedy == REMEDY_COMPARE } };
+            .compares = remedy == REMEDY_COMPARE || remedy == REMEDY_MEND } };
 
     return pages_ask(knarr, &request, result);
 }

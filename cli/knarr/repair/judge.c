@@ -1,15 +1,11 @@
 /*
  * Decides which copies of a file are right, and how the other copies are mended.
  *
- *     the server has recorded a hash    every copy with this hash is right
- *     the primary is encrypted          the primary is right, if its file can be read
- *     otherwise                         all readable copies are right, if they are equal
+ * Every copy with the recorded hash is right.  A file that is not hashed yet is what the primary
+ * has.  A majority proves nothing, because the backups may have copied the same damage.
  *
- * A majority proves nothing, because the backups may have copied the same damage.
- *
- * Damage leaves the time of a file unchanged.  A file with a later time was written by another
- * program, and may exist nowhere else.  No remedy replaces such a file without a second name.
- * Some programs keep the time.  Damage adds no bytes, so a longer file on the primary stays, too.
+ * The server proves a copy again before it replaces the copy, and sets wrong bytes aside.  But a
+ * primary's file with another time or more bytes is the work of another program, and stays.
  *
  * The primary's attributes are right.  But a copy by hand can lose attributes, so a primary without
  * attributes gets them from a backup with the same content and time.
@@ -18,7 +14,6 @@
 #include "cli/knarr/repair/file.h"
 
 #include "base/mtime.h"
-#include "cli/knarr/local.h"
 
 #include <string.h>
 
@@ -51,21 +46,9 @@ primary_of(const struct file *file)
 static const uint8_t *
 find_hash(const struct file *file)
 {
-    const struct copy *primary = primary_of(file);
-    const uint8_t *hash = NULL;
-
-    if (file->record.has_hash)
-        return file->record.hash;
-    if (file->record.is_authentic && primary && primary->state == COPY_FILE)
-        return primary->hash;
-    for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++) {
-        if (copy->state != COPY_FILE || !is_wanted(file, copy))
-            continue;
-        if (hash && memcmp(hash, copy->hash, CONTENT_HASH_BYTES) != 0)
-            return NULL;
-        hash = copy->hash;
-    }
-    return hash;
+    if (fingerprint_is_known(&file->record.version))
+        return file->record.version.hash;
+    return file->count > 0 && file->copies[0].state == COPY_FILE ? file->copies[0].hash : NULL;
 }
 
 static void
@@ -98,11 +81,11 @@ is_obstacle(const struct copy *copy)
 #define IN_THE_WAY "another file or directory is in the way; move it away"
 
 static bool
-looks_damaged(const struct copy *copy, const struct copy *right)
+is_edited(const struct file *file, const struct copy *copy)
 {
-    if (copy->backup == ON_PRIMARY && copy->size > right->size)
-        return false;
-    return copy->is_kept || has_time(copy, right->mtime_ns) || has_time(right, copy->mtime_ns);
+    return copy->state == COPY_FILE && !copy->is_right && !copy->is_kept &&
+        fingerprint_is_known(&file->record.version) &&
+        !fingerprint_covers(&file->record.version, copy->size, copy->mtime_ns);
 }
 
 /* As if the primary were right. */
@@ -115,13 +98,10 @@ judge_copy(const struct file *file, struct copy *copy)
         note(copy, "missing", REMEDY_COPY, NULL);
     else if (is_obstacle(copy))
         note(copy, "different", REMEDY_NONE, IN_THE_WAY);
-    else if (!right)
-        note(copy, copy->state == COPY_DAMAGED ? "damaged" : "unsure", REMEDY_NONE, NULL);
-    else if (!copy->is_right && looks_damaged(copy, right))
-        note(copy, "damaged", REMEDY_COPY, NULL);
-    else if (!copy->is_right ||
-        (!copy->is_kept && is_in(file->suspected, copy) &&
-            (!has_time(copy, right->mtime_ns) || copy->mode != right->mode)))
+    else if (!copy->is_right)
+        note(copy, is_edited(file, copy) ? "different" : "damaged", REMEDY_COMPARE, NULL);
+    else if (!copy->is_kept && is_in(file->suspected, copy) &&
+        (!has_time(copy, right->mtime_ns) || copy->mode != right->mode))
         note(copy, "different", REMEDY_COMPARE, NULL);
 }
 
@@ -171,80 +151,60 @@ refuse_all(struct file *file, const char *advice)
             note(copy, copy->problem, REMEDY_NONE, advice);
 }
 
-/* A write replaces every copy.  Returns the reason against the write, or NULL. */
+/* The reason against any remedy, or NULL. */
 static const char *
-objection_to_write(const struct file *file)
+find_objection(const struct file *file)
 {
-    for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++) {
-        if (!is_wanted(file, copy) || copy->is_right)
-            continue;
-        if (is_obstacle(copy))
-            return IN_THE_WAY;
-        if (copy->remedy == REMEDY_COMPARE &&
-            (copy->backup == ON_PRIMARY || copy->mtime_ns > file->right->mtime_ns))
-            return "another program has changed a copy; write the file again, or move that copy "
-                   "away";
-        if (copy->state == COPY_UNREAD && copy->backup == ON_PRIMARY)
-            return "the primary's file cannot be checked now";
-        if (copy->state == COPY_UNREAD && !file->record.has_hash)
-            return "no hash is recorded, and a copy cannot be checked now";
+    const struct copy *primary = primary_of(file);
+
+    if (primary && is_obstacle(primary))
+        return IN_THE_WAY;
+    if (primary && primary->state == COPY_UNREAD)
+        return "the primary's file cannot be checked now";
+    if (primary && is_edited(file, primary))
+        return "another program has changed the primary's file; write the file again, or move that "
+               "file away";
+    return NULL;
+}
+
+/* A write replaces every copy, so wrong bytes must be set aside by an earlier repair. */
+static void
+choose_write(struct file *file)
+{
+    struct copy *const end = file->copies + file->count;
+    bool is_needed = false, is_safe = true;
+
+    for (const struct copy *copy = file->copies; copy < end; copy++) {
+        is_needed |=
+            copy->has_wrong_attributes && (copy->backup == ON_PRIMARY || file->record.content_id);
+        is_safe &= !is_obstacle(copy) && copy->remedy != REMEDY_MEND &&
+            (copy->is_right || copy->remedy != REMEDY_COMPARE);
     }
-    return file->is_incomplete && !file->record.has_hash
-        ? "no hash is recorded, and a backup cannot be checked now"
-        : NULL;
+    for (struct copy *copy = file->copies; copy < end && is_needed; copy++)
+        if (is_safe && copy->remedy != REMEDY_NONE)
+            copy->remedy = REMEDY_WRITE;
+        else if (copy->has_wrong_attributes)
+            note(copy, copy->problem, REMEDY_NONE, "other copies come first; repeat the repair");
 }
 
-/* Backups copy from the primary, or from the kept content with its attributes. */
-static bool
-is_source_wrong(const struct file *file)
-{
-    for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
-        if (!copy->is_right &&
-            (copy->backup == ON_PRIMARY || (copy->is_kept && copy->state != COPY_UNREAD) ||
-                (file->record.content_id && copy->has_wrong_attributes)))
-            return true;
-    return false;
-}
-
-/* A backup that cannot be checked may be the source of a copy. */
-static bool
-is_source_unknown(const struct file *file)
-{
-    uint64_t unchecked = file->record.keepers;
-
-    for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
-        if (copy->is_kept && copy->is_right)
-            unchecked &= ~(UINT64_C(1) << copy->backup);
-    return file->record.content_id && unchecked != 0;
-}
-
+/* Backups copy from the primary, or from the kept content.  So these sources are mended first. */
 static void
 choose_source(struct file *file)
 {
-    const char *objection;
+    const char *objection = find_objection(file);
 
-    if (!file->right) {
-        refuse_all(file,
-            file->record.has_hash ? "no copy has the recorded hash"
-                                  : "no hash is recorded, and the right copy is unknown");
-        return;
-    }
-    if (!is_source_wrong(file)) {
-        if (is_source_unknown(file))
-            refuse_all(file, "a backup with the redirected content cannot be checked now");
-        return;
-    }
-    objection = objection_to_write(file);
     if (objection) {
         refuse_all(file, objection);
         return;
     }
     for (struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
-        if (copy->remedy != REMEDY_NONE)
-            copy->remedy = REMEDY_WRITE;
+        if ((copy->backup == ON_PRIMARY || copy->is_kept) && copy->remedy != REMEDY_NONE &&
+            !copy->has_wrong_attributes)
+            copy->remedy = REMEDY_MEND;
+    choose_write(file);
 }
 
-/* The primary has a directory or nothing, and no client has written a file there. */
+/* The primary has a directory or nothing, and no file is recorded there. */
 static void
 judge_without_file(struct file *file)
 {
@@ -274,7 +234,7 @@ judge_file(struct file *file)
     for (struct copy *copy = file->copies; copy < end; copy++)
         if (copy->state == COPY_UNREAD)
             note(copy, "unread", REMEDY_NONE, copy->reason);
-    if (primary && file->record.seq == 0 &&
+    if (primary && !file->record.is_recorded &&
         (primary->state == COPY_ABSENT || is_obstacle(primary))) {
         judge_without_file(file);
         return;

@@ -37,6 +37,7 @@ struct order {
     int backup;
     const char *problem, *right;
     enum remedy remedy;
+    bool sets_aside;
 };
 
 struct repair {
@@ -149,27 +150,6 @@ add_copy(struct repair *self, int backup, bool is_kept)
     return copy;
 }
 
-static bool
-has_recorded_hash(const struct file *file, const struct copy *copy)
-{
-    return copy->state == COPY_FILE &&
-        memcmp(copy->hash, file->record.hash, sizeof copy->hash) == 0;
-}
-
-/*
- * A damaged file on the primary keeps its path pending.  That backup may have the only right copy.
- */
-static void
-add_if_right(struct repair *self, int backup)
-{
-    struct file *file = &self->file;
-
-    if (file->record.has_hash && !file->record.content_id &&
-        !has_recorded_hash(file, &file->copies[0]) &&
-        !has_recorded_hash(file, add_copy(self, backup, false)))
-        file->count--;
-}
-
 static void
 add_backups(struct repair *self)
 {
@@ -184,12 +164,8 @@ add_backups(struct repair *self)
             continue;
         if (backup->is_checked && (file->record.keepers & bit))
             add_copy(self, b, true);
-        if (!backup->is_checked || (file->record.pending & bit))
-            file->is_incomplete = true;
-        else
+        if (backup->is_checked && !(file->record.pending & bit))
             add_copy(self, b, false);
-        if (backup->is_checked && (file->record.pending & bit))
-            add_if_right(self, b);
     }
 }
 
@@ -234,7 +210,6 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
     file->suspected = suspected;
     file->count = 0;
     file->right = NULL;
-    file->is_incomplete = false;
     if (!ask_record(self, path, 0, &file->record) || file->record.is_changing)
         return false;
     if (!file->record.content_id)
@@ -250,7 +225,7 @@ inspect(struct repair *self, const char *path, uint64_t suspected)
         (after.pending & ~file->record.pending))
         return false;
     judge_file(file);
-    return file->record.seq != 0 || file->record.content_id != 0 || is_primary_unchanged(self);
+    return file->record.is_recorded || file->record.content_id != 0 || is_primary_unchanged(self);
 }
 
 static enum knarr_outcome
@@ -277,16 +252,19 @@ mend_copy(struct repair *self, const struct copy *copy, const struct knarr_resul
         .backup = copy->backup,
         .problem = copy->problem,
         .right = file->right ? name_of(self, file->right->backup) : NULL,
-        .remedy = copy->remedy };
+        .remedy = copy->remedy,
+        .sets_aside =
+            !copy->is_right && !copy->has_wrong_attributes && copy->state != COPY_ABSENT };
     struct knarr_result result = { .outcome = KNARR_DONE };
 
-    if (copy->remedy != REMEDY_NONE && copy->remedy != REMEDY_WRITE)
+    if (written->outcome == KNARR_DONE && copy->remedy != REMEDY_NONE &&
+        copy->remedy != REMEDY_WRITE && copy->backup != ON_PRIMARY)
         order_copy(self->call->knarr, file, name_of(self, copy->backup), copy->remedy, &result);
     if (copy->remedy == REMEDY_NONE) {
         print_finding(self, &order, &self->left, copy->advice);
-    } else if (copy->remedy == REMEDY_WRITE ? written->seq == 0 : result.outcome != KNARR_DONE) {
+    } else if (written->outcome != KNARR_DONE || result.outcome != KNARR_DONE) {
         print_finding(self, &order, &self->left,
-            (copy->remedy == REMEDY_WRITE ? written : &result)->reason);
+            (written->outcome != KNARR_DONE ? written : &result)->reason);
     } else {
         self->orders[self->order_count++] = order;
         path = NULL;
@@ -302,22 +280,30 @@ repeats(const struct file *file, const struct copy *copy)
     return copy > file->copies && copy[-1].backup == copy->backup && copy[-1].problem;
 }
 
+static bool
+needs(const struct file *file, enum remedy remedy)
+{
+    for (size_t i = 0; i < file->count; i++)
+        if (file->copies[i].remedy == remedy)
+            return true;
+    return false;
+}
+
 static void
 mend(struct repair *self, const char *path, uint64_t suspected)
 {
     const struct file *file = &self->file;
-    struct knarr_result written = { .seq = 0 };
-    bool needs_write = false;
+    struct knarr_result written = { .outcome = KNARR_DONE };
 
     if (!inspect(self, path, suspected)) {
         self->skipped++;
         return;
     }
     self->skipped += (file->record.pending & suspected) != 0;
-    for (size_t i = 0; i < file->count; i++)
-        needs_write |= file->copies[i].remedy == REMEDY_WRITE;
-    if (needs_write)
-        write_again(self, &written);
+    if (needs(file, REMEDY_MEND))
+        order_copy(self->call->knarr, file, "", REMEDY_MEND, &written);
+    else if (needs(file, REMEDY_WRITE))
+        written.outcome = write_again(self, &written);
     for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)
         if (copy->problem && !repeats(file, copy))
             mend_copy(self, copy, &written);
@@ -400,7 +386,7 @@ confirm(struct repair *self, const struct order *order)
         print_finding(self, order, &self->left, "the new copy is wrong, too");
     else
         print_finding(self, order, &self->mended,
-            order->remedy == REMEDY_COMPARE ? "a newer version stays as a held file" : NULL);
+            order->sets_aside ? "the old bytes are set aside; see knarr prune" : NULL);
 }
 
 static void
@@ -524,7 +510,8 @@ is_primary_right(struct repair *self, const char *path, const struct record *rec
     inspect_copy(self->call->knarr, path, "", 0, &copy);
     progress_add(&self->progress, copy.size);
     return copy.state == COPY_FILE &&
-        (!record->has_hash || memcmp(copy.hash, record->hash, sizeof copy.hash) == 0);
+        (!fingerprint_is_known(&record->version) ||
+            memcmp(copy.hash, record->version.hash, sizeof copy.hash) == 0);
 }
 
 static bool

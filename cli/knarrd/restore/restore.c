@@ -68,10 +68,10 @@ is_wanted(void *context, const char *path, const struct entry *entry)
 static bool
 is_changed_here(const struct restore *self, const char *path)
 {
-    struct catalog_version version;
+    struct catalog_row version;
     struct catalog_pending pending_row;
 
-    if (!self->catalog || !catalog_version_get(self->catalog, path, &version))
+    if (!self->catalog || !catalog_row_get(self->catalog, path, &version))
         return false;
     return version.seq > self->common_seq ||
         (restore_find_pending(self, self->backup, path, &pending_row) &&

@@ -211,11 +211,11 @@ static bool
 is_held(const struct restore *self, const struct conf_backend *backup, const char *path)
 {
     struct catalog_backup row;
-    struct catalog_version version;
+    struct catalog_row version;
 
     return self->catalog && catalog_backup_find(self->catalog, backup->name, &row) &&
         catalog_is_held(self->catalog, row.id, path) &&
-        !catalog_version_get(self->catalog, path, &version);
+        !catalog_row_get(self->catalog, path, &version);
 }
 
 static bool

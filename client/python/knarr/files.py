@@ -10,7 +10,7 @@ READS_IN_FLIGHT = 4
 READ_BYTES = 1 << 20
 
 Receipt = collections.namedtuple("Receipt", "seq size hash required acked")
-Receipt.__doc__ = "A change: its number, the file's bytes and XXH3-128, and the backups that were needed and had the change."
+Receipt.__doc__ = "A change: its number, the file's bytes and SHA-256, and the backups that were needed and had the change."
 
 
 def receipt_of(answer):

@@ -15,7 +15,7 @@ gather_lag(void *context, const struct catalog_pending *pending_row)
 }
 
 static void
-gather_version(void *context, const struct catalog_version *version)
+gather_version(void *context, const struct catalog_row *version)
 {
     (void) context;
     strcat(strcat(gathered, version->path), " ");
@@ -72,27 +72,27 @@ a_lag_comes_back_as_it_was(void)
 static void
 a_version_comes_back_as_it_was(void)
 {
-    struct catalog_version got, given = { .path = "/a", .seq = 5, .kind = 1, .size = 1 << 30 };
+    struct catalog_row got, given = { .path = "/a", .seq = 5, .kind = 1, .size = 1 << 30 };
 
     begin_catalog();
-    check(!catalog_version_get(catalog, "/a", &got));
-    check(catalog_version_put(catalog, &given, &catalog_report) == DONE);
-    check(catalog_version_get(catalog, "/a", &got));
+    check(!catalog_row_get(catalog, "/a", &got));
+    catalog_row_put(catalog, &given);
+    check(catalog_row_get(catalog, "/a", &got));
     check(got.hash[0] == 0 && got.size == 1 << 30);
     memset(given.hash, 0xab, sizeof given.hash);
     given.seq = 6;
-    check(catalog_version_put(catalog, &given, &catalog_report) == DONE);
-    check(catalog_version_get(catalog, "/a", &got));
-    check(got.seq == 6 && got.kind == 1 && memcmp(got.hash, given.hash, 16) == 0);
+    catalog_row_put(catalog, &given);
+    check(catalog_row_get(catalog, "/a", &got));
+    check(got.seq == 6 && got.kind == 1 && memcmp(got.hash, given.hash, sizeof got.hash) == 0);
     end_catalog();
 }
 
 static void
 put_version(const char *path, uint64_t seq)
 {
-    const struct catalog_version version = { .path = path, .seq = seq, .size = seq };
+    const struct catalog_row version = { .path = path, .seq = seq, .size = seq };
 
-    check(catalog_version_put(catalog, &version, &catalog_report) == DONE);
+    catalog_row_put(catalog, &version);
 }
 
 /* Also with names that are not text, and with leftover rows at the new name. */
@@ -112,7 +112,7 @@ versions_move_with_a_directory(void)
         { "/to/b/c", 9 },
         { "/to/other", 4 },
     };
-    struct catalog_version got;
+    struct catalog_row got;
 
     begin_catalog();
     put_version("/a", 1);
@@ -123,12 +123,12 @@ versions_move_with_a_directory(void)
     put_version("/a/b", 6);
     put_version("/a/b/c", 7);
     put_version("/a/\xff\xfe", 8);
-    catalog_version_move(catalog, "/a", "/to", 9);
+    catalog_tree_remove(catalog, &(struct catalog_tree){ "/a", "/to", 9, 0 });
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        check(catalog_version_get(catalog, rows[i].path, &got) == (rows[i].seq > 0));
+        check(catalog_row_get(catalog, rows[i].path, &got) == (rows[i].seq > 0));
         check(rows[i].seq == 0 || got.seq == rows[i].seq);
     }
-    check(catalog_version_get(catalog, "/to/b", &got) && got.size == 6);
+    check(catalog_row_get(catalog, "/to/b", &got) && got.size == 6);
     end_catalog();
 }
 
@@ -140,11 +140,11 @@ a_subtree_is_neither_more_nor_less(void)
 
     begin_catalog();
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        struct catalog_version version = { .path = paths[i], .seq = i };
+        struct catalog_row version = { .path = paths[i], .seq = i };
 
         put_lag(1, paths[i], i + 1, 1);
         put_lag(2, paths[i], i + 1, 1);
-        check(catalog_version_put(catalog, &version, &catalog_report) == DONE);
+        catalog_row_put(catalog, &version);
     }
     check(by_path("/a", "", 100, "/a /a/b /a/b/c /a/c "));
     check(by_path("/a", "", 2, "/a /a/b "));
@@ -155,7 +155,7 @@ a_subtree_is_neither_more_nor_less(void)
     check(by_path("/", "", 100, "/ /a /a! /a-b /a/b /a/b/c /a/c /a0 /ab /b "));
     check(by_path("/", "/a/c", 2, "/a0 /ab "));
     gathered[0] = '\0';
-    check(catalog_versions(catalog, "/a", "/a", 2, gather_version, NULL) == 2);
+    check(catalog_rows(catalog, "/a", "/a", 2, gather_version, NULL) == 2);
     check(strcmp(gathered, "/a/b /a/b/c ") == 0);
 
     catalog_pending_delete_below(catalog, 1, "/a");

@@ -305,6 +305,7 @@ commit_file(enum change_kind kind, const char *path, const char *to, uint64_t co
             .path = view_of(path),
             .to = view_of(to),
             .size = 1,
+            .hash = view_of("the 32 bytes of the file's hash."),
             .mtime_ns = 5,
             .targets = 1,
             .content_id = content_id } });
@@ -329,6 +330,7 @@ begin_with_redirected_file(void)
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
     for (unsigned i = 0; i < 3; i++)
         applied(1); /* the backup sweeps, gets the file, and keeps the content */
+    applied(0);     /* the primary proves its file */
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
 }

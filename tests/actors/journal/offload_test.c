@@ -36,6 +36,7 @@ write_redirected(void)
             .path = view_of("/default/resources/a.bin"),
             .size = 1,
             .mtime_ns = 5,
+            .hash = view_of("the 32 bytes of the file's hash."),
             .targets = 3 } });
     check(journal_receive(to_primary)->tag == APPLY);
     journal_send((struct message){ .tag = APPLIED,
@@ -81,6 +82,10 @@ a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
     write_redirected();
     answer(to_backup, 1, REFUSED, CAUSE_UNSUPPORTED);
     answer(to_other, 2, DONE, CAUSE_NONE);
+    check(!journal_receive_soon(to_router)); /* until the primary's file is proved */
+    check(journal_receive(to_primary)->apply.kind == APPLY_ASIDE);
+    journal_send((struct message){ .tag = APPLIED,
+        .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
     check(gets_only_probes(to_backup));

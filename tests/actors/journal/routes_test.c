@@ -321,7 +321,7 @@ static bool
 is_set_aside(uint64_t attempt)
 {
     journal_send((struct message){ .tag = EXTRA,
-        .extra = { .store = 1, .attempt = attempt, .path = view_of("/a"), .is_newer = true } });
+        .extra = { .store = 1, .attempt = attempt, .path = view_of("/a"), .differs = true } });
     journal_send((struct message){ .tag = APPLIED,
         .applied = { .store = 1, .attempt = attempt, .outcome = RETRY, .cause = CAUSE_BUSY } });
     check(journal_receive(to_backup)->tag == APPLY);
@@ -350,18 +350,16 @@ only_a_newer_file_that_no_change_explains_is_set_aside(void)
 static void
 a_copy_made_anew_does_not_stand_for_a_change_under_way(void)
 {
-    uint64_t attempt, copying;
+    uint64_t attempt;
 
     begin();
     change(PUT, "/a", "");
     catch_up();
     attempt = enqueue(PUT, "/a", "");
     journal_send((struct message){ .tag = MEND, .mend = { .backup = 0, .path = view_of("/a") } });
-    check(journal_receive(to_backup)->tag == APPLY);
-    copying = envelope_message(journal_heard)->apply.attempt;
+    check(!journal_receive_soon(to_backup)); /* the change will replace the copy */
     applied(0, attempt);
     check(journal_receive(to_router)->tag == COMMITTED);
-    applied(1, copying);
     catch_up();
     check(who("/a", 0, 0) == (BACKUP | OPERATORS));
     journal_end();

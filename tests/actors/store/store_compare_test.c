@@ -29,7 +29,7 @@ primary_has(uint64_t attempt, const char *content, uint32_t mode, uint64_t mtime
 
 /* The backup has "old", with the mode 0644 and the time WRITTEN_NS. */
 static void
-begin_comparison(uint32_t mode, uint64_t mtime_ns)
+begin_comparison(const char *content, uint32_t mode, uint64_t mtime_ns)
 {
     set_up();
     start(1, "local", 0, 1);
@@ -44,12 +44,14 @@ begin_comparison(uint32_t mode, uint64_t mtime_ns)
         "");
     check(fetched(2, "/f")->length == 0);
     primary_has(2, "", mode, mtime_ns);
+    fetched(2, "/f"); /* no hash is recorded */
+    primary_has(2, content, mode, mtime_ns);
 }
 
 static const struct message_applied *
 compare(uint32_t mode, uint64_t mtime_ns)
 {
-    begin_comparison(mode, mtime_ns);
+    begin_comparison("old", mode, mtime_ns);
     return applied(2);
 }
 
@@ -81,6 +83,15 @@ another_mode_is_set_and_nothing_is_copied(void)
 }
 
 static void
+size_and_time_prove_nothing(void)
+{
+    begin_comparison("new", 0644, WRITTEN_NS);
+    check(extra(2)->differs);
+    check(applied(2)->cause == CAUSE_BUSY);
+    stop();
+}
+
+static void
 another_file_is_to_be_copied(void)
 {
     check(compare(0644, WRITTEN_NS + 1)->cause == CAUSE_CONFLICT);
@@ -92,8 +103,8 @@ another_file_is_to_be_copied(void)
 static void
 the_first_comparison_only_reports_a_newer_file(void)
 {
-    begin_comparison(0644, WRITTEN_NS - 1);
-    check(extra(2)->is_newer);
+    begin_comparison("new", 0644, WRITTEN_NS - 1);
+    check(extra(2)->differs);
     check(applied(2)->cause == CAUSE_BUSY);
     check(holds("/f", "old") && !stands("/f.aside-19700101-000000-000000007"));
     apply((struct message_apply){ .attempt = 3,
@@ -106,7 +117,7 @@ the_first_comparison_only_reports_a_newer_file(void)
     primary_has(3, "", 0644, WRITTEN_NS - 1);
     fetched(3, "/f");
     primary_has(3, "new", 0644, WRITTEN_NS - 1);
-    check(extra(3)->set_aside);
+    check(extra(0)->set_aside);
     check(applied(3)->cause == CAUSE_CONFLICT);
     check(holds("/f.aside-19700101-000000-000000007", "old"));
     stop();
@@ -115,6 +126,7 @@ the_first_comparison_only_reports_a_newer_file(void)
 static const struct test tests[] = {
     { "the first comparison only reports a newer file",
         the_first_comparison_only_reports_a_newer_file },
+    { "size and time prove nothing", size_and_time_prove_nothing },
     { "an equal copy stays", an_equal_copy_stays },
     { "another mode is set, and nothing is copied", another_mode_is_set_and_nothing_is_copied },
     { "another file is to be copied", another_file_is_to_be_copied },

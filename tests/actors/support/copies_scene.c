@@ -6,6 +6,7 @@
 #include "tests/check.h"
 
 #include <czmq.h>
+#include <sys/stat.h>
 
 enum { PATIENCE_MS = 20000 };
 
@@ -41,16 +42,27 @@ configure(void)
     free(text);
 }
 
+/* With checksums, so that the router reads the file itself. */
 static void
 put_on_primary(void)
 {
-    char command[256];
+    const struct backend_kind *local = backend_kind_find("local");
+    const struct change put = { .kind = PUT,
+        .path = "/default/resources/a",
+        .size = 7,
+        .mode = 0644 };
+    char *state = memory_print("%s/.knarr", scene_place),
+         *files = memory_print("%s/viking", scene_place);
+    struct backend *primary;
+    struct report report;
 
-    snprintf(command, sizeof command,
-        "cd %s && mkdir -p .knarr viking/default/resources && "
-        "printf primary > viking/default/resources/a",
-        scene_place);
-    check(system(command) == 0);
+    check(mkdir(state, 0700) == 0);
+    check(local->open(&primary, &(struct backend_args){ .name = "primary", .place = files },
+              &report) == DONE);
+    check(backend_do(local, primary, &put, "primary", &report) == DONE);
+    local->close(&primary);
+    free(state);
+    free(files);
 }
 
 struct envelope *

@@ -22,7 +22,9 @@ hear(struct inbox *inbox, int patience_ms)
     do {
         envelope_close(&journal_heard);
         journal_heard = inbox_wait(inbox, -1, patience_ms);
-    } while (journal_heard && envelope_message(journal_heard)->tag == REACH);
+    } while (journal_heard &&
+        (envelope_message(journal_heard)->tag == REACH ||
+            envelope_message(journal_heard)->tag == INSPECT));
     return journal_heard ? envelope_message(journal_heard) : NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "tests/history/replay/replay.h"
 #include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/look.h"
+#include "tests/sim/checks/rows.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/world.h"
 
@@ -175,6 +176,8 @@ judge(void)
     glances_check(&replay.world, history, &verdict);
     replay_finish(&replay);
     history_free(&history);
+    if (verdict.total == 0)
+        rows_check(&primary);
     snapshot_free(&primary);
     fclose(out);
     if (verdict.total > 0) {

@@ -24,9 +24,8 @@ print_root(unsigned place, char root[ROOT_BYTES])
         snprintf(root, ROOT_BYTES, "/d%u/copy", place);
 }
 
-/* Takes no simulated time. NULL if the first start has not created keys. */
-static struct keys *
-read_keys(void)
+struct keys *
+look_keys(void)
 {
     void (*const took)(uint64_t) = sim_disk_took;
     const struct disk *const was = disk;
@@ -60,9 +59,8 @@ read_stored(unsigned place, const char *path, struct bytes *content)
     return is_there;
 }
 
-/* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
-static bool
-read_file(struct keys *keys, unsigned place, const char *path, struct bytes *content)
+bool
+look_read(struct keys *keys, unsigned place, const char *path, struct bytes *content)
 {
     struct bytes stored = { 0 };
     struct report report;
@@ -78,7 +76,7 @@ read_file(struct keys *keys, unsigned place, const char *path, struct bytes *con
 static void
 open_all(struct snapshot *snapshot, unsigned place)
 {
-    struct keys *keys = read_keys();
+    struct keys *keys = look_keys();
 
     for (size_t i = 0; i < snapshot->count; i++) {
         struct found *found = &snapshot->at[i];
@@ -87,7 +85,7 @@ open_all(struct snapshot *snapshot, unsigned place)
         if (found->is_directory)
             continue;
         strcpy(found->hash, "closed");
-        if (keys && read_file(keys, place, found->path, &content)) {
+        if (keys && look_read(keys, place, found->path, &content)) {
             found->size = content.length;
             hash_print(content.at ? content.at : "", content.length, found->hash);
         }
@@ -118,9 +116,9 @@ bool
 look_has(unsigned place, const char *path, const void *bytes, size_t length)
 {
     const bool is_encrypted = settings_encrypts(&world->settings, place);
-    struct keys *keys = is_encrypted ? read_keys() : NULL;
+    struct keys *keys = is_encrypted ? look_keys() : NULL;
     struct bytes content = { 0 };
-    const bool has = (keys || !is_encrypted) && read_file(keys, place, path, &content) &&
+    const bool has = (keys || !is_encrypted) && look_read(keys, place, path, &content) &&
         content.length == length && (length == 0 || memcmp(content.at, bytes, length) == 0);
 
     bytes_free(&content);
@@ -152,7 +150,7 @@ read_labels(unsigned place, const char *path, struct attributes *found)
 void
 look_attributes(unsigned place, const char *path, struct attributes *found)
 {
-    struct keys *keys = settings_encrypts(&world->settings, place) ? read_keys() : NULL;
+    struct keys *keys = settings_encrypts(&world->settings, place) ? look_keys() : NULL;
     char root[ROOT_BYTES], *whole;
 
     print_root(place, root);

@@ -6,6 +6,8 @@
  */
 
 #include "base/attributes.h"
+#include "base/bytes.h"
+#include "base/crypto/keys.h"
 #include "tests/history/snapshot.h"
 
 /* In an encrypted place, a file that cannot be decrypted has the hash "closed". */
@@ -15,5 +17,10 @@ bool look_has(unsigned place, const char *path, const void *bytes, size_t length
 
 /* The plain attributes of a file on a disk or in a bucket. */
 void look_attributes(unsigned place, const char *path, struct attributes *);
+
+/* Takes no simulated time. NULL if the first start has not created keys. */
+struct keys *look_keys(void);
+/* False if the file is missing or cannot be decrypted. Without keys, read the stored bytes. */
+bool look_read(struct keys *, unsigned place, const char *path, struct bytes *content);
 
 #endif

@@ -127,29 +127,23 @@ def primary_mended(place):
 
 
 def nothing_changed(place):
-    os.makedirs(at(place, PRIMARY))
-    with open(at(place, PRIMARY, "taken-over"), "w") as file:
-        file.write("no hash")
     begin(place)
-    for name in ("all", "edited", "blocked", "both", "tagged"):
+    for name in ("all", "edited", "blocked", "tagged"):
         put(place, name, b"good")
     settle(place)
-    rot(without_checksums(at(place, "b1", "taken-over")))
     for where in (PRIMARY, "b1", "b2"):
         rot(at(place, where, "all"))
     edit(at(place, PRIMARY, "edited"), b"mine")
     mtime_ns = os.stat(at(place, PRIMARY, "tagged")).st_mtime_ns
     edit(at(place, PRIMARY, "tagged"), b"good, with tags")
     os.utime(at(place, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
-    rot(at(place, PRIMARY, "both"))
-    edit(at(place, "b1", "both"), b"mine")
     os.remove(at(place, "b1", "blocked"))
     os.makedirs(at(place, "b1", "blocked/photos"))
     before = [tree(at(place, where)) for where in (PRIMARY, "b1", "b2")]
-    has(place.knarr("verify", "--repair", code=1), "taken-over  not mended: no hash is recorded",
+    has(place.knarr("verify", "--repair", code=1),
         "all  not mended: no copy has the recorded hash", "edited  right: b1; not mended: another program",
         "tagged  right: b1; not mended: another program",
-        "both  right: b2; not mended: another program", "is in the way", "\n0 mended")
+        "is in the way", "\n0 mended")
     place.in_sync()
     same([tree(at(place, where)) for where in (PRIMARY, "b1", "b2")], before)
     same(place.stop(), 0)
@@ -213,7 +207,6 @@ def not_served(place):
     rot(without_checksums(at(place, "b1", "small")))
     rot(without_checksums(at(place, "b1", "large")))
     same(place.knarr("read", ROOT + "small"), "pay 100")
-    has(place.refused("read", ROOT + "large"), "the copy on 'b1' is damaged")
     same(place.run("read", ROOT + "large").stdout == LARGE, True)
 
 
@@ -224,7 +217,7 @@ def beside_clients(place):
     until(lambda: place.status()["applied"] > 50, "the clients write")
     for _ in range(3):
         told = json.loads(place.run("verify", "--repair", "--json").stdout)
-        same([one for one in told["findings"] if one["problem"] in ("damaged", "unsure")], [])
+        same([one for one in told["findings"] if one["problem"] == "damaged"], [])
     place.judge(clients)
 
 
@@ -251,19 +244,14 @@ def downloads_checked(place):
     for where, name in [(where, name) for where in (PRIMARY, "b1") for name in [*files, "lost"]] + [("b2", "lost")]:
         rot(without_checksums(at(place, where, name)))
     edit(at(place, PRIMARY, "edited"), b"mine")
-    for name, content in ("d/small", b"good"), ("edited", b"mine"):
-        done = place.run("cat", ROOT + name)
-        same((done.returncode, done.stdout), (0, content))
-        has(done.stderr.decode(), "warning", "verify --repair")
-    has(place.refused("cat", ROOT + "lost"), "is damaged", "No backup shows a right copy")
-    done = place.run("cat", ROOT + "d/large")
-    same((done.returncode, len(done.stdout) < len(LARGE)), (1, True))
-    has(done.stderr.decode(), "is damaged on 'primary'")
+    done = place.run("cat", ROOT + "edited")
+    same((done.returncode, done.stdout), (0, b"mine"))
+    has(done.stderr.decode(), "warning", "verify --repair")
+    for words in ("cat", ROOT + "lost"), ("cp", ROOT + "lost", ROOT + "copy"):
+        has(place.refused(*words), "is damaged")
+    same(os.path.exists(at(place, PRIMARY, "copy")), False)
     place.knarr("get", "-r", ROOT + "d", "d")
     same({name: content_of(place.path(name)) for name in files} == files, True)
-    for name in files:
-        has(place.refused("cp", ROOT + name, ROOT + "copy"), "is damaged")
-    same(os.path.exists(at(place, PRIMARY, "copy")), False)
 
 
 def redirected_download(place):

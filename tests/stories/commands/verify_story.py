@@ -38,7 +38,7 @@ def labelled(place, service):
             place.knarr(*change)
             place.in_sync()
         found = labels(service, name)
-        same((found["knarr-seq"], found["knarr-xxh3"], found["knarr-part-bytes"]), told, name)
+        same((found["knarr-seq"], found["knarr-sha256"], found["knarr-part-bytes"]), told, name)
 
 
 def misnamed(place, service):
@@ -55,7 +55,7 @@ def misnamed(place, service):
         place.start()
         place.in_sync()
         same(content(service, "large") == b"y" + b"x" * (12 * MIB - 1), True)
-        same("knarr-xxh3" in labels(service, "large"), False)
+        same("knarr-sha256" in labels(service, "large"), False)
         same(notes(service), [])
 
 

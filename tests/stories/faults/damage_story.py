@@ -15,7 +15,7 @@ import knarr
 import s3_api_support
 from read_story import reading
 from repair_story import KEEPERS, PRIMARY, ROOT, ask, at, edit, put, rot
-from support import PATIENCE_SECONDS, backup, content_of, has, main, same, tree, until, without_checksums
+from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, tree, until, without_checksums
 
 MIB = 1 << 20
 SMALL = random.Random(1).randbytes(1000)
@@ -113,6 +113,16 @@ def on_the_primary(place):
     same(wrong(reads, clients), [])
     await_mended(place, reads, PRIMARY)
     has(place.said(), "file_damaged", "mending")
+
+
+def unchecked_on_the_primary(place):
+    clients = Clients(place, two(place))
+    reads = write_files(place)
+    for read in reads:
+        rot(without_checksums(read.at(place, PRIMARY)), read.middle)
+        rot(without_checksums(read.at(place, FIRST)), read.middle)
+    same(wrong(reads, clients), [])
+    await_mended(place, reads, PRIMARY)
 
 
 def on_a_backup(place):
@@ -275,7 +285,7 @@ def emptied(place):
 
 
 def right_but_pending(place):
-    """The backup misses a new mode, and then cannot fetch the file."""
+    """The backup misses a new mode, and then fetches the file."""
     place.configure()
     place.start()
     put(place, "a", LARGE)
@@ -287,10 +297,8 @@ def right_but_pending(place):
     same(place.stop(), 0)
     os.rename(place.path("unplugged"), place.path(FIRST))
     place.start()
-    until(lambda: "is damaged" in place.knarr("sync", "status"), "the copy fails")
-    place.run("verify", "--repair")
-    same(content_of(at(place, PRIMARY, "a")) == LARGE, True)
-    place.in_sync()
+    until(lambda: content_of(at(place, PRIMARY, "a")) == LARGE and place.status()["state"] == "idle", "the file is mended")
+    same(content_of(at(place, FIRST, "a")) == LARGE, True)
 
 
 def renamed_and_paused(place):
@@ -304,9 +312,7 @@ def renamed_and_paused(place):
     same(place.stop(), 0)
     place.start()
     place.knarr("sync", "resume", FIRST)
-    until(lambda: "is damaged" in place.knarr("sync", "status"), "the copy fails")
-    put(place, "later", SMALL)
-    same(content_of(at(place, FIRST, "old/a")) == LARGE, True)
+    until(lambda: all(content_if_there(at(place, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is mended")
 
 
 def not_restored(place):
@@ -324,6 +330,7 @@ def not_restored(place):
 
 stories = [
     ("damage on the primary reaches no client, and is mended", on_the_primary),
+    ("also without checksums", unchecked_on_the_primary),
     ("damage on a backup that serves reads reaches no client, and is mended", on_a_backup),
     ("damage in redirected content reaches no client", redirected),
     ("a file that has lost its end is damaged", cut),
@@ -335,8 +342,8 @@ stories = [
     ("a wrong copy without checksums does not replace a damaged file", wrong_lender),
     ("a file that has lost its end stops no comparison", cut_and_compared),
     ("no change builds on a file that has lost all bytes", emptied),
-    ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
-    ("the right copy stays under its old name, also after a restart", renamed_and_paused),
+    ("a mend takes the right copy from a backup that waits for the damaged file", right_but_pending),
+    ("the right copy is found under its old name, also after a restart", renamed_and_paused),
     ("a restore takes a damaged file from another backup", not_restored),
 ]
 

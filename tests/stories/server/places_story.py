@@ -452,7 +452,7 @@ def held(place, name):
 
 
 def newer_in_a_mirror(place):
-    """Only a newer file with other bytes is set aside. A name without room for the suffix keeps its file."""
+    """Other bytes are set aside; a newer file beside its path. A name without room for the suffix keeps its file."""
     large = os.urandom(3 << 20)
     files = {"longer": b"one", "large": large + b"1", "touched": large, "older": b"one", "n" * 250: b"one"}
     os.makedirs(place.path("data/viking/default/resources"))
@@ -470,13 +470,14 @@ def newer_in_a_mirror(place):
     place.write(ROOT + "n" * 250, "three")
     # A probe of the old version may fail after the write.  `sync wait` would then end at once.
     until(lambda: place.status("b")["state"] == "idle", "the write replaces the newer file")
-    aside = held(place, "b")
+    older, *aside = held(place, "b")
+    same(content_of(place.path("b") + older), b"one")
     same([content_of(place.path("b/default/resources", uri[len(ROOT):])) for uri in aside], [large + b"2", b"newer"])
-    has(place.said(), "version_set_aside backup=b", aside[1][len(ROOT):])
+    has(place.said(), "version_set_aside place=b", aside[1][len(ROOT):])
     same(place.stop(), 0)
     same(held(place, "b"), aside)
     place.start()
-    has(place.knarr("prune", "b", "--yes"), "2 files are removed")
+    has(place.knarr("prune", "b", "--yes"), "3 files are removed")
     place.in_sync()
     same(tree(place.path("b")), tree(place.path("data/viking")))
 

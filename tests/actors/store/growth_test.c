@@ -1,4 +1,4 @@
-#include "actors/store/append/proof.h"
+#include "actors/store/append/growth.h"
 
 #include "tests/check.h"
 
@@ -10,13 +10,13 @@ accepts(const char *first, const char *last)
     static struct prefixes prefixes;
     uint8_t hash[CONTENT_HASH_BYTES];
     const struct change change = { .path = "/log", .hash = hash };
-    struct proof *proof = proof_new(&prefixes, change.path, NULL, strlen(content));
+    struct growth *proof = growth_new(&prefixes, change.path, NULL, strlen(content));
     bool is_accepted;
 
-    content_hash_write(hash, XXH3_128bits(content, strlen(content)));
-    check(proof_add(proof, &prefixes, &change, view_of(first)));
-    is_accepted = proof_add(proof, &prefixes, &change, view_of(last));
-    proof_free(&proof);
+    content_hash_of(view_of(content), hash);
+    check(growth_add(proof, &prefixes, &change, view_of(first)));
+    is_accepted = growth_add(proof, &prefixes, &change, view_of(last));
+    growth_free(&proof);
     prefixes_forget(&prefixes, NULL);
     return is_accepted;
 }

@@ -1,11 +1,13 @@
-#include "actors/store/append/proof.h"
+#include "actors/store/append/growth.h"
+
+#include "base/memory.h"
 
 enum { SLICE_BYTES = 4 << 20 }; /* other changes run between two slices */
 
-struct proof *
-proof_new(struct prefixes *prefixes, const char *path, const struct entry *copy, uint64_t size)
+struct growth *
+growth_new(struct prefixes *prefixes, const char *path, const struct entry *copy, uint64_t size)
 {
-    struct proof *self = memory_new(sizeof *self);
+    struct growth *self = memory_new(sizeof *self);
 
     self->size = size;
     self->head = copy ? copy->size : 0;
@@ -17,16 +19,16 @@ proof_new(struct prefixes *prefixes, const char *path, const struct entry *copy,
 }
 
 void
-proof_free(struct proof **proof)
+growth_free(struct growth **growth)
 {
-    if (*proof)
-        XXH3_freeState((*proof)->hash);
-    free(*proof);
-    *proof = NULL;
+    if (*growth)
+        content_hash_free(&(*growth)->hash);
+    free(*growth);
+    *growth = NULL;
 }
 
 bool
-proof_read(struct proof *self, const struct backend_kind *kind, struct backend *backend,
+growth_read(struct growth *self, const struct backend_kind *kind, struct backend *backend,
     const char *path)
 {
     const uint64_t left = self->head - self->hashed;
@@ -41,17 +43,17 @@ proof_read(struct proof *self, const struct backend_kind *kind, struct backend *
     is_read =
         backend_read(kind, backend, &reading, &report) == DONE && reading.got == reading.length;
     if (is_read)
-        XXH3_128bits_update(self->hash, reading.into, reading.got);
+        content_hash_add(self->hash, reading.into, reading.got);
     self->hashed += reading.length;
     free(reading.into);
     return is_read;
 }
 
 bool
-proof_add(struct proof *self, struct prefixes *prefixes, const struct change *change,
+growth_add(struct growth *self, struct prefixes *prefixes, const struct change *change,
     struct view bytes)
 {
-    XXH3_128bits_update(self->hash, bytes.at, bytes.length);
+    content_hash_add(self->hash, bytes.at, bytes.length);
     self->hashed += bytes.length;
     if (self->hashed < self->size)
         return bytes.length > 0;

@@ -1,0 +1,256 @@
+/*
+ * The table of files: a row or a tombstone for each path. And the recent renames, which lead from a
+ * row to the copy on a backup that lags.
+ */
+
+#include "actors/catalog/catalog_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- single rows ------------------------------------------------------------------------- */
+
+static void
+read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct catalog_row *row)
+{
+    struct attributes hash;
+
+    catalog_decrypt(self, catalog_column_bytes(statement, 8), &hash);
+    catalog_decrypt(self, catalog_column_bytes(statement, 9), &self->attributes);
+    *row = (struct catalog_row){
+        .path = path,
+        .seq = catalog_column_number(statement, 1),
+        .changed_ns = catalog_column_number(statement, 2),
+        .kind = (enum change_kind) catalog_column_number(statement, 3),
+        .size = catalog_column_number(statement, 4),
+        .mtime_ns = catalog_column_number(statement, 5),
+        .mode = (uint32_t) catalog_column_number(statement, 6),
+        .is_doubted = catalog_column_number(statement, 7),
+        .attributes = attributes_view(&self->attributes),
+    };
+    content_hash_from(row->hash, attributes_view(&hash));
+}
+
+static void
+bind_secret(const struct catalog *self, sqlite3_stmt *statement, int index, struct view plain,
+    struct attributes *stored)
+{
+    catalog_encrypt(self, plain, stored);
+    if (stored->length > 0)
+        sqlite3_bind_blob(statement, index, stored->bytes, (int) stored->length, SQLITE_STATIC);
+}
+
+void
+catalog_row_put(struct catalog *self, const struct catalog_row *row)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_PUT);
+    struct attributes hash, attributes;
+
+    catalog_bind_path(statement, 1, row->path);
+    catalog_bind_number(statement, 2, row->seq);
+    catalog_bind_number(statement, 3, row->changed_ns);
+    catalog_bind_number(statement, 4, row->kind);
+    catalog_bind_number(statement, 5, row->size);
+    catalog_bind_number(statement, 6, row->mtime_ns);
+    catalog_bind_number(statement, 7, row->mode);
+    catalog_bind_number(statement, 8, row->is_doubted);
+    bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
+    bind_secret(self, statement, 10, row->attributes, &attributes);
+    catalog_run_untold(self, statement);
+}
+
+bool
+catalog_row_get(struct catalog *self, const char *path, struct catalog_row *row)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_GET);
+
+    *row = (struct catalog_row){ .path = path, .kind = REMOVE };
+    catalog_bind_path(statement, 1, path);
+    if (catalog_step(statement))
+        read_row(self, statement, path, row);
+    return catalog_end_untold(self, statement) && row->kind != REMOVE;
+}
+
+/* ---- many rows --------------------------------------------------------------------------- */
+
+/* A rename can make a path too long for any request. The row waits for a shorter name. */
+static size_t
+visit_rows(struct catalog *self, sqlite3_stmt *statement, size_t limit, catalog_visit *each,
+    void *context)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+    size_t count = 0;
+
+    while (count < limit && catalog_step(statement)) {
+        if (catalog_column_bytes(statement, 0).length > PATH_BYTES_MAX)
+            continue;
+        read_row(self, statement, catalog_column_path(statement, 0, path), &row);
+        each(context, &row);
+        count++;
+    }
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+size_t
+catalog_rows(struct catalog *self, const char *path, const char *after, size_t limit,
+    catalog_visit *each, void *context)
+{
+    struct catalog_range range;
+    struct catalog_row row;
+    sqlite3_stmt *statement;
+    size_t count = 0;
+
+    if (limit > 0 && strcmp(path, after) > 0 && catalog_row_get(self, path, &row)) {
+        each(context, &row);
+        count++;
+    }
+    statement = catalog_begin(self, FILE_RANGE);
+    catalog_bind_below(statement, 1, &range, path, after);
+    return count + visit_rows(self, statement, limit - count, each, context);
+}
+
+size_t
+catalog_rows_unsettled(struct catalog *self, const char *after, size_t limit, catalog_visit *each,
+    void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_UNSETTLED);
+
+    sqlite3_bind_blob(statement, 1, after, (int) strlen(after), SQLITE_TRANSIENT);
+    return visit_rows(self, statement, limit, each, context);
+}
+
+/* The last path of the batch that follows `after`; NULL at the end of the tree. */
+static char *
+find_batch_end(struct catalog *self, const char *tree, const char *after)
+{
+    sqlite3_stmt *statement = catalog_begin(self, BATCH_END);
+    struct catalog_range range;
+    char *last = NULL;
+
+    catalog_bind_below(statement, 1, &range, tree, "");
+    catalog_bind_path(statement, 1, after);
+    if (catalog_step(statement) && catalog_column_bytes(statement, 0).length > 0)
+        last = view_dup(catalog_column_bytes(statement, 0));
+    catalog_end_untold(self, statement);
+    return last;
+}
+
+/* SQLite ignores the parameters that a statement does not have. */
+static void
+run_batch(struct catalog *self, enum statement which, const struct catalog_tree *tree,
+    const char *after, const char *last)
+{
+    sqlite3_stmt *statement = catalog_begin(self, which);
+
+    catalog_bind_path(statement, 1, after);
+    catalog_bind_path(statement, 2, last);
+    catalog_bind_number(statement, 3, tree->seq);
+    catalog_bind_number(statement, 4, tree->changed_ns);
+    catalog_bind_path(statement, 5, tree->to ? tree->to : "");
+    catalog_bind_number(statement, 6, strlen(tree->path) + 1); /* 1-based position of the slash */
+    catalog_run_untold(self, statement);
+}
+
+/* A single statement would keep all its rows and all changed pages in memory. */
+void
+catalog_run_batches(struct catalog *self, enum statement which, const struct catalog_tree *tree)
+{
+    char *after = memory_print("%s/", tree->path[1] ? tree->path : "");
+
+    while (after) {
+        char *last = find_batch_end(self, tree->path, after);
+
+        if (last)
+            run_batch(self, which, tree, after, last);
+        free(after);
+        after = last;
+    }
+}
+
+void
+catalog_tree_remove(struct catalog *self, const struct catalog_tree *tree)
+{
+    if (tree->to)
+        catalog_run_batches(self, BATCH_COPY, tree);
+    catalog_run_batches(self, BATCH_REMOVE, tree);
+}
+
+void
+catalog_tree_doubt(struct catalog *self, const struct catalog_tree *tree)
+{
+    if (tree->to)
+        catalog_run_batches(self, BATCH_DOUBT_MOVED, tree);
+    catalog_run_batches(self, BATCH_DOUBT, tree);
+}
+
+void
+catalog_rows_clear(struct catalog *self)
+{
+    catalog_run_untold(self, catalog_begin(self, FILE_CLEAR));
+}
+
+/* ---- the past ---------------------------------------------------------------------------- */
+
+void
+catalog_rename_put(struct catalog *self, const char *source, const char *target, uint64_t seq)
+{
+    sqlite3_stmt *statement = catalog_begin(self, RENAME_PUT);
+
+    catalog_bind_number(statement, 1, seq);
+    catalog_bind_path(statement, 2, source);
+    catalog_bind_path(statement, 3, target);
+    catalog_run_untold(self, statement);
+}
+
+bool
+catalog_former_path(struct catalog *self, char path[PATH_BYTES_MAX + 1], uint64_t *seq)
+{
+    char former[2 * PATH_BYTES_MAX + 1];
+    uint64_t newest = 0;
+
+    for (struct view target = view_of(path); target.length > 1; target = path_parent(target)) {
+        sqlite3_stmt *statement = catalog_begin(self, RENAME_FIND);
+
+        sqlite3_bind_blob(statement, 1, target.at, (int) target.length, SQLITE_STATIC);
+        catalog_bind_number(statement, 2, *seq);
+        if (catalog_step(statement) && catalog_column_number(statement, 0) > newest) {
+            newest = catalog_column_number(statement, 0);
+            catalog_column_path(statement, 1, former);
+            strcat(former, path + target.length);
+        }
+        catalog_end_untold(self, statement);
+    }
+    if (newest == 0 || strlen(former) > PATH_BYTES_MAX)
+        return false;
+    strcpy(path, former);
+    *seq = newest;
+    return true;
+}
+
+/* True: the statement has dropped some rows. */
+static bool
+drop(struct catalog *self, enum statement which, uint64_t seq)
+{
+    sqlite3_stmt *statement = catalog_begin(self, which);
+
+    catalog_bind_number(statement, 1, seq);
+    return catalog_run_untold(self, statement) && sqlite3_changes(self->db) > 0;
+}
+
+void
+catalog_forget_passed(struct catalog *self, uint64_t seq)
+{
+    sqlite3_stmt *statement = catalog_begin(self, PENDING_PASSED);
+    uint64_t needed = seq + 1;
+
+    if (catalog_step(statement) && sqlite3_column_type(statement, 0) != SQLITE_NULL &&
+        catalog_column_number(statement, 0) < needed)
+        needed = catalog_column_number(statement, 0);
+    if (!catalog_end_untold(self, statement) || needed == 0)
+        return;
+    drop(self, RENAMES_DROP, needed - 1);
+    while (drop(self, TOMBSTONES_DROP, needed - 1))
+        ;
+}

@@ -1,0 +1,189 @@
+/*
+ * rows - keeps the catalog's row of each path equal to the primary.
+ *
+ *     change          rows
+ *     ------------    -----------------------------------------------------------------
+ *     PUT, MKDIR      a new row, and a row for each new parent
+ *     CHMOD           the mode; with new attributes, also these and the time
+ *     RENAME          each path gets a row with the old facts, and leaves a tombstone
+ *     REMOVE, _TREE   tombstones
+ *     refused         doubted, until settle.c has looked at the primary
+ *
+ * Only a write brings a new hash. So a rename of a damaged file does not make the damage right.
+ *
+ * Every change stamps the row of its path with its seq, and changes of overlapping paths end in
+ * order. So recovery sees from that row whether the last checkpoint has caught a change.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+
+#include <string.h>
+
+enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
+
+struct fingerprint
+row_fingerprint(const struct catalog_row *row)
+{
+    struct fingerprint fingerprint = { .size = row->size, .mtime_ns = row->mtime_ns };
+
+    if (!row->is_doubted)
+        memcpy(fingerprint.hash, row->hash, sizeof row->hash);
+    return fingerprint;
+}
+
+struct fingerprint
+rows_wanted(struct journal *self, const char *path)
+{
+    struct catalog_row row = { .size = 0 };
+
+    if (!journal_is_changing(self, path))
+        catalog_row_get(self->catalog, path, &row);
+    return row_fingerprint(&row);
+}
+
+bool
+rows_have(struct journal *self, const struct op *op)
+{
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, op->path, &row);
+    return row.seq >= op->seq;
+}
+
+/* ---- changes ----------------------------------------------------------------------------- */
+
+static void
+put(struct journal *self, const struct op *op, struct catalog_row row)
+{
+    row.seq = op->seq;
+    row.changed_ns = clock_wall_ns();
+    catalog_row_put(self->catalog, &row);
+}
+
+/* Cut the last name off. False: the parent is the root, or is known to be a directory. */
+static bool
+find_new_parent(struct journal *self, char *path, struct catalog_row *row)
+{
+    path[path_parent(view_of(path)).length] = '\0';
+    return path[1] && !(catalog_row_get(self->catalog, path, row) && row->kind == MKDIR);
+}
+
+static void
+put_with_parents(struct journal *self, const struct op *op, struct catalog_row row)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row old;
+
+    put(self, op, row);
+    if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
+        settle_soon(self);
+    for (strcpy(path, row.path); find_new_parent(self, path, &old);)
+        put(self, op,
+            (struct catalog_row){ .path = path,
+                .kind = MKDIR,
+                .mode = PARENT_MODE,
+                .is_doubted = old.is_doubted });
+}
+
+/* The row of op->path after the change. Another program may have put a file without a row there. */
+static struct catalog_row
+changed_row(struct journal *self, const struct op *op, struct view attributes)
+{
+    const bool is_directory = op->kind == MKDIR || op->inode != 0;
+    const bool is_new = op->kind == PUT || op->kind == MKDIR;
+    struct catalog_row row;
+
+    if (is_new || !catalog_row_get(self->catalog, op->path, &row) ||
+        is_directory != (row.kind == MKDIR)) {
+        row = (struct catalog_row){ .path = op->path,
+            .size = op->size,
+            .mtime_ns = op->mtime_ns,
+            .mode = op->mode,
+            .attributes = attributes,
+            .is_doubted = !is_new && is_directory };
+        memcpy(row.hash, op->hash, sizeof row.hash);
+    }
+    row.kind = is_directory ? MKDIR : op->kind;
+    if (op->kind == CHMOD)
+        row.mode = op->mode;
+    if (op->was_ns) {
+        row.mtime_ns = op->mtime_ns;
+        row.attributes = attributes;
+    }
+    if (row.is_doubted)
+        settle_soon(self);
+    return row;
+}
+
+/* Rows below an empty directory belong to files that are missing on the primary, and stay. */
+static bool
+takes_tree(const struct op *op)
+{
+    return op->kind == RENAME ? op->inode != 0 : op->kind == REMOVE_TREE && op->inode == 0;
+}
+
+void
+rows_note(struct journal *self, const struct op *op)
+{
+    const bool removes = op->kind == REMOVE || op->kind == REMOVE_TREE;
+    struct attributes attributes;
+    struct catalog_row row;
+
+    if (op->kind == STUB)
+        return; /* the file is unchanged */
+    if (!removes) {
+        redirected_open_attributes(self, op->path, op_attributes(op), &attributes);
+        row = changed_row(self, op, attributes_view(&attributes));
+        row.path = op->to ? op->to : op->path;
+        put_with_parents(self, op, row);
+    }
+    if (op->kind == RENAME)
+        catalog_rename_put(self->catalog, op->path, op->to, op->seq);
+    if (takes_tree(op))
+        catalog_tree_remove(self->catalog,
+            &(struct catalog_tree){ op->path, op->to, op->seq, clock_wall_ns() });
+    if (removes || op->kind == RENAME)
+        put(self, op, (struct catalog_row){ .path = op->path, .kind = REMOVE });
+}
+
+/* ---- doubts ------------------------------------------------------------------------------ */
+
+void
+rows_doubt_path(struct journal *self, const char *doubted)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, strcpy(path, doubted), &row);
+    do {
+        row.is_doubted = true;
+        catalog_row_put(self->catalog, &row);
+    } while (find_new_parent(self, path, &row));
+    settle_soon(self);
+}
+
+void
+rows_doubt(struct journal *self, const struct op *op)
+{
+    if (op->kind == STUB)
+        return;
+    self->settling.refusals++;
+    rows_doubt_path(self, op->path);
+    if (op->to)
+        rows_doubt_path(self, op->to);
+    if (takes_tree(op))
+        catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
+}
+
+/* A newer change of a pending path hides the older changes, so a backup at rest has passed none. */
+void
+rows_forget_passed(struct journal *self)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (!queue_is_idle(self->queues, b) &&
+            (self->redo || queue_down_by(self->queues, b) || gate_is_paused(self, b)))
+            return;
+    catalog_forget_passed(self->catalog, self->pending_seq);
+}

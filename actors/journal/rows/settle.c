@@ -1,0 +1,157 @@
+/*
+ * settle - completes rows in the background.
+ *
+ *     unsettled rows ──INSPECT──▶ the reader looks and hashes ──INSPECTED──▶ new rows
+ *
+ * A row is unsettled if a scan has found the file and the hash is missing, or if a change of the
+ * path has failed. The catalog knows these rows, so the work continues after a restart. Passes
+ * repeat with backoff while some file cannot be read.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    BATCH_ROWS = 128,
+    BATCH_BYTES = 64 << 20, /* of content; a batch ends with the file that passes this limit */
+    ROW_BYTES_MAX = PATH_BYTES_MAX + 256,
+    BACKOFF_MIN_MS = 50,
+    BACKOFF_MAX_MS = 600000,
+    PROGRESS_MS = 10000,
+};
+
+struct batch {
+    struct settling *settling;
+    struct bytes rows;
+    uint64_t content_bytes;
+};
+
+void
+settle_soon(struct journal *self)
+{
+    self->settling.due_ms = self->settling.backoff_ms = 0;
+}
+
+static void
+add_row(void *context, const struct catalog_row *row)
+{
+    struct fingerprint version = { .size = row->size, .mtime_ns = row->mtime_ns };
+    struct batch *batch = context;
+
+    if (batch->content_bytes >= BATCH_BYTES)
+        return;
+    memcpy(version.hash, row->hash, sizeof row->hash);
+    batch->rows.length += message_pack(
+        &(struct message){ .tag = ROW,
+            .row = { .path = view_of(row->path), .version = fingerprint_view(&version) } },
+        bytes_more(&batch->rows, ROW_BYTES_MAX), ROW_BYTES_MAX);
+    batch->content_bytes += row->size;
+    strcpy(batch->settling->after, row->path);
+}
+
+/* Only a pass without rows shows that the work is done. */
+static void
+end_pass(struct settling *self)
+{
+    if (self->hashed > 0)
+        LOG(INFO, "hashed", "files=%" PRIu64, self->hashed);
+    self->backoff_ms = self->backoff_ms ? 2 * self->backoff_ms : BACKOFF_MIN_MS;
+    if (self->backoff_ms > BACKOFF_MAX_MS)
+        self->backoff_ms = BACKOFF_MAX_MS;
+    self->due_ms = self->after[0] ? clock_ms() + self->backoff_ms : UINT64_MAX;
+    self->after[0] = '\0';
+    self->hashed = 0;
+}
+
+uint64_t
+settle_work(struct journal *self)
+{
+    struct settling *settling = &self->settling;
+    struct batch batch = { .settling = settling };
+    struct body body;
+
+    if (settling->is_asked || self->redo || self->is_broken || self->is_finishing)
+        return UINT64_MAX;
+    if (clock_ms() < settling->due_ms)
+        return settling->due_ms;
+    if (catalog_rows_unsettled(self->catalog, settling->after, BATCH_ROWS, add_row, &batch) == 0) {
+        end_pass(settling);
+        return settling->due_ms;
+    }
+    settling->is_asked = true;
+    settling->asked_seq = journal_done_seq(self);
+    body_wrap(&body, batch.rows.at, batch.rows.length);
+    host_post(self->host, "reader",
+        &(struct message){ .tag = INSPECT, .inspect = { settling->refusals } }, &body);
+    return UINT64_MAX;
+}
+
+static void
+count_hashed(struct settling *self)
+{
+    if (self->hashed++ == 0)
+        self->told_ms = clock_ms();
+    if (clock_ms() - self->told_ms < PROGRESS_MS)
+        return;
+    self->told_ms = clock_ms();
+    LOG(INFO, "hashing", "files=%" PRIu64 " at=%s", self->hashed, log_quote(self->after));
+}
+
+/* A file that has vanished before its hash keeps its row: a backup may have the last copy. */
+static void
+settle_row(struct journal *self, struct catalog_row *row, const struct message_row *found)
+{
+    const struct fingerprint version = fingerprint_from(found->version);
+    const bool is_other = found->kind == PUT
+        ? memcmp(row->hash, version.hash, sizeof row->hash) != 0
+        : found->kind != row->kind;
+
+    if (!row->is_doubted && found->kind != PUT)
+        return;
+    if (row->is_doubted && (is_other || row->mode != found->mode)) {
+        row->seq = self->settling.asked_seq;
+        row->changed_ns = clock_wall_ns();
+        row->kind = (enum change_kind) found->kind;
+    }
+    if (!row->is_doubted)
+        count_hashed(&self->settling);
+    row->is_doubted = false;
+    row->mode = (uint32_t) found->mode;
+    row->size = version.size;
+    row->mtime_ns = version.mtime_ns;
+    row->attributes = found->attributes;
+    memcpy(row->hash, version.hash, sizeof row->hash);
+    catalog_row_put(self->catalog, row);
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+void
+on_inspected(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+    const bool has_new_doubts =
+        envelope_message(envelope)->inspected.ticket != self->settling.refusals;
+    struct view rows = body_view(envelope_body(envelope));
+    struct message message;
+
+    self->settling.is_asked = false;
+    while (!self->is_finishing && message_next(&rows, &message)) {
+        char *path = view_dup(message.row.path);
+        struct catalog_row row;
+
+        catalog_row_get(self->catalog, path, &row);
+        if (row.seq <= self->settling.asked_seq && !journal_is_changing(self, path) &&
+            (row.is_doubted ? !has_new_doubts : row.kind != REMOVE))
+            settle_row(self, &row, &message.row);
+        free(path);
+    }
+    if (self->offload.are_used)
+        offload_soon(self);
+}

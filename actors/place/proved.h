@@ -1,0 +1,38 @@
+#ifndef ACTORS_PLACE_PROVED_H
+#define ACTORS_PLACE_PROVED_H
+
+/*
+ * proved - reads that deliver bytes only from a copy with the recorded hash.
+ *
+ * Clients read in pieces, so the proof of a copy (actors/place/proof.h) outlives one read. A read
+ * from the first byte, or after a rest, begins a new proof.
+ *
+ *     a copy of up to 16 MiB, a suspect    is proved before its first byte is delivered
+ *     a larger copy, read in order         is hashed on the way; a wrong copy loses its last piece
+ *     a part of a larger copy              has only the place's block checksums
+ *
+ * A suspect has another time than recorded, or was wrong before, or the caller calls it so.
+ */
+
+#include "backends/blocking.h"
+
+enum { PROVED_FIRST_BYTES = 16 << 20 };
+
+struct proved_copy;
+
+/* The recent proofs in one place. Start with zeros. */
+struct proved {
+    struct proved_copy *copies; /* the least recently used first */
+    size_t count;
+};
+
+void proved_fini(struct proved *); /* after the end of all jobs */
+
+/*
+ * Like blocking_read, for a job. The hash must be known. DAMAGED: the copy is wrong. CONFLICT: the
+ * copy is wrong, and earlier reads have delivered pieces of the copy.
+ */
+enum outcome proved_read(struct proved *, struct blocking, struct reading *,
+    const struct fingerprint *wanted, bool is_suspect, struct report *);
+
+#endif

@@ -1,0 +1,16 @@
+#ifndef ACTORS_READER_INSPECTION_H
+#define ACTORS_READER_INSPECTION_H
+
+/*
+ * inspection - describes and hashes files of the primary, for rows that lack these facts.
+ *
+ * A plain local file also gets its block checksums (base/sums/sums.h), if it has none.
+ */
+
+#include "backends/blocking.h"
+#include "base/bytes.h"
+
+/* A job that pauses often. `asked` and `found` are the bodies of INSPECT and INSPECTED. */
+void inspection_run(struct blocking primary, bool is_plain, struct view asked, struct bytes *found);
+
+#endif

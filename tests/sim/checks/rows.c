@@ -1,0 +1,68 @@
+#include "tests/sim/checks/rows.h"
+
+#include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
+#include "base/disk.h"
+#include "tests/sim/checks/look.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/disk/vfs.h"
+#include "tests/sim/world.h"
+
+#include <string.h>
+
+/* A directory of a bucket may vanish with its last file. */
+static void
+check_row(void *primary, const struct catalog_row *row)
+{
+    if (!row->is_doubted && !snapshot_find(primary, row->path) &&
+        (row->kind != MKDIR || !settings_is_in_bucket(&world->settings, 0)))
+        world_complain("rows", "%s has a row, but does not exist", row->path);
+}
+
+static void
+check_path(struct catalog *catalog, struct keys *keys, const struct found *found)
+{
+    struct bytes content = { 0 };
+    uint8_t hash[CONTENT_HASH_BYTES];
+    struct catalog_row row;
+    const bool has_row = catalog_row_get(catalog, found->path, &row);
+
+    if (row.is_doubted)
+        return;
+    if (!has_row || found->is_directory != (row.kind == MKDIR))
+        world_complain("rows", "%s has no row of its kind", found->path);
+    if (found->is_directory || content_hash_view(row.hash).length == 0)
+        return;
+    if (row.size != found->size || row.mode != found->mode)
+        world_complain("rows", "%s has another size or mode than its row", found->path);
+    if (look_read(keys, 0, found->path, &content) && !strstr(found->path, SCRIPT_EXCLUDED)) {
+        content_hash_of(bytes_view(&content), hash);
+        if (memcmp(hash, row.hash, sizeof hash) != 0)
+            world_complain("rows", "%s has another hash than its row", found->path);
+    }
+    bytes_free(&content);
+}
+
+void
+rows_check(const struct snapshot *primary)
+{
+    struct keys *keys = settings_encrypts(&world->settings, 0) ? look_keys() : NULL;
+    const struct disk *const was = disk;
+    struct snapshot paths = *primary;
+    struct catalog *catalog;
+    struct report report;
+
+    disk = &sim_disk;
+    sim_vfs_use(&world->random);
+    if (catalog_open(&catalog, "/d0/data/.knarr", &report) != DONE ||
+        catalog_use_keys(catalog, keys, keys != NULL, &report) != DONE) {
+        world_complain("rows", "%s", report.text);
+    } else if (journal_is_at_rest(catalog)) { /* else only a recovery completes the rows */
+        catalog_rows(catalog, "/", "", SIZE_MAX, check_row, &paths);
+        for (size_t i = 0; i < paths.count; i++)
+            check_path(catalog, keys, &paths.at[i]);
+    }
+    catalog_close(&catalog);
+    keys_free(&keys);
+    disk = was;
+}
