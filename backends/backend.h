@@ -176,7 +176,7 @@ struct reading {
     unsigned served_by; /* 1 + serial of the backup that served the fallback reader; else 0 */
     bool shows_damage;  /* compare no checksums; ask no fallback reader after a failure */
     bool is_unchecked;  /* a result: a local file has no checksums */
-    bool is_hashed;     /* the caller hashes the file, so unchecked bytes need no other check */
+    enum { PROVE_UNCHECKED, PROVE_ALWAYS, PROVE_NEVER } proof; /* by fallback.check */
     /* With encryption: see backends/encrypted/encrypted.h. */
     const char *owner;    /* as in a PUT */
     bool takes_encrypted; /* the caller accepts the encrypted bytes as stored */
@@ -216,7 +216,7 @@ struct fallback {
      * is NULL if the content is stored elsewhere.
      */
     void (*read)(struct fallback *, struct reading *, enum outcome, const struct report *why);
-    /* The reading has its bytes, but is unchecked. Compare the file with its hash, and end. */
+    /* The reading has its bytes. Compare the file with its hash, and end. */
     void (*check)(struct fallback *, struct reading *);
 };
 

@@ -167,6 +167,7 @@ knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
                 .consistency = need.consistency,
                 .stale_ms = need.stale_ms,
                 .min_seq = need.min_seq,
+                .proves = need.proves,
             },
         },
     });

@@ -63,6 +63,7 @@ send_ask(struct get *self)
             .consistency = self->need->consistency,
             .stale_ms = self->need->stale_ms,
             .min_seq = self->need->min_seq,
+            .proves = self->need->proves,
         },
     };
     if (self->need->backup)

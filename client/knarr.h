@@ -128,6 +128,8 @@ struct knarr_need { /* options of a read; NULL: all defaults */
      * a path as in knarr_target. Or NULL.
      */
     const char *backup;
+    /* Have the primary's file compared with its hash, not only with its block checksums. Slower. */
+    bool proves;
     uint64_t version; /* read only this version: `version` of a result; 0: any */
 };
 

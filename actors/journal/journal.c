@@ -458,6 +458,7 @@ static const struct handler handlers[] = {
     { APPLIED, on_applied },
     { FLUSHED, on_flushed },
     { WALKED, on_walked },
+    { TOUCHED, on_touched },
     { INSPECTED, on_inspected },
     { PASSED, on_passed },
     { EXTRA, on_extra },

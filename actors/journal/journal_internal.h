@@ -158,6 +158,7 @@ struct migration {
     uint64_t since;    /* the last change before this pass */
     uint64_t closed;   /* directories that this pass could not list */
     char *closed_last; /* the last such directory, or NULL */
+    uint64_t edited;   /* files that this pass has left, because another program has edited them */
 };
 
 /* Files that a backup omits, because they are older than the backup. */
@@ -330,6 +331,7 @@ void rows_doubt(struct journal *, const struct op *);     /* the primary has ref
 void rows_doubt_path(struct journal *, const char *path); /* take the primary's state as the row */
 bool rows_have(struct journal *, const struct op *);      /* recovery: the rows show the change */
 void rows_forget_passed(struct journal *);                /* before a checkpoint commits */
+void on_touched(void *, struct envelope *);
 /* The recorded version of a file. Unknown if the row is doubted, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);
 /* The same by path. Also unknown during a change of the path. */

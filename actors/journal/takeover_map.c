@@ -27,6 +27,7 @@
 
 #include "actors/openviking/redirectmap.h"
 #include "actors/place/marker.h"
+#include "actors/store/store.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -237,8 +238,35 @@ copy_to_primary(struct maps *self, unsigned b, const char *path)
         return false;
     }
     LOG(INFO, "redirect_copied", "path=%s from=_backups/%s", log_quote(path), backup->name);
+    rows_doubt_path(self->journal, path);
     catalog_redirected_forget(self->journal->catalog, path);
     return true;
+}
+
+/* Only its time says that the primary's file is outdated, so the bytes stay. False: failed. */
+static bool
+set_aside(struct maps *self, const char *path, const struct looking *here)
+{
+    struct backend_args args = self->journal->primary;
+    const struct change directory = { .kind = MKDIR, .path = ASIDE_DIRECTORY, .mode = ASIDE_MODE };
+    struct change link = { .kind = LINK, .path = path, .mode = here->entry.mode };
+    struct backend *primary;
+    struct report untold;
+    bool is_kept;
+    char *name;
+
+    args.is_shared = true; /* with the primary's store */
+    if (here->outcome != DONE || args.wraps->open(&primary, &args, &untold) != DONE)
+        return here->outcome != DONE;
+    link.to = name = aside_name(path, here->entry.version);
+    is_kept = backend_do(args.wraps, primary, &directory, NULL, &untold) == DONE &&
+        backend_do(args.wraps, primary, &link, NULL, &untold) == DONE &&
+        backend_flush(args.wraps, primary, &untold) == DONE;
+    args.wraps->close(&primary);
+    if (is_kept)
+        catalog_aside_put(self->journal->catalog, 0, name, here->entry.size);
+    free(name);
+    return is_kept;
 }
 
 static bool
@@ -264,11 +292,15 @@ take_over_entry(struct maps *self, const char *path, const json_t *targets)
         return is_known ? ON_TARGET : UNDECIDED;
     if (is_newer(&former, &there) && is_newer(&former, &here) &&
         (!is_known || mtime_is_before(known.mtime_ns, former.entry.mtime_ns)))
-        return copy_to_primary(self, former.backup, path) ? ON_PRIMARY : UNDECIDED;
+        return set_aside(self, path, &here) && copy_to_primary(self, former.backup, path)
+            ? ON_PRIMARY
+            : UNDECIDED;
     if (is_known && there.outcome == DONE && known.size == there.entry.size &&
         known.mtime_ns == there.entry.mtime_ns)
         return ON_TARGET;
     if (is_newer(&there, &here)) {
+        if (!set_aside(self, path, &here))
+            return UNDECIDED;
         take_over_stub(self, path, &there);
         return ON_TARGET;
     }

@@ -76,7 +76,7 @@ read_piece(struct blocking place, struct proof *self, size_t length, struct repo
         .into = memory_resize(NULL, length),
         .length = length,
         .if_version = self->entry.version,
-        .is_hashed = true };
+        .proof = PROVE_NEVER };
     const enum outcome outcome = blocking_read(place, &reading, report);
 
     if (outcome == DONE)

@@ -78,9 +78,9 @@ is_outdated(const struct proved_copy *copy, const struct reading *reading)
 
 static enum outcome
 judge_piece(struct proved_copy *copy, struct blocking place, const struct reading *reading,
-    const struct fingerprint *wanted, bool is_suspect, struct report *report)
+    const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
 {
-    const bool proves_first = is_suspect || copy->was_wrong || wanted->size <= PROVED_FIRST_BYTES ||
+    const bool proves_first = copy->was_wrong || wanted->size <= first_bytes ||
         !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
     enum outcome outcome = DONE;
 
@@ -105,7 +105,7 @@ read_and_prove(struct blocking place, struct reading *reading, const struct fing
     struct report *report)
 {
     struct proof proof = { .path = reading->path, .owner = reading->owner };
-    enum outcome outcome = blocking_read(place, reading, report);
+    enum outcome outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
 
     if (outcome != DONE)
         return outcome;
@@ -117,23 +117,23 @@ read_and_prove(struct blocking place, struct reading *reading, const struct fing
 
 enum outcome
 proved_read(struct proved *self, struct blocking place, struct reading *reading,
-    const struct fingerprint *wanted, bool is_suspect, struct report *report)
+    const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
 {
     struct turn turn = { .fiber = place.fiber };
     struct proved_copy *copy;
     enum outcome outcome;
 
-    reading->is_hashed = true;
+    reading->proof = PROVE_NEVER;
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
         return read_and_prove(place, reading, wanted, report);
     copy = find_copy(self, reading->path);
     turn.has_come = !copy->turns;
     DL_APPEND(copy->turns, &turn);
-    outcome = blocking_read(place, reading, report);
+    outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
     if (!fiber_wait(place.fiber, &turn.has_come))
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
     if (outcome == DONE)
-        outcome = judge_piece(copy, place, reading, wanted, is_suspect, report);
+        outcome = judge_piece(copy, place, reading, wanted, first_bytes, report);
     DL_DELETE(copy->turns, &turn);
     if (copy->turns) {
         copy->turns->has_come = true;

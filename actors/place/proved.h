@@ -7,16 +7,17 @@
  * Clients read in pieces, so the proof of a copy (actors/place/proof.h) outlives one read. A read
  * from the first byte, or after a rest, begins a new proof.
  *
- *     a copy of up to 16 MiB, a suspect    is proved before its first byte is delivered
- *     a larger copy, read in order         is hashed on the way; a wrong copy loses its last piece
- *     a part of a larger copy              has only the place's block checksums
+ *     a copy of up to `first_bytes`    is proved before its first byte is delivered
+ *     a larger copy, read in order     is hashed on the way; a wrong copy loses its last piece
+ *     a part of a larger copy          has only the place's block checksums
  *
- * A suspect has another time than recorded, or was wrong before, or the caller calls it so.
+ * A copy with another time than recorded, or that was wrong before, is always proved first.
  */
 
 #include "backends/blocking.h"
 
-enum { PROVED_FIRST_BYTES = 16 << 20 };
+/* Values of `first_bytes`: a client waits some seconds for such a proof. */
+enum { PROVED_FIRST_BYTES = 16 << 20, PROVED_FIRST_DISK_BYTES = 1 << 30 };
 
 struct proved_copy;
 
@@ -29,10 +30,10 @@ struct proved {
 void proved_fini(struct proved *); /* after the end of all jobs */
 
 /*
- * Like blocking_read, for a job. The hash must be known. DAMAGED: the copy is wrong. CONFLICT: the
+ * Like blocking_read, for a job. A reading with `got` bytes is not read again. The hash must be known. DAMAGED: the copy is wrong. CONFLICT: the
  * copy is wrong, and earlier reads have delivered pieces of the copy.
  */
 enum outcome proved_read(struct proved *, struct blocking, struct reading *,
-    const struct fingerprint *wanted, bool is_suspect, struct report *);
+    const struct fingerprint *wanted, uint64_t first_bytes, struct report *);
 
 #endif

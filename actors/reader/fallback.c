@@ -192,7 +192,8 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
     task->keeper_count--;
     memmove(task->keepers, task->keepers + 1, task->keeper_count * sizeof *task->keepers);
     task->due_ms = clock_ms() + (task->keeper_count ? PATIENCE_MS : LAST_PATIENCE_MS);
-    if (task->is_damaged || (task->keeper_count == 0 && task->wanted.size <= PROVED_FIRST_BYTES))
+    if (task->is_damaged ||
+        (task->keeper_count == 0 && task->wanted.size <= PROVED_FIRST_DISK_BYTES))
         task->due_ms += task->wanted.size / PROOF_BYTES_PER_MS;
     body_share(&paths, &task->paths);
     host_wake_at(self->host, task->due_ms);
@@ -219,6 +220,15 @@ find(struct fallbacks *self, uint64_t ticket)
     return task;
 }
 
+/* A file with block checksums is rarely wrong, and a bucket would deliver the file twice. */
+static uint64_t
+first_bytes(const struct fallbacks *self, const struct reading *reading)
+{
+    if (reading->is_unchecked)
+        return PROVED_FIRST_DISK_BYTES;
+    return self->kind->traits & ENDS_AT_ONCE ? PROVED_FIRST_BYTES : 0;
+}
+
 /* If a client has replaced the file since the read, the hash may belong to the new file. */
 static enum outcome
 check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report)
@@ -234,7 +244,8 @@ check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report
     again.if_version = again.entry.version;
     again.attributes = NULL;
     again.shows_damage = true;
-    outcome = proved_read(&self->proved, primary, &again, &task->wanted, false, report);
+    outcome = proved_read(&self->proved, primary, &again, &task->wanted, first_bytes(self, &again),
+        report);
     if (outcome != DONE &&
         (is_absent(blocking_lookup(primary, &now, &untold), &untold) ||
             (now.entry.version != 0 && now.entry.version != again.if_version)))
@@ -244,10 +255,16 @@ check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report
 }
 
 static void
-on_checked(void *self, void *arg, enum outcome outcome, const struct report *report)
+on_checked(void *fallbacks, void *arg, enum outcome outcome, const struct report *report)
 {
+    struct fallbacks *self = fallbacks;
     struct fallback_read *task = arg;
 
+    if (outcome != DONE && report->cause == CAUSE_CONFLICT) /* found at the last piece */
+        host_post(self->host, "router",
+            &(struct message){ .tag = OFFLOAD,
+                .offload = { .path = view_of(task->reading->path), .damaged = true } },
+            NULL);
     task->outcome = outcome;
     task->report = *report;
     task->is_damaged = is_wrong_copy(outcome, report);
@@ -255,7 +272,7 @@ on_checked(void *self, void *arg, enum outcome outcome, const struct report *rep
         end(self, task, outcome);
         return;
     }
-    HASH_DEL(((struct fallbacks *) self)->reads, task);
+    HASH_DEL(self->reads, task);
     locate(self, task);
 }
 

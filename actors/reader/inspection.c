@@ -68,7 +68,7 @@ inspect(struct blocking primary, bool is_plain, const char *path, struct fingerp
         message.row.mode = file.entry.mode;
     }
     if (message.row.kind == PUT) {
-        if (!fingerprint_fits(&version, file.entry.size, file.entry.mtime_ns) &&
+        if (!fingerprint_covers(&version, file.entry.size, file.entry.mtime_ns) &&
             !hash_file(primary, is_plain, &file, &version))
             return;
         message.row.version = fingerprint_view(&version);

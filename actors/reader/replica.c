@@ -153,18 +153,26 @@ on_opened(void *arg, struct envelope *envelope)
 
 /* ---- reading ------------------------------------------------------------------------ */
 
-/* A copy may stand in for one piece of a damaged file, so no hash on the way would be complete. */
+/* Only kept content has no other source that could answer during a long proof. */
+static uint64_t
+first_bytes(const struct replica *self, const char *path)
+{
+    if (!path_is_internal(view_of(path)))
+        return UINT64_MAX;
+    return self->kind->traits & ENDS_AT_ONCE ? PROVED_FIRST_DISK_BYTES : PROVED_FIRST_BYTES;
+}
+
 static enum outcome
 read_copy(struct replica *self, struct fiber *fiber, const struct task *task,
     struct reading *reading, struct report *report)
 {
     const struct blocking place = { self->kind, self->backend, fiber };
-    const bool is_suspect = task->is_for_reader && !path_is_internal(view_of(reading->path));
     enum outcome outcome;
 
     if (!fingerprint_is_known(&task->wanted))
         return blocking_read(place, reading, report);
-    outcome = proved_read(&self->proved, place, reading, &task->wanted, is_suspect, report);
+    outcome = proved_read(&self->proved, place, reading, &task->wanted,
+        first_bytes(self, reading->path), report);
     if (is_wrong_copy(outcome, report) && !task->is_for_reader && reading->entry.version != 0 &&
         !mtime_is_near(reading->entry.mtime_ns, task->wanted.mtime_ns))
         report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
@@ -182,6 +190,7 @@ read_any_copy(struct replica *self, struct fiber *fiber, const struct task *task
 
     for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
         reading->path = paths.at + at;
+        reading->got = 0;
         if (read_copy(self, fiber, task, reading, &untold) == DONE)
             return DONE;
     }

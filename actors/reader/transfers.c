@@ -125,7 +125,8 @@ begin(struct transfer *transfer)
     transfer->has_ended = &has_ended;
     if (transfer->is_for_mend)
         self->fallback->read(self->fallback, &transfer->reading, REFUSED,
-            &(struct report){ CAUSE_DAMAGED, "no copy has the recorded hash" });
+            &(struct report){ CAUSE_DAMAGED,
+                "no copy has the recorded hash: the file is damaged or lost" });
     else
         self->kind->read(*self->backend, &transfer->reading);
     if (has_ended)
@@ -204,7 +205,8 @@ transfers_read(struct transfers *self, const struct message_read_request *asked)
     transfer->reading = (struct reading){ .offset = asked->offset,
         .length = asked->limit,
         .if_version = asked->version,
-        .shows_damage = asked->shows_damage };
+        .shows_damage = asked->shows_damage,
+        .proof = asked->proves ? PROVE_ALWAYS : PROVE_UNCHECKED };
     ask(self, transfer, asked->path);
 }
 

@@ -47,6 +47,13 @@ was_emptied(struct request *r, const struct entry *old)
     return true;
 }
 
+/* The change may read only a part of the old file. The journal then gets no hash of that file. */
+static bool
+proves_part_first(struct request *r)
+{
+    return is_unchecked(r) && prove_first(r);
+}
+
 /* Build a small file of `size` bytes from the old file, and from the new bytes at `head`. */
 static void
 commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t size)
@@ -210,6 +217,8 @@ granted_write(struct request *r)
     r->old = old;
     if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r, &old) || was_emptied(r, &old)))
         return;
+    if (r->how == AT_OFFSET && r->offset != old.size && proves_part_first(r))
+        return;
     if (r->mode == 0)
         r->mode = old.version ? old.mode : MODE_FILE;
     if (r->is_staged)
@@ -249,6 +258,8 @@ granted_truncate(struct request *r)
         return;
     r->old = old;
     r->mode = old.mode;
+    if (r->size > 0 && proves_part_first(r))
+        return;
     if (is_small(r, r->size))
         commit_rebuilt(r, PUT, 0, r->size);
     else
@@ -385,6 +396,18 @@ target_takes_directory(const struct request *r, struct report *report)
     return DONE;
 }
 
+/* True if a policy takes the file from some backup because of the new name. */
+static bool
+loses_copy(const struct request *r)
+{
+    const struct conf *conf = r->router->conf;
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if (plan_rule(conf, b, r->to, r->old.size) && !plan_rule(conf, b, r->path, r->old.size))
+            return true;
+    return false;
+}
+
 /* The record carries the file's content, so recovery does not need to find the file. */
 static void
 move_file(struct request *r, const struct entry *from)
@@ -396,7 +419,7 @@ move_file(struct request *r, const struct entry *from)
         return;
     } else if (is_small(r, from->size)) {
         commit_rebuilt(r, RENAME, 0, from->size);
-    } else {
+    } else if (!loses_copy(r) || !prove_first(r)) {
         upload_begin(r, r->path, UINT64_MAX, 0, false);
     }
 }

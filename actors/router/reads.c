@@ -124,7 +124,8 @@ read_by_reader(struct request *r)
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .limit = r->length,
-                .shows_damage = r->shows_damage },
+                .shows_damage = r->shows_damage,
+                .proves = r->proves },
         },
         NULL);
 }
@@ -192,7 +193,7 @@ void
 read_primary(struct request *r)
 {
     /* The first piece may be the whole file. Later pieces belong to a large file. */
-    if (!r->router->is_slow && (r->length <= SMALL_READ_BYTES || r->offset == 0))
+    if (!r->router->is_slow && !r->proves && (r->length <= SMALL_READ_BYTES || r->offset == 0))
         read_here(r);
     else
         read_by_reader(r);
@@ -250,6 +251,7 @@ read_begin(struct request *r, const struct message_read *m)
     r->min_seq = m->min_seq;
     r->is_for_primary = !asks_copies;
     r->shows_damage = m->consistency == UNCHECKED;
+    r->proves = m->proves && !r->shows_damage && m->length > 0;
     if (asks_copies || m->min_seq > 0)
         copies_ask(r);
     else

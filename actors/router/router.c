@@ -175,8 +175,7 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
     struct report worded = *report;
 
     if (report->cause == CAUSE_DAMAGED && request->has_lock && !request->is_committed &&
-        request->tag != OFFLOAD &&
-        request->tag != REPAIR) /* the change builds on the file, and may succeed later */
+        request->tag != OFFLOAD) /* the change builds on the file, and may succeed later */
         mend_primary(request->router, view_of(request->path));
     client_error_of_failure(request, &worded, false);
     request_answer(request, outcome, &worded);

@@ -124,6 +124,7 @@ struct request {
     bool is_for_primary; /* no backup is asked */
     bool is_damaged;     /* as in OFFLOAD */
     bool shows_damage;   /* as in READ_REQUEST */
+    bool proves;         /* as in READ */
     uint64_t seq;        /* the primary's seq of the path, or 0 */
     bool is_encrypted;   /* the body is encrypted, for the journal */
     enum change_kind encrypted_for;
@@ -147,6 +148,7 @@ struct request {
     uint64_t content_id;     /* as in OFFLOAD; else the content that was recalled last */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
     struct fingerprint base; /* of the first bytes of `old` that the change has read */
+    bool is_base_proved;     /* by prove_first() */
 
     /* for the answer */
     uint64_t result_size;
@@ -284,6 +286,8 @@ void on_mode(void *, struct envelope *);
 void granted_offload(struct request *);
 /* true: the file's content is recalled to the primary first; then change_granted runs again. */
 bool recall(struct request *, const struct entry *old);
+/* true: the file is proved first, and mended if damaged; then change_granted runs again. */
+bool prove_first(struct request *);
 /* true: the content stays on the backups when the file gets its new name. */
 bool moves_as_stub(const struct request *, const struct entry *from);
 /* Have the damaged file on the primary written again from a backup. */
@@ -327,6 +331,7 @@ enum outcome look_closely(struct request *, struct entry *, struct report *); /*
 enum outcome look_for_names(struct request *, bool *has_names, struct report *);
 /* Read the first `size` bytes of a small file, for a change of a part of the file. */
 enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
+bool is_unchecked(struct request *); /* the file has no block checksums */
 /* Check that every parent of path is a directory or does not exist. */
 enum outcome parents_fit(struct request *, const char *path, struct report *);
 void directories_forget(struct router *); /* when a directory is removed or renamed */

@@ -147,26 +147,39 @@ recall(struct request *r, const struct entry *old)
     return true;
 }
 
+bool
+prove_first(struct request *r)
+{
+    if (r->is_base_proved)
+        return false;
+    r->is_base_proved = r->is_damaged = true;
+    send_recall(r);
+    return true;
+}
+
+/* A file that the server may not read cannot be proved, but can be renamed. */
 void
 on_recalled(void *arg, struct envelope *envelope)
 {
     const struct message_recalled *m = &envelope_message(envelope)->recalled;
+    const bool was_right = m->cause == CAUSE_ALREADY_EXISTS;
+    const enum outcome outcome = was_right ? DONE : m->outcome;
     struct request *r = request_find(arg, m->request);
     struct report report = { .cause = m->cause };
 
-    ((struct router *) arg)->has_recalled = true;
+    ((struct router *) arg)->has_recalled |= !was_right;
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     r->is_damaged = false;
     if (r->tag == REPAIR)
-        request_answer(r, m->outcome, &report);
-    else if (m->outcome == DONE)
+        request_answer(r, outcome, &report);
+    else if (outcome == DONE || (r->is_base_proved && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);
     else if (r->tag == OFFLOAD)
         request_free(r);
     else
-        request_failed(r, m->outcome, &report);
+        request_failed(r, outcome, &report);
 }
 
 bool

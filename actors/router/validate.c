@@ -101,6 +101,18 @@ read_whole(struct request *r, uint64_t size, char *into, struct report *report)
     return size == 0 ? DONE : resume(r, blocking_read(suspend(r), &whole, report), report);
 }
 
+bool
+is_unchecked(struct request *r)
+{
+    char byte;
+    struct reading first = { .path = r->path, .into = &byte, .length = 1, .is_hasty = true };
+    struct report untold;
+
+    return !r->router->is_slow &&
+        backend_read(r->router->primary_kind, r->router->primary, &first, &untold) == DONE &&
+        first.is_unchecked;
+}
+
 /* ---- parents -------------------------------------------------------------------------------- */
 
 /*

@@ -33,6 +33,8 @@
 /* The second names of files that are set aside; see store_aside.c. */
 #define ASIDE_DIRECTORY "/" INTERNAL_PREFIX "-aside"
 #define ASIDE_INFIX ".aside-"
+enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a private directory */
+char *aside_name(const char *path, uint64_t version); /* in ASIDE_DIRECTORY; the caller frees it */
 
 /*
  * The store starts even if a backup cannot be opened. Until the place opens, every APPLY is
@@ -60,7 +62,7 @@ extern const struct actor_kind store_actor;
 void store_args_set_flush(struct store_args *);
 
 /* Further values of APPLY.kind: see actors/store/prune.h and actors/journal/redirect/offload.c. */
-enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE, APPLY_ASIDE, APPLY_MEND };
+enum { APPLY_PRUNE = 100, APPLY_KEEP, APPLY_SWEEP, APPLY_NOTE, APPLY_PROVE, APPLY_MEND };
 
 /*
  * A flag in the kind of a COMMIT, PROMISE or APPLY: the body is encrypted (base/crypto/cipher.h).

@@ -151,7 +151,7 @@ apply_new(struct store *self, const struct message_apply *m, struct body *take)
     apply->grows = m->kind & IS_GROWING;
     apply->may_extend = m->kind & IS_TAIL;
     apply->is_recall = self->number == 0 &&
-        ((m->kind == PUT && !m->inlined) || m->kind == APPLY_ASIDE || m->kind == APPLY_MEND);
+        ((m->kind == PUT && !m->inlined) || m->kind == APPLY_PROVE || m->kind == APPLY_MEND);
     self->unsettled += !apply->is_recall;
     apply->change = (struct change){
         .kind = (enum change_kind)(m->kind & ~KIND_FLAGS),
@@ -281,8 +281,8 @@ start(struct apply *apply)
         apply_run(apply, sweep_job);
     else if ((unsigned) kind == APPLY_NOTE)
         apply_run(apply, note_job);
-    else if ((unsigned) kind == APPLY_ASIDE)
-        apply_run(apply, aside_job);
+    else if ((unsigned) kind == APPLY_PROVE)
+        apply_run(apply, prove_job);
     else if ((unsigned) kind == APPLY_PRUNE || (unsigned) kind == APPLY_MEND ||
         (kind == PUT && !apply->is_inlined))
         fetch_start(apply);

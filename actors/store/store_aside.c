@@ -21,10 +21,7 @@
 #include <time.h>
 #include <xxhash.h>
 
-enum {
-    ASIDE_MODE = 0700, /* a file may come from a private directory */
-    PAGE_NAMES = 256,
-};
+enum { PAGE_NAMES = 256 };
 
 static void
 send_aside(const struct store *self, const char *name, uint64_t size)
@@ -65,7 +62,7 @@ link_aside(struct apply *apply, const struct proof *copy, const char *name, stru
     return RETRY;
 }
 
-/* Never CONFLICT, because that cause lets the journal replace the file. */
+/* Never CONFLICT or DAMAGED, because these causes let the journal replace the file. */
 static enum outcome
 explain(const struct apply *apply, const char *flaw, enum outcome outcome, struct report *report)
 {
@@ -73,7 +70,8 @@ explain(const struct apply *apply, const char *flaw, enum outcome outcome, struc
 
     if (outcome == DONE)
         return DONE;
-    return report_set(report, outcome, why.cause == CAUSE_CONFLICT ? CAUSE_BUSY : why.cause,
+    return report_set(report, outcome,
+        why.cause == CAUSE_CONFLICT || why.cause == CAUSE_DAMAGED ? CAUSE_BUSY : why.cause,
         "%s: %s is %s, and stays until it can be set aside: %.300s", apply->store->opened.name,
         path_excerpt(apply->path).text, flaw, why.text);
 }
@@ -94,18 +92,24 @@ aside_keep_newer(struct apply *apply, const struct proof *newer, struct report *
     return explain(apply, "newer than on the primary", outcome, report);
 }
 
-/* Without hard links, a later file may get the same version. So the bytes count, too. */
-static char *
-hidden_name(const char *path, const struct proof *copy)
+char *
+aside_name(const char *path, uint64_t version)
 {
     const bool fits = strlen(path) + sizeof ASIDE_DIRECTORY "/0123456789abcdef" <= PATH_BYTES_MAX;
+    const uint64_t id = XXH3_64bits_withSeed(path, strlen(path), version);
+
+    return memory_print(ASIDE_DIRECTORY "/%016" PRIx64 "%s", id, fits ? path : strrchr(path, '/'));
+}
+
+/* Without hard links, a later file may get the same version. So the bytes count, too. */
+static uint64_t
+version_of_bytes(const struct proof *copy)
+{
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
-    uint64_t id = XXH3_64bits_withSeed(path, strlen(path), copy->entry.version);
 
     if (copy->hash)
         content_hash_result(copy->hash, hash);
-    id = XXH3_64bits_withSeed(hash, sizeof hash, id);
-    return memory_print(ASIDE_DIRECTORY "/%016" PRIx64 "%s", id, fits ? path : strrchr(path, '/'));
+    return XXH3_64bits_withSeed(hash, sizeof hash, copy->entry.version);
 }
 
 enum outcome
@@ -120,7 +124,7 @@ aside_keep(struct apply *apply, const struct proof *wrong, struct report *report
 
     if (!(apply->store->kind->traits & KEEPS_OVER_RESTART))
         return DONE; /* no other program can change a place in memory */
-    name = hidden_name(apply->path, wrong);
+    name = aside_name(apply->path, version_of_bytes(wrong));
     outcome = blocking_change(apply_place(apply), &directory, NULL, report);
     if (outcome == DONE)
         outcome = link_aside(apply, wrong, name, report);
@@ -130,18 +134,37 @@ aside_keep(struct apply *apply, const struct proof *wrong, struct report *report
 
 /* ---- jobs ---------------------------------------------------------------------------------- */
 
-/* With another size or time, a client has replaced the file at the path, and the journal notices. */
+/* As prove_copy(). CONFLICT: the file is not damaged, but a client or another program wrote it. */
+static enum outcome
+prove_primary(struct apply *apply, struct proof *copy, struct report *report)
+{
+    const enum outcome outcome = prove_copy(apply_place(apply), copy, &apply->wanted, report);
+
+    if (!copy->hash || !fingerprint_is_known(&apply->wanted) ||
+        fingerprint_covers(&apply->wanted, copy->entry.size, copy->entry.mtime_ns))
+        return outcome;
+    if (outcome == DONE)
+        host_post(apply->store->host, "journal",
+            &(struct message){ .tag = TOUCHED,
+                .touched = { view_of(apply->path), apply->wanted_seq, copy->entry.mtime_ns } },
+            NULL);
+    else if (is_wrong_copy(outcome, report))
+        report->cause = CAUSE_CONFLICT;
+    return outcome;
+}
+
+/* DAMAGED: the bytes are wrong, and are set aside. */
 enum outcome
-aside_job(struct apply *apply, struct report *report)
+prove_job(struct apply *apply, struct report *report)
 {
     struct proof copy = { .path = apply->to ? apply->to : apply->path, .owner = apply->path };
-    enum outcome outcome = prove_copy(apply_place(apply), &copy, &apply->wanted, report);
+    const enum outcome outcome = apply->to
+        ? prove_copy(apply_place(apply), &copy, &apply->wanted, report)
+        : prove_primary(apply, &copy, report);
+    struct report failure;
 
-    if (is_wrong_copy(outcome, report))
-        outcome =
-            apply->to || fingerprint_fits(&apply->wanted, copy.entry.size, copy.entry.mtime_ns)
-            ? aside_keep(apply, &copy, report)
-            : DONE;
+    if (is_wrong_copy(outcome, report) && aside_keep(apply, &copy, &failure) != DONE)
+        *report = failure;
     proof_fini(&copy);
     return outcome;
 }
@@ -152,7 +175,6 @@ begin_mend(struct apply *apply, const struct proof *wrong, struct report *report
 {
     enum outcome outcome;
 
-    apply->change.kind = PUT;
     apply->is_mend = fingerprint_is_known(&apply->wanted);
     outcome = fetch_await(apply, apply->path, 1, report);
     if (outcome == DONE && wrong)
@@ -184,10 +206,18 @@ check_parents(const struct apply *apply, struct report *report)
 enum outcome
 mend_job(struct apply *apply, struct report *report)
 {
+    const bool rewrites = !apply->compares;
     struct proof copy = { .path = apply->path };
-    enum outcome outcome = prove_copy(apply_place(apply), &copy, &apply->wanted, report);
+    enum outcome outcome = prove_primary(apply, &copy, report);
+    const bool is_sound = outcome == DONE || report->cause == CAUSE_CONFLICT;
 
-    if (is_wrong_copy(outcome, report))
+    apply->change.kind = PUT;
+    apply->compares = false;
+    if (is_sound && rewrites)
+        fetch_from_start(apply);
+    else if (is_sound)
+        outcome = report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "the file is not damaged");
+    else if (is_wrong_copy(outcome, report))
         outcome = begin_mend(apply, &copy, report);
     else if (is_absent(outcome, report) && check_parents(apply, report) == DONE)
         outcome = begin_mend(apply, NULL, report);

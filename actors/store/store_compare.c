@@ -173,6 +173,25 @@ compare_file(struct apply *apply, struct proof *copy, struct report *report)
     return looks_equal ? set_mode(apply, report) : order_copy(apply, report);
 }
 
+/* The copy of a file would remove the directory, with files that may exist nowhere else. */
+static enum outcome
+replace_directory(struct apply *apply, const struct entry *here, struct report *report)
+{
+    const struct change removal = { .kind = REMOVE, .path = apply->path, .seq = apply->change.seq };
+    const enum outcome outcome = is_replaced_version(apply, here)
+        ? DONE
+        : blocking_change(apply_place(apply), &removal, NULL, report);
+
+    if (outcome == DONE)
+        return order_copy(apply, report);
+    if (report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
+        "%s: the directory %s is in the way of a file. Move the directory away, or run knarr prune "
+        "%s",
+        apply->store->opened.name, path_excerpt(apply->path).text, apply->store->opened.name);
+}
+
 static enum outcome
 compare_job(struct apply *apply, struct report *report)
 {
@@ -184,7 +203,7 @@ compare_job(struct apply *apply, struct report *report)
     if (outcome != DONE)
         return is_absent(outcome, report) ? order_copy(apply, report) : outcome;
     if (here.entry.is_directory)
-        return apply->change.kind == MKDIR ? DONE : order_copy(apply, report);
+        return apply->change.kind == MKDIR ? DONE : replace_directory(apply, &here.entry, report);
     outcome = compare_file(apply, &copy, report);
     proof_fini(&copy);
     return outcome;
@@ -211,6 +230,46 @@ compare_on_chunk(struct apply *apply, const struct message_chunk *m, const struc
     apply->change.mtime_ns = copy_mtime_ns(m->mtime_ns);
     apply->content_id = m->content_id;
     apply_run(apply, compare_job);
+}
+
+/* Without a fallback: this very copy would stand in for a damaged file. */
+static enum outcome
+prove_source(struct apply *apply, struct proof *copy, struct report *report)
+{
+    struct fingerprint source = { .size = apply->change.size };
+    enum outcome outcome;
+
+    apply->compares = apply->shows_damage = true;
+    outcome = hash_primary(apply, &source, report);
+    apply->fetched = apply->version = 0;
+    if (outcome == DONE && content_hash_is(copy->hash, source.hash))
+        return DONE;
+    if (outcome == RETRY)
+        return RETRY;
+    if (fingerprint_covers(&apply->wanted, apply->change.size, apply->change.mtime_ns) &&
+        (outcome == DONE || is_wrong_copy(outcome, report)))
+        return fetch_found_damage(apply, report);
+    return aside_keep(apply, copy, report);
+}
+
+enum outcome
+compare_excluded(struct apply *apply, struct report *report)
+{
+    struct lookup here = { .path = apply->path };
+    enum outcome outcome = blocking_lookup(apply_place(apply), &here, report);
+    struct proof copy = { .path = apply->path, .entry = here.entry };
+
+    if (outcome != DONE || here.entry.is_directory)
+        return is_absent(outcome, report) ? DONE : outcome;
+    outcome = prove_copy(apply_place(apply), &copy, &apply->wanted, report);
+    if (outcome == DONE)
+        outcome = prove_source(apply, &copy, report);
+    else if (outcome == REFUSED && (apply->removes || is_replaced_version(apply, &copy.entry)))
+        outcome = DONE; /* a client has replaced these bytes */
+    else if (outcome == REFUSED)
+        outcome = aside_keep(apply, &copy, report);
+    proof_fini(&copy);
+    return outcome;
 }
 
 enum outcome

@@ -55,7 +55,7 @@ send_fetch(struct apply *apply, const char *path, uint64_t length)
                 .length = apply->growth && length > 0 ? grow_left(apply) : length,
                 .version = apply->version,
                 .plain = apply->compares && length > 0,
-                .shows_damage = apply->growth != NULL,
+                .shows_damage = apply->growth || apply->shows_damage,
                 .wanted = apply->is_mend ? fingerprint_view(&apply->wanted) : view_of(""),
             },
         },
@@ -173,6 +173,16 @@ prune_job(struct apply *apply, struct report *report)
     if ((unsigned) apply->change.kind == APPLY_PRUNE)
         return prune_tree(&prune, apply->path, report);
     return prune_absent(&prune, apply->path, report);
+}
+
+/* The primary has the file, but a policy excludes the file from this backup. */
+static enum outcome
+exclude_job(struct apply *apply, struct report *report)
+{
+    const enum outcome outcome = compare_excluded(apply, report);
+
+    apply->removes = true;
+    return outcome == DONE ? prune_job(apply, report) : outcome;
 }
 
 /* The bytes that the change keeps in memory until the backend has consumed them. */
@@ -351,20 +361,16 @@ hash_bytes(struct apply *apply, struct view bytes)
     return is_right;
 }
 
-static void
-refuse_damage(struct apply *apply)
+enum outcome
+fetch_found_damage(const struct apply *apply, struct report *report)
 {
-    struct report report;
-
     if (apply->store->number > 0)
         host_post(apply->store->host, "router",
             &(struct message){ .tag = OFFLOAD,
                 .offload = { .path = view_of(apply->path), .damaged = true } },
             NULL);
-    report_set(&report, REFUSED, CAUSE_DAMAGED, "primary: %s is damaged. Run knarr verify --repair",
-        path_excerpt(apply->path).text);
-    apply_cancel(apply);
-    apply_end(apply, REFUSED, &report);
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "primary: %s is damaged. Run knarr verify --repair", path_excerpt(apply->path).text);
 }
 
 void
@@ -387,8 +393,9 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
     struct report report;
 
     if (!apply->is_begun && apply_is_excluded(apply, apply->path, m->size)) {
-        apply->removes = true; /* excluded, although the primary has the file */
-        apply_run(apply, prune_job);
+        apply->change.size = m->size;
+        apply->change.mtime_ns = m->mtime_ns;
+        apply_run(apply, exclude_job);
         return;
     }
     if (!apply->is_begun && m->content_id && !apply->has_none_kept && apply->store->number > 0) {
@@ -410,10 +417,12 @@ take_bytes(struct apply *apply, const struct message_chunk *m, struct body *body
         fetch_again(apply, &report);
         return;
     }
-    if (hash_bytes(apply, body_view(body)))
-        fetch_give(apply, body, size_of(m));
-    else
-        refuse_damage(apply);
+    if (!hash_bytes(apply, body_view(body))) {
+        apply_cancel(apply);
+        apply_end(apply, fetch_found_damage(apply, &report), &report);
+        return;
+    }
+    fetch_give(apply, body, size_of(m));
 }
 
 void

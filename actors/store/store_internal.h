@@ -46,6 +46,7 @@ struct apply {
     uint64_t wanted_seq;
     struct content_hash *fetched_hash; /* while the wanted version is fetched; else NULL */
     struct decryptor *decryptor;       /* for that hash, if the bytes arrive encrypted */
+    bool shows_damage;                 /* as in FETCH */
     bool is_mend;                      /* fetch the wanted version from a backup */
     bool is_inlined, is_barrier, is_begun;
     bool is_sated;   /* fetch more only after the earlier bytes are consumed */
@@ -183,6 +184,8 @@ void applies_advance(struct store *);
 void fetch_start(struct apply *); /* a PUT without its content, or a prune */
 void fetch_stop(struct apply *);
 void fetch_drop_hash(struct apply *);
+/* The primary's file is damaged: ask for a mend, and describe the failure. */
+enum outcome fetch_found_damage(const struct apply *, struct report *);
 /* `length` 0 asks for metadata. UINT64_MAX asks for content of apply.path, and may be delayed. */
 void fetch_request(struct apply *, const char *path, uint64_t length);
 void send_fetch(struct apply *, const char *path, uint64_t length); /* at once */
@@ -214,6 +217,8 @@ void pace_work(struct store *);
 
 /* store_compare.c */
 void compare_on_chunk(struct apply *, const struct message_chunk *, const struct report *);
+/* For a job, before a policy takes the copy away. DONE: the removal loses no bytes. */
+enum outcome compare_excluded(struct apply *, struct report *);
 /* Set only the attributes if the copy is right. Otherwise fetch the file. */
 enum outcome attributes_job(struct apply *, struct report *);
 
@@ -221,7 +226,7 @@ enum outcome attributes_job(struct apply *, struct report *);
 /* For a job: give a wrong copy a second name. DONE: another file may replace the copy. */
 enum outcome aside_keep(struct apply *, const struct proof *wrong, struct report *);
 enum outcome aside_keep_newer(struct apply *, const struct proof *newer, struct report *);
-enum outcome aside_job(struct apply *, struct report *); /* an APPLY_ASIDE */
+enum outcome prove_job(struct apply *, struct report *); /* an APPLY_PROVE */
 enum outcome mend_job(struct apply *, struct report *);  /* an APPLY_MEND */
 void asides_report(struct store *);                      /* after the place is opened */
 

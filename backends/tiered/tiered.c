@@ -127,7 +127,9 @@ on_read(void *owner, void *arg, enum outcome outcome, const struct report *repor
     else if (outcome != DONE && self->fallback && !reading->shows_damage &&
         is_unreadable(reading, report->cause))
         self->fallback->read(self->fallback, reading, outcome, report);
-    else if (outcome == DONE && self->fallback && reading->is_unchecked && !reading->is_hashed)
+    else if (outcome == DONE && self->fallback &&
+        (reading->proof == PROVE_ALWAYS ||
+            (reading->proof == PROVE_UNCHECKED && reading->is_unchecked)))
         self->fallback->check(self->fallback, reading);
     else
         reading->ended(reading, outcome, report);

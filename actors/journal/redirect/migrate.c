@@ -24,7 +24,8 @@
  * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
  * A directory that may not be listed does not block the migration. The answer to the client reports
- * the directory, and the next start tries again.
+ * the directory, and the next start tries again. A file that another program has edited stays as
+ * it is, with all its copies, and the answer says so.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
@@ -106,11 +107,16 @@ static void
 send_answer(struct journal *self, uint64_t request)
 {
     const struct migration *migration = &self->migration;
-    const bool is_partial = !migration->is_on && migration->closed > 0;
+    const bool is_partial = !migration->is_on && migration->closed + migration->edited > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
-    if (is_partial)
+    if (is_partial && migration->closed == 0)
+        report_set(&report, REFUSED, CAUSE_CONFLICT,
+            "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
+            "knarr verify --repair names these files",
+            migration->edited);
+    else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%" PRIu64
             " files and copies were not in their places, and are now; but the server may "
@@ -245,25 +251,68 @@ copy_wanted(struct journal *self, struct view keepers, uint64_t wanted, char *id
     return length;
 }
 
-/* Former targets release the content only when every current target has it. */
+static void
+prove(struct journal *self, uint64_t store, const char *path, uint64_t content_id)
+{
+    offload_task_prove(self, PROVING, store, path, content_id);
+    self->migration.checks++;
+}
+
+/* Former targets release the content only when every target has it, and a new proof holds. */
 static void
 change_keepers(struct journal *self, struct catalog_redirected *redirected, uint64_t wanted)
 {
-    uint64_t keepers = journal_targets(self, redirected->keepers);
-    char ids[4 * BACKUPS_MAX];
+    const struct fingerprint version = redirected_wanted(self, redirected);
+    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    const unsigned first = (unsigned) __builtin_ctzll(wanted);
 
-    if (wanted & ~keepers) {
+    if (wanted != keepers)
         note_wrong(self);
+    if (wanted & ~keepers) {
         redirected->is_open = true;
         put(self, redirected);
-    } else if (keepers & ~wanted) {
-        note_wrong(self);
-        redirected->keepers =
-            (struct view){ ids, copy_wanted(self, redirected->keepers, wanted, ids) };
-        put(self, redirected);
-        map_changes(self, redirected->path);
-        self->offload.unswept |= keepers & ~wanted;
+    } else if (wanted != keepers && fingerprint_is_known(&version) &&
+        offload_task_may_start(self, first)) {
+        prove(self, first + 1, redirected->path, redirected->content_id);
     }
+}
+
+static void
+release_former_keepers(struct journal *self, const struct offload_task *task)
+{
+    const struct conf_targets *targets;
+    struct catalog_redirected redirected;
+    char ids[4 * BACKUPS_MAX];
+
+    if (self->offload.later || !catalog_redirected_get(self->catalog, task->path, &redirected) ||
+        redirected.content_id != task->content_id ||
+        !plan_redirect(self->conf, task->path, redirected.size, &targets))
+        return;
+    self->offload.unswept |= journal_targets(self, redirected.keepers) & ~targets->set;
+    redirected.keepers =
+        (struct view){ ids, copy_wanted(self, redirected.keepers, targets->set, ids) };
+    put(self, &redirected);
+    map_changes(self, task->path);
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+/* The proof of a keeper that stays, or of a primary's file with another size or time. */
+void
+migrate_proved(struct journal *self, const struct offload_task *task,
+    const struct message_applied *m)
+{
+    self->migration.checks--;
+    if (m->store > 0 && m->outcome == DONE)
+        release_former_keepers(self, task);
+    if (m->cause == CAUSE_DAMAGED || (m->store > 0 && cause_is_absent(m->cause)))
+        journal_mend_primary(self, task->path);
+    if (m->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
+        self->migration.is_right = false;
+        return;
+    }
+    self->migration.edited++;
+    LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(task->path));
 }
 
 /* ---- one file: backups ------------------------------------------------------------------- */
@@ -361,7 +410,7 @@ migrate_checked(struct journal *self, const struct offload_task *task,
         return;
     }
     note_wrong(self);
-    if (is_wanted && is_there && !has_directory)
+    if (is_wanted && is_there)
         journal_compare_file(self, backup, task->path, task->size);
     else
         journal_enqueue(self, backup, PUT, task->path, task->size);
@@ -404,7 +453,7 @@ is_edited(struct journal *self, const char *path, const struct message_place *pl
     if (row.seq > self->migration.since || journal_is_changing(self, path))
         self->migration.is_right = false; /* the walk may be older than a client's change */
     else
-        LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(path));
+        prove(self, 0, path, 0);
     return true;
 }
 
@@ -478,7 +527,7 @@ conclude(struct journal *self)
     }
     migration->is_through = migration->is_over = false;
     migration->is_right = true;
-    migration->closed = 0;
+    migration->closed = migration->edited = 0;
     migration->since = self->next_seq - 1;
     migration->backoff_ms = migration->backoff_ms ? 2 * migration->backoff_ms : BACKOFF_MIN_MS;
     if (migration->backoff_ms > BACKOFF_MAX_MS)

@@ -75,16 +75,12 @@ static void
 release(struct journal *self, const struct catalog_redirected *redirected)
 {
     const struct fingerprint wanted = redirected_wanted(self, redirected);
-    const struct message_apply apply = { .kind = APPLY_ASIDE,
-        .inlined = true,
-        .wanted = fingerprint_view(&wanted) };
 
     if (!redirected->is_stub && fingerprint_is_known(&wanted) &&
         !offload_task_find(self, redirected->content_id) &&
         !offload_task_is_under_way(self, RELEASING, 0, redirected->content_id) &&
         !journal_is_changing(self, redirected->path))
-        offload_task_send(self, RELEASING, 0, redirected->path, &apply, NULL)->content_id =
-            redirected->content_id;
+        offload_task_prove(self, RELEASING, 0, redirected->path, redirected->content_id);
 }
 
 /* ---- keeping ------------------------------------------------------------------------- */
@@ -390,28 +386,9 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
         NULL);
 }
 
-/* After a mend, the file gets a new content id, and the old content becomes garbage. */
-static void
-set_kept_aside(struct journal *self, const struct catalog_redirected *redirected)
-{
-    const struct fingerprint wanted = redirected_wanted(self, redirected);
-    char stored[KEPT_PATH_BYTES];
-
-    kept_path(stored, redirected->content_id);
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (catalog_is_keeper(redirected->keepers, self->ids[b]))
-            offload_task_send(self, SETTING_ASIDE, b + 1, redirected->path,
-                &(struct message_apply){ .kind = APPLY_ASIDE,
-                    .to = view_of(stored),
-                    .inlined = true,
-                    .barrier = true,
-                    .wanted = fingerprint_view(&wanted) },
-                NULL);
-}
-
 /* The store fetches the content. */
 static struct offload_task *
-send_recall(struct journal *self, const char *path, bool is_mend)
+send_recall(struct journal *self, const char *path, bool is_stub, bool is_damaged)
 {
     struct fingerprint wanted;
     struct catalog_row row;
@@ -419,7 +396,9 @@ send_recall(struct journal *self, const char *path, bool is_mend)
     catalog_row_get(self->catalog, path, &row);
     wanted = row_fingerprint(&row);
     return offload_task_send(self, RECALLING, 0, path,
-        &(struct message_apply){ .kind = is_mend ? APPLY_MEND : PUT,
+        &(struct message_apply){ .kind = is_stub ? PUT : APPLY_MEND,
+            .compares = !is_stub && is_damaged,
+            .wanted_seq = row.seq,
             .mode = row.mode,
             .attributes = row.attributes,
             .wanted = fingerprint_view(&wanted) },
@@ -438,9 +417,10 @@ offload_recall(struct journal *self, const struct op *op)
         send_recalled(self, op->request, DONE, CAUSE_NONE, view_of(""));
         return;
     }
-    if (is_stub && op->is_damaged)
-        set_kept_aside(self, &redirected);
-    task = send_recall(self, op->path, op->is_damaged && !is_stub);
+    for (unsigned b = 0; b < self->backup_count && is_stub && op->is_damaged; b++)
+        if (catalog_is_keeper(redirected.keepers, self->ids[b]))
+            offload_task_prove(self, SETTING_ASIDE, b + 1, op->path, redirected.content_id);
+    task = send_recall(self, op->path, is_stub, op->is_damaged);
     self->offload.recalls++;
     task->request = op->request;
     task->content_id = is_stub ? redirected.content_id : 0;
@@ -544,8 +524,10 @@ offload_applied(struct journal *self, const struct message_applied *m)
             return true;
         }
         break;
-    case RELEASING:
-        if (m->outcome == DONE || cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY)
+    case PROVING: migrate_proved(self, task, m); break;
+    case RELEASING: /* the router notices a file that is gone or replaced */
+        if (m->outcome == DONE || cause_is_absent(m->cause) || m->cause == CAUSE_IS_A_DIRECTORY ||
+            m->cause == CAUSE_DAMAGED || m->cause == CAUSE_CONFLICT)
             ask_router(self, task->path, task->content_id);
         break;
     case PRUNING:

@@ -27,9 +27,10 @@ enum offload_task_kind {
     NOTING,
     ASKED,
     CHECKING,
-    RELEASING,
-    SETTING_ASIDE,
-    PRUNING
+    PRUNING,       /* a file that was set aside */
+    RELEASING,     /* the proof of the primary's file, before its content leaves */
+    SETTING_ASIDE, /* the proof of kept content, before a mend replaces the content */
+    PROVING,       /* the proofs of a migration: see migrate_proved() */
 };
 
 struct offload_task {
@@ -57,6 +58,9 @@ void offload_tasks_expire(struct journal *); /* tasks that have reached until_ms
 /* Send an internal change of the journal to a store. Store 0 is the primary's store. */
 struct offload_task *offload_task_send(struct journal *, enum offload_task_kind, uint64_t store,
     const char *path, const struct message_apply *, struct body *take_body);
+/* Send an APPLY_PROVE: of the primary's file, or of the content that a backup keeps. */
+void offload_task_prove(struct journal *, enum offload_task_kind, uint64_t store, const char *path,
+    uint64_t content_id);
 bool offload_task_may_start(const struct journal *,
     unsigned backup); /* another task may start now */
 bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, unsigned backup,
@@ -78,6 +82,7 @@ void garbage_sweep(struct journal *);
 /* Start to offload a file from the primary, without a change of the file. */
 void migrate_redirect(struct journal *, const char *path, uint64_t size, uint64_t mtime_ns,
     uint32_t mode);
+void migrate_proved(struct journal *, const struct offload_task *, const struct message_applied *);
 void migrate_checked(struct journal *, const struct offload_task *, const struct message_applied *);
 
 /* The recorded version of the content. Unknown if the row has no hash, or is of another version. */

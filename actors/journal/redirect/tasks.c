@@ -3,6 +3,7 @@
  */
 #include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -58,7 +59,7 @@ offload_forget_backups(struct journal *self)
     HASH_ITER(hh, self->offload.tasks, task, next)
     {
         if (task->kind == KEEPING || task->kind == CLEANING || task->kind == SWEEPING ||
-            task->kind == CHECKING || task->kind == SETTING_ASIDE)
+            task->kind == CHECKING || task->kind == SETTING_ASIDE || task->kind == PROVING)
             offload_task_end(self, task);
     }
     self->offload.swept = 0;
@@ -94,6 +95,27 @@ offload_task_send(struct journal *self, enum offload_task_kind kind, uint64_t st
     message.apply.path = view_of(task->path);
     journal_post(self, store, &message, take_body);
     return task;
+}
+
+/* After a mend, the removal of the old content must not overtake the proof. */
+void
+offload_task_prove(struct journal *self, enum offload_task_kind kind, uint64_t store,
+    const char *path, uint64_t content_id)
+{
+    struct message_apply apply = { .kind = APPLY_PROVE,
+        .inlined = true,
+        .barrier = kind == SETTING_ASIDE };
+    char stored[KEPT_PATH_BYTES];
+    struct fingerprint wanted;
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, path, &row);
+    wanted = row_fingerprint(&row);
+    kept_path(stored, content_id);
+    apply.to = view_of(store > 0 ? stored : "");
+    apply.wanted = fingerprint_view(&wanted);
+    apply.wanted_seq = row.seq;
+    offload_task_send(self, kind, store, path, &apply, NULL)->content_id = content_id;
 }
 
 void

@@ -148,6 +148,24 @@ rows_note(struct journal *self, const struct op *op)
         put(self, op, (struct catalog_row){ .path = op->path, .kind = REMOVE });
 }
 
+/* `touch`, or a copy of the workspace, changes times and no content. */
+void
+on_touched(void *arg, struct envelope *envelope)
+{
+    const struct message_touched *m = &envelope_message(envelope)->touched;
+    struct journal *self = arg;
+    char *path = view_dup(m->path);
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, path, &row) && row.seq == m->seq) {
+        row.mtime_ns = m->mtime_ns;
+        catalog_row_put(self->catalog, &row);
+    }
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+    free(path);
+}
+
 /* ---- doubts ------------------------------------------------------------------------------ */
 
 void
@@ -164,16 +182,24 @@ rows_doubt_path(struct journal *self, const char *doubted)
     settle_soon(self);
 }
 
+/*
+ * A doubted row takes the primary's state, even the loss of a file. So doubt as few rows as
+ * possible. On a disk, only the removal of a tree stops halfway; other changes leave only parents.
+ */
 void
 rows_doubt(struct journal *self, const struct op *op)
 {
+    const bool is_atomic = op->kind != REMOVE_TREE && (self->primary.wraps->traits & RENAMES_WHOLE);
+    const char *const paths[] = { op->path, op->to, NULL };
+    struct catalog_row row;
+
     if (op->kind == STUB)
         return;
     self->settling.refusals++;
-    rows_doubt_path(self, op->path);
-    if (op->to)
-        rows_doubt_path(self, op->to);
-    if (takes_tree(op))
+    for (const char *const *path = paths; *path; path++)
+        if (!is_atomic || !catalog_row_get(self->catalog, *path, &row))
+            rows_doubt_path(self, *path);
+    if (!is_atomic && takes_tree(op))
         catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
 }
 

@@ -9,6 +9,7 @@
 #include "cli/knarr/output/json.h"
 #include "cli/knarr/output/receipt.h"
 #include "cli/knarr/output/text.h"
+#include "cli/knarr/repair/checked.h"
 #include "cli/knarr/source.h"
 #include "cli/knarr/target.h"
 
@@ -294,9 +295,10 @@ static void
 get_batch(struct folder *self)
 {
     struct batch *batch = self->batch;
+    const struct knarr_need need = checked_need(self->need);
     bool is_stored[KNARR_BATCH_FILES];
 
-    knarr_read_batch(self->plan.knarr, batch->files, batch->count, self->need);
+    knarr_read_batch(self->plan.knarr, batch->files, batch->count, &need);
     target_store_batch(batch->files, batch->paths, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];

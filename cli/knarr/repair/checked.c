@@ -77,12 +77,23 @@ is_edited(struct knarr *knarr, const char *uri, const struct knarr_result *read)
     return is_current;
 }
 
+struct knarr_need
+checked_need(const struct knarr_need *given)
+{
+    struct knarr_need need = given ? *given : (struct knarr_need){ .min_seq = 0 };
+
+    need.proves = true;
+    return need;
+}
+
 enum knarr_outcome
 checked_get(struct knarr *knarr, const char *uri,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_need *need, struct knarr_result *result)
 {
-    if (knarr_get(knarr, uri, 0, UINT64_MAX, take, context, need, result) == KNARR_DONE &&
+    const struct knarr_need proved = checked_need(need);
+
+    if (knarr_get(knarr, uri, 0, UINT64_MAX, take, context, &proved, result) == KNARR_DONE &&
         is_edited(knarr, uri, result))
         call_failed("warning: another program has changed %s. Run knarr verify --repair", uri);
     return result->outcome;

@@ -15,7 +15,10 @@ char **checked_backups(struct knarr *);
 bool checked_hash(struct knarr *, const char *uri, uint64_t *size,
     uint8_t hash[CONTENT_HASH_BYTES]);
 
-/* Like knarr_get of a whole file, with a warning if another program has edited the file. */
+/* The options of a read that the server proves. The argument may be NULL. */
+struct knarr_need checked_need(const struct knarr_need *);
+
+/* A proved knarr_get of a whole file, with a warning if another program has edited the file. */
 enum knarr_outcome checked_get(struct knarr *, const char *uri,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_need *, struct knarr_result *);

@@ -47,8 +47,9 @@ struct copy {
     /* Set by judge_file(). */
     bool is_right;
     bool has_wrong_attributes;
-    const char *problem; /* damaged, different, attributes, missing, extra, unread; or NULL */
-    const char *advice;  /* why there is no remedy; or NULL */
+    /* damaged, different, touched, attributes, missing, extra, unread; or NULL */
+    const char *problem;
+    const char *advice; /* why there is no remedy; or NULL */
     enum remedy remedy;
 };
 

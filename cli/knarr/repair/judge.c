@@ -100,6 +100,9 @@ judge_copy(const struct file *file, struct copy *copy)
         note(copy, "different", REMEDY_NONE, IN_THE_WAY);
     else if (!copy->is_right)
         note(copy, is_edited(file, copy) ? "different" : "damaged", REMEDY_COMPARE, NULL);
+    else if (copy->backup == ON_PRIMARY && fingerprint_is_known(&file->record.version) &&
+        !has_time(copy, file->record.version.mtime_ns))
+        note(copy, "touched", REMEDY_MEND, NULL); /* the server records the new time */
     else if (!copy->is_kept && is_in(file->suspected, copy) &&
         (!has_time(copy, right->mtime_ns) || copy->mode != right->mode))
         note(copy, "different", REMEDY_COMPARE, NULL);

@@ -511,7 +511,8 @@ is_primary_right(struct repair *self, const char *path, const struct record *rec
     progress_add(&self->progress, copy.size);
     return copy.state == COPY_FILE &&
         (!fingerprint_is_known(&record->version) ||
-            memcmp(copy.hash, record->version.hash, sizeof copy.hash) == 0);
+            (memcmp(copy.hash, record->version.hash, sizeof copy.hash) == 0 &&
+                fingerprint_fits(&record->version, copy.size, copy.mtime_ns)));
 }
 
 static bool

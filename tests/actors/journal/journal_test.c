@@ -248,6 +248,12 @@ what_was_found_wrong_is_pending_for_sure_before_it_is_copied(void)
 {
     journal_begin();
     journal_send((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
+    check(journal_receive(to_backup)->apply.compares);
+    journal_send((struct message){ .tag = APPLIED,
+        .applied = { .store = 1,
+            .attempt = envelope_message(journal_heard)->apply.attempt,
+            .outcome = RETRY,
+            .cause = CAUSE_CONFLICT } });
     check(backup_is_to_copy("/a"));
     journal_run("cp -a \"$PWD\" \"$PWD-cut\""); /* the state after a crash right now */
     journal_stop();

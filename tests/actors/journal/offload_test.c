@@ -83,7 +83,7 @@ a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
     answer(to_backup, 1, REFUSED, CAUSE_UNSUPPORTED);
     answer(to_other, 2, DONE, CAUSE_NONE);
     check(!journal_receive_soon(to_router)); /* until the primary's file is proved */
-    check(journal_receive(to_primary)->apply.kind == APPLY_ASIDE);
+    check(journal_receive(to_primary)->apply.kind == APPLY_PROVE);
     journal_send((struct message){ .tag = APPLIED,
         .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
     check(journal_receive(to_router)->tag == OFFLOAD &&

@@ -133,6 +133,9 @@ def compared(place, service):
         place.start()
         place.knarr("plan", "--apply", "--wait")
         place.in_sync()
+        for name in "store", "b1":  # the newer bytes are set aside
+            has(place.knarr("prune", name, "--yes"), "1 file is removed")
+        place.in_sync()
         same(told(place), {"store": ["extra /default/resources/d/f "],
                            "b1": ["different /default/resources/e/a mode"], "cache": []})
 

@@ -18,7 +18,7 @@ import encryption_story
 import rows
 from read_story import reading
 from repair_story import PRIMARY, ROOT, at, begin, edit, put, repair, rot, settle
-from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, same, until, without_checksums
+from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until, without_checksums
 
 MIB = 1 << 20
 LARGE = random.Random(1).randbytes(2 * MIB + 5)
@@ -240,6 +240,8 @@ def damage_replaces_no_copy(place):
     until(lambda: place.status()["state"] == "idle", "the backup has the mode")
     same(read(place, "a"), b"pay 100")
     place.knarr("verify", "--content")
+    forge(at(place, PRIMARY, "a"), content_of(at(place, PRIMARY, "b")))
+    same(read(place, "a"), b"pay 100")
 
 
 def no_change_builds_on_damage(place):
@@ -254,15 +256,88 @@ def no_change_builds_on_damage(place):
 
 
 def huge_file(place):
-    """The first download meets the damage at its last piece, and `get` begins again."""
+    """`a` has the bytes and checksums of another file. `get` meets that at the last piece, and begins again."""
     begin(place, agfs=pdf_to("b1", "b2"))
-    for name in "a", "a.pdf":
-        put(place, name, HUGE)
+    for name, content in ("a", HUGE), ("other", HUGE[::-1]), ("a.pdf", HUGE):
+        create(place.path("in", name), content)
+        os.utime(place.path("in", name), (5, 5))
+    place.knarr("import", "in", ROOT + "d")
     place.knarr("plan", "--apply", "--wait")
-    for where, name in (PRIMARY, "a"), ("b1", "a.pdf"):
-        rot(without_checksums(at(place, where, name)), MIB)
-        place.knarr("get", ROOT + name, name)
-        same(content_of(place.path(name)) == HUGE, True, name)
+    place.in_sync()
+    shutil.copy2(at(place, PRIMARY, "d/other"), at(place, PRIMARY, "d/a"))
+    place.knarr("get", ROOT + "d/a", "a")
+    same(content_of(place.path("a")) == HUGE, True)
+    rot(without_checksums(at(place, "b1", "d/a.pdf")), MIB)
+    same(read(place, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])
+
+
+def parts_of_a_damaged_file(place):
+    begin(place)
+    for name, words, content in (("a", ("write", "--offset", "1", "--content", "x"), LARGE[:1] + b"x" + LARGE[2:]),
+                                 ("b", ("truncate", "100"), LARGE[:100]), ("c", ("truncate", str(MIB)), LARGE[:MIB])):
+        put(place, name, LARGE)
+        rot(without_checksums(at(place, PRIMARY, name)), 50)
+        place.knarr(words[0], ROOT + name, *words[1:], "--wait")
+        same(content_of(at(place, "b1", name)) == content, True, name)
+
+
+def former_keeper(place):
+    begin(place, agfs=pdf_to("b1", "b2"))
+    put(place, "a.pdf", b"pay 100")
+    place.knarr("plan", "--apply", "--wait")
+    settle(place)
+    forge(at(place, "b2", "a.pdf"), b"pay 900")
+    place.configure(backups(place, "b1", "b2"), agfs=pdf_to("b2"))
+    place.knarr("reload")
+    place.knarr("plan", "--apply", "--wait")
+    await_content(place, "b1", "a.pdf", None)
+    same((read(place, "a.pdf"), set_aside(place, "b2")), (b"pay 100", [b"pay 900"]))
+
+
+def excluded(place):
+    place.configure()
+    place.start()
+    for name in "a.tmp", "b", "sound.tmp":
+        put(place, name, LARGE)
+    for name in "a.tmp", "b":
+        rot(at(place, PRIMARY, name), -1)
+    place.configure([backup("b1", place.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
+    place.knarr("reload")
+    place.knarr("mv", ROOT + "b", ROOT + "b.tmp")
+    place.run("plan", "--apply", "--wait")
+    until(lambda: not os.listdir(at(place, "b1")), "the backup has no excluded file")
+    same([content_of(at(place, PRIMARY, name)) == LARGE for name in ("a.tmp", "b.tmp")], [True, True])
+    same(set_aside(place, "b1"), [])
+
+
+def touched(place):
+    begin(place)
+    for name, words in ("a", ("verify", "--repair")), ("b", ("plan", "--apply", "--wait")):
+        put(place, name, b"same")
+        edit(at(place, PRIMARY, name), b"same")
+        place.knarr(*words)
+        place.in_sync()
+        rows_are_right(place)
+        place.knarr("verify")
+    same((set_aside(place, "primary"), set_aside(place, "b1")), ([], []))
+
+
+def refused_changes(place):
+    """A refused rename must not record the loss of a file. A refused removal is half done."""
+    needs_root()
+    place.nobody()
+    place.configure([])
+    place.start()
+    for name in "p/d/lost", "p/d/a":
+        place.write(ROOT + name, "x")
+    before = recorded(place)
+    os.remove(at(place, PRIMARY, "p/d/lost"))
+    os.chown(at(place, PRIMARY, "p"), 0, 0)
+    place.refused("mv", ROOT + "p/d", ROOT + "p/e")
+    settle(place)
+    same(recorded(place), before)
+    place.refused("rm", "-r", ROOT + "p/d")
+    rows_are_right(place)
 
 
 def old_copy_at_a_new_target(place):
@@ -292,7 +367,7 @@ def release(place):
     edit(at(place, PRIMARY, "edited.pdf"), b"pay 300")
     place.configure(agfs=pdf_to("b1"))
     place.knarr("reload")
-    place.knarr("plan", "--apply", "--wait")
+    has(place.refused("plan", "--apply", "--wait"), "differ from their recorded versions")
     same([name for name in os.listdir(at(place, PRIMARY)) if name.endswith("pdf")], ["edited.pdf"])
     same({read(place, name + ".pdf") for name in ("right", "rotten", "tagged")}, {b"pay 100"})
     same((set_aside(place, "primary"), set_aside(place, "b1")), ([b"pay 200"], [b"pay 900"]))
@@ -312,6 +387,25 @@ def comparison(place):
     place.in_sync()
     same([content_of(at(place, "b1", name)) for name in ("emptied", "rotten")], [b"pay 100"] * 2)
     same(set_aside(place, "b1"), [b"pay 900"])
+
+
+def directory_in_the_way(place):
+    create(at(place, PRIMARY, "a"), b"a file")
+    create(at(place, "b1", "a/photo"), b"mine")
+    place.configure()
+    place.start()
+    until(lambda: "is in the way" in place.knarr("sync", "status"), "the copy is refused")
+    same(content_of(at(place, "b1", "a/photo")), b"mine")
+
+
+def outdated_by_a_map(place):
+    create(at(place, PRIMARY, "a.pdf"), b"older")
+    os.utime(at(place, PRIMARY, "a.pdf"), (5, 5))
+    create(at(place, PRIMARY, ".redirect.json"), b'{"version": 1, "entries": {"a.pdf": {"targets": ["b1"]}}}')
+    create(at(place, "b1", "a.pdf"), b"newer")
+    place.configure(agfs=pdf_to("b1"))
+    place.start()
+    same((read(place, "a.pdf"), set_aside(place, "primary")), (b"newer", [b"older"]))
 
 
 # ---- set aside -----------------------------------------------------------------------------------
@@ -354,10 +448,17 @@ stories = [
     ("a right copy is used while its mode or name is pending", pending_mode_and_name),
     ("damage on the primary replaces no right copy", damage_replaces_no_copy),
     ("no append builds on damage, also without checksums", no_change_builds_on_damage),
-    ("a huge file without checksums is hashed on the way", huge_file),
+    ("a huge file is proved, too", huge_file),
+    ("a change of a part first mends a damaged file", parts_of_a_damaged_file),
+    ("a former target keeps the content until the remaining copy is proved", former_keeper),
+    ("an exclude takes a copy away only after a proof of the primary's file", excluded),
+    ("a new time alone is no damage, and is recorded", touched),
+    ("a refused change leaves true rows", refused_changes),
     ("a wrong old copy at a new target does not become the only copy", old_copy_at_a_new_target),
     ("the primary releases a file only after a proof of both copies", release),
     ("a comparison keeps right copies, and sets wrong copies aside", comparison),
+    ("a directory on a backup is not replaced by a comparison", directory_in_the_way),
+    ("a file that a map of OpenViking outdates is set aside", outdated_by_a_map),
     ("bytes that a mend replaces are kept, counted, listed and pruned", edits_are_kept),
 ]
 

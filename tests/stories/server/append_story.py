@@ -131,10 +131,10 @@ def edit_before_replay(place):
     place.stop(signal.SIGKILL)
     edit(at(place, PRIMARY, "log"), LOG[::-1] + b"other")
     place.start()
-    place.in_sync()
-    same(content_of(at(place, PRIMARY, "log")) == LOG[::-1] + b"one", True)
-    found = json.loads(place.run("verify", "--repair", "--json").stdout)["findings"]
-    assert [one for one in found if one["place"] == "primary"], found
+    until(lambda: place.run("verify", "--repair").returncode == 0 and content_of(at(place, PRIMARY, "log")) == LOG + b"one",
+          "the file is mended")
+    aside, = json.loads(place.knarr("prune", "primary", "--json"))
+    same(content_of(place.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one", True)
 
 
 def later_mode(place):

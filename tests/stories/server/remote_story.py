@@ -23,8 +23,9 @@ from encryption_story import configure, damage, key_of, put
 from envelope import unseal
 from regions import Regions
 from services import free_ports
+from repair_story import ask
 from support import (PATIENCE_SECONDS, backup, content_of, failed_operations, has, main, same, seconds_of, tree,
-                     until, without_checksums)
+                     until)
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -316,7 +317,7 @@ def strangers(place):
     Worker(place)
     place.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", 4, "stranger", "far", 5, True, 1000]
+    hail = ["HAIL", 5, "stranger", "far", 5, True, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(place)
     before = memory_of(server)
@@ -409,7 +410,7 @@ def of_another_version(place):
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
-        same(answer, ["ADMIT", 4, 0, 2])
+        same(answer, ["ADMIT", 5, 0, 2])
         has(reason, "the worker speaks protocol %d, and the server speaks protocol 4" % version, "install the same version")
         until(lambda: reason in place.said(), "the log has the refusal")
 
@@ -453,7 +454,7 @@ class Server:
         raise AssertionError("the worker says nothing")
 
     def admit(self, peer, session):
-        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 4, session, 0, ""])])
+        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 5, session, 0, ""])])
 
     def beat(self, peer, session):
         self.socket.send_multipart([peer, struct.pack("<4Q", session, 0, 0, 0)])
@@ -819,11 +820,8 @@ def down_for_a_while(place, net):
         place.knarr("put", "-", ROOT + "large", stdin=os.urandom(MIB) * 200)
 
     def write_over():
-        path = without_checksums(place.path("data/viking/default/resources/large"))
-        times = os.stat(path)
-        with open(path, "r+b") as file:
-            file.write(os.urandom(MIB))
-        os.utime(path, ns=(times.st_atime_ns, times.st_mtime_ns))
+        mtime_ns = os.stat(place.path("data/viking/default/resources/large")).st_mtime_ns
+        same(ask(place, "WRITE", ROOT + "large", 3, 0, MIB, 0, 0, 0, 0, mtime_ns, body=os.urandom(MIB))[0][3], "none")
 
     net.link("home", "far", delay_ms=10, rate_mbit=400)
     dial(place, net)
