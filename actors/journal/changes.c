@@ -525,12 +525,21 @@ primary_done(struct journal *self, struct op *op)
         wait_free(wait);
 }
 
+/* On a disk, a refused rename has at most made parents. No backup may remove the old name. */
+void
+update_limit_refused(const struct journal *self, struct update *u)
+{
+    if (u->kind == RENAME && (self->primary.wraps->traits & RENAMES_WHOLE))
+        *u = (struct update){ .seq = u->seq, .kind = PUT, .path = u->to };
+}
+
 /* The state of the primary is unknown now, so every backup compares the path. */
 static void
 enqueue_comparison(struct journal *self, const struct op *op)
 {
-    const struct update u = update_of(op);
+    struct update u = update_of(op);
 
+    update_limit_refused(self, &u);
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((op->targets | op->compared) & (UINT64_C(1) << b))
             queue_compare(self->queues, b, &u, NULL);

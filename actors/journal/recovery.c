@@ -210,6 +210,8 @@ enqueue_again(struct journal *self, const struct again *again)
         .is_applied = !again->is_aborted && !again->is_pending_record,
     };
 
+    if (again->is_aborted)
+        update_limit_refused(self, &p);
     for (unsigned b = 0; b < self->backup_count; b++) {
         uint64_t backup = UINT64_C(1) << b;
 

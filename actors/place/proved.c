@@ -26,7 +26,8 @@ struct proved_copy {
     struct turn *turns;
     struct proof proof;
     uint64_t used_ms;
-    bool was_wrong;
+    uint8_t hash[CONTENT_HASH_BYTES];        /* wanted */
+    enum { UNPROVED, RIGHT, WRONG } verdict; /* of the last proof */
     char path[];
 };
 
@@ -67,33 +68,43 @@ find_copy(struct proved *self, const char *path)
 }
 
 /* A second download shares the proof of a download in progress. */
-static bool
-is_outdated(const struct proved_copy *copy, const struct reading *reading)
+static void
+renew(struct proved_copy *copy, const struct reading *reading, const struct fingerprint *wanted)
 {
-    const struct proof *proof = &copy->proof;
+    struct proof *proof = &copy->proof;
+    const bool is_outdated = proof->entry.version != reading->entry.version ||
+        memcmp(copy->hash, wanted->hash, sizeof copy->hash) != 0 ||
+        clock_ms() - copy->used_ms > REST_MS;
 
-    return proof->entry.version != reading->entry.version || clock_ms() - copy->used_ms > REST_MS ||
-        (reading->offset == 0 && proof->hashed == proof->entry.size);
+    if (is_outdated || (reading->offset == 0 && proof->hashed == proof->entry.size))
+        proof_fini(proof);
+    if (is_outdated && copy->verdict == RIGHT)
+        copy->verdict = UNPROVED;
+    memcpy(copy->hash, wanted->hash, sizeof copy->hash);
+    proof->owner = reading->owner;
 }
 
 static enum outcome
 judge_piece(struct proved_copy *copy, struct blocking place, const struct reading *reading,
     const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
 {
-    const bool proves_first = copy->was_wrong || wanted->size <= first_bytes ||
+    const bool is_cheap = wanted->size <= PROVED_FIRST_BYTES && (place.kind->traits & ENDS_AT_ONCE);
+    bool proves_first = wanted->size <= first_bytes ||
         !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
-    enum outcome outcome = DONE;
+    enum outcome outcome;
 
-    if (is_outdated(copy, reading))
-        proof_fini(&copy->proof);
-    copy->proof.owner = reading->owner;
+    renew(copy, reading, wanted);
+    if (copy->verdict != UNPROVED)
+        proves_first = copy->verdict == WRONG || is_cheap;
+    copy->used_ms = clock_ms();
     proof_add(&copy->proof, reading);
-    if (proves_first || copy->proof.hashed == wanted->size)
-        outcome = prove_copy(place, &copy->proof, wanted, report);
+    if (!proves_first && copy->proof.hashed < wanted->size)
+        return DONE;
+    outcome = prove_copy(place, &copy->proof, wanted, report);
     copy->used_ms = clock_ms();
     if (outcome != DONE && !is_wrong_copy(outcome, report))
         return outcome;
-    copy->was_wrong = outcome != DONE;
+    copy->verdict = outcome == DONE ? RIGHT : WRONG;
     if (outcome == DONE || proves_first)
         return outcome;
     report->cause = CAUSE_CONFLICT;

@@ -11,7 +11,8 @@
  *     a larger copy, read in order     is hashed on the way; a wrong copy loses its last piece
  *     a part of a larger copy          has only the place's block checksums
  *
- * A copy with another time than recorded, or that was wrong before, is always proved first.
+ * A copy with another time than recorded, or that was wrong before, is always proved first. A copy
+ * that was right before is hashed on the way, unless a new proof is cheap.
  */
 
 #include "backends/blocking.h"

@@ -14,12 +14,11 @@
 #include <uthash.h>
 
 enum {
-    PATIENCE_MS = 1000,        /* timeout for a keeper, if another keeper remains */
-    LAST_PATIENCE_MS = 10000,  /* timeout for the last keeper */
-    OPENING_MS = 3000,         /* after a start, places may not be open yet */
-    CLOSING_MS = 2000,         /* at a reload, the old stores end before that */
-    BACKOFF_MS = 20,           /* delay between attempts during that time */
-    PROOF_BYTES_PER_MS = 2000, /* a slow backup; the time for its proof adds to the timeout */
+    PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
+    LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
+    OPENING_MS = 3000,        /* after a start, places may not be open yet */
+    CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
+    BACKOFF_MS = 20,          /* delay between attempts during that time */
     CHECKS_MAX = 256,
 };
 
@@ -29,6 +28,8 @@ struct fallback_read {
     struct reading *reading;
     uint64_t keepers[BACKUPS_MAX]; /* serial numbers; not asked yet */
     size_t keeper_count;
+    uint64_t asked;      /* 1 + the serial number of the keeper that is being asked; else 0 */
+    bool has_second_try; /* a slow keeper was put at the end of the list */
     uint64_t due_ms;
     bool is_backing_off;
     struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
@@ -47,6 +48,7 @@ struct fallbacks {
     struct proved proved;
     struct fallback_read *reads;
     uint64_t next_ticket;
+    uint64_t slow; /* as in `asked`: the keeper that has timed out last */
     uint64_t opening_until_ms;
 };
 
@@ -62,6 +64,7 @@ locate(struct fallbacks *self, struct fallback_read *task)
 {
     task->due_ms = UINT64_MAX; /* the journal always answers */
     task->is_backing_off = false;
+    task->asked = 0;
     number(self, task);
     host_post(self->host, "journal",
         &(struct message){
@@ -178,6 +181,7 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
 
     if (task->keeper_count == 0 && clock_ms() < self->opening_until_ms) {
         task->is_backing_off = true;
+        task->asked = 0;
         task->due_ms = clock_ms() + BACKOFF_MS;
         host_wake_at(self->host, task->due_ms);
         return;
@@ -188,13 +192,12 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
     }
     HASH_DEL(self->reads, task);
     number(self, task);
+    task->asked = 1 + task->keepers[0];
     replica_name(name, task->keepers[0]);
     task->keeper_count--;
     memmove(task->keepers, task->keepers + 1, task->keeper_count * sizeof *task->keepers);
-    task->due_ms = clock_ms() + (task->keeper_count ? PATIENCE_MS : LAST_PATIENCE_MS);
-    if (task->is_damaged ||
-        (task->keeper_count == 0 && task->wanted.size <= PROVED_FIRST_DISK_BYTES))
-        task->due_ms += task->wanted.size / PROOF_BYTES_PER_MS;
+    task->due_ms =
+        clock_ms() + (task->keeper_count > task->has_second_try ? PATIENCE_MS : LAST_PATIENCE_MS);
     body_share(&paths, &task->paths);
     host_wake_at(self->host, task->due_ms);
     host_post(self->host, name,
@@ -308,6 +311,11 @@ fallback_located(struct fallbacks *self, const struct message_located *m, struct
     assert(m->keepers.length <= sizeof task->keepers);
     task->keeper_count = m->keepers.length / sizeof *task->keepers;
     memcpy(task->keepers, m->keepers.at, m->keepers.length);
+    for (size_t i = 0; i + 1 < task->keeper_count; i++)
+        if (1 + task->keepers[i] == self->slow) { /* else each piece would wait again */
+            task->keepers[i] = task->keepers[i + 1];
+            task->keepers[i + 1] = self->slow - 1;
+        }
     if (!task->reading->shows_damage) {
         task->wanted = fingerprint_from(m->wanted);
         body_clear(&task->paths);
@@ -356,6 +364,8 @@ fallback_answered(struct fallbacks *self, const struct message_kept_response *m,
     struct fallback_read *task = find(self, m->ticket);
     struct reading *reading;
 
+    if (self->slow == 1 + m->backup)
+        self->slow = 0;
     if (!task)
         return;
     reading = task->reading;
@@ -369,8 +379,8 @@ fallback_answered(struct fallbacks *self, const struct message_kept_response *m,
         end(self, task, DONE);
         return;
     }
-    if (m->cause == CAUSE_CONFLICT && !task->is_damaged) { /* earlier pieces may be bad, too */
-        excuse(task, RETRY, CAUSE_CONFLICT, "", m->reason);
+    if (m->cause == CAUSE_CONFLICT) { /* earlier pieces may be bad, too */
+        report_set(&task->report, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
         end(self, task, RETRY);
         return;
     }
@@ -381,6 +391,27 @@ fallback_answered(struct fallbacks *self, const struct message_kept_response *m,
     else
         excuse(task, RETRY, CAUSE_NETWORK,
             "its content is kept elsewhere, and cannot be had from there now: ", m->reason);
+    ask_next(self, task);
+}
+
+void
+fallbacks_wait_for(struct fallbacks *self, uint64_t backup)
+{
+    for (struct fallback_read *task = self->reads; task; task = task->hh.next)
+        if (task->asked == 1 + backup)
+            task->due_ms = clock_ms() + LAST_PATIENCE_MS;
+}
+
+/* A slow keeper may have the only right copy. */
+static void
+time_out(struct fallbacks *self, struct fallback_read *task)
+{
+    self->slow = task->asked;
+    if (task->keeper_count > 0 && !task->has_second_try)
+        task->keepers[task->keeper_count++] = task->asked - 1;
+    task->has_second_try = true;
+    excuse(task, RETRY, CAUSE_TIMEOUT,
+        "its content is kept elsewhere, and does not come from there", view_of(""));
     ask_next(self, task);
 }
 
@@ -396,9 +427,7 @@ fallbacks_woken(struct fallbacks *self)
             HASH_DEL(self->reads, task);
             locate(self, task);
         } else if (task->due_ms <= now) {
-            excuse(task, RETRY, CAUSE_TIMEOUT,
-                "its content is kept elsewhere, and does not come from there", view_of(""));
-            ask_next(self, task);
+            time_out(self, task);
         } else if (task->due_ms != UINT64_MAX) {
             host_wake_at(self->host, task->due_ms);
         }

@@ -32,6 +32,7 @@ struct fallback *fallback_of(struct fallbacks *);
 
 void fallback_located(struct fallbacks *, const struct message_located *, struct body *take);
 void fallback_answered(struct fallbacks *, const struct message_kept_response *, struct view bytes);
+void fallbacks_wait_for(struct fallbacks *, uint64_t backup); /* after a HASHING */
 /* The actors that were asked may be gone: restart every read. */
 void fallbacks_renew(struct fallbacks *);
 /* Handle timeouts. Call from woken(); the reads set the timer. */

@@ -434,6 +434,14 @@ on_kept_response(void *state, struct envelope *envelope)
 }
 
 static void
+on_hashing(void *state, struct envelope *envelope)
+{
+    struct reader *self = state;
+
+    fallbacks_wait_for(self->fallbacks, envelope_message(envelope)->hashing.backup);
+}
+
+static void
 on_reconfigure(void *state, struct envelope *envelope)
 {
     (void) envelope;
@@ -446,6 +454,7 @@ static const struct handler handlers[] = {
     { WALK, on_walk },
     { INSPECT, on_inspect },
     { LOCATED, on_located },
+    { HASHING, on_hashing },
     { KEPT_RESPONSE, on_kept_response },
     { RECONFIGURE, on_reconfigure },
 };

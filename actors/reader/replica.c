@@ -17,6 +17,7 @@
 enum {
     OPEN_AGAIN_MS = 200, /* pause after a failed open; reads get the same error */
     JOBS_MAX = 256,
+    HASHING_MS = 100, /* between two HASHING messages */
 };
 
 /* A READ_BACKUP or a READ_KEPT. */
@@ -45,6 +46,7 @@ struct replica {
 
     struct fibers jobs;
     struct proved proved;
+    uint64_t hashing_ms; /* of the last HASHING */
     struct browse *browses;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
 };
@@ -317,6 +319,11 @@ replica_settled(void *arg)
 {
     struct replica *self = arg;
 
+    if (self->jobs.paused && clock_ms() - self->hashing_ms >= HASHING_MS) {
+        self->hashing_ms = clock_ms();
+        host_post(self->host, "reader",
+            &(struct message){ .tag = HASHING, .hashing = { self->backup } }, NULL);
+    }
     if (fibers_resume(&self->jobs))
         host_wake_at(self->host, clock_ms());
 }

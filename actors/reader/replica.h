@@ -11,6 +11,7 @@
  *     sends     BACKUP_RESPONSE   to the router
  *               BROWSED           to the router
  *               KEPT_RESPONSE     to the reader
+ *               HASHING           to the reader
  *
  * The replica has its own handle of the backup's place, so a read waits for no flush. With its own
  * thread, a hanging backup delays no other actor. The replica opens the place only while the store

@@ -16,6 +16,7 @@
 
 #include "actors/router/router_internal.h"
 
+#include "actors/place/proved.h"
 #include "actors/reader/replica.h"
 #include "actors/worker/remote.h"
 #include "backends/backend.h"
@@ -433,7 +434,10 @@ copies_woken(struct router *self)
 
         copy->is_stuck = true;
         copies_forget(r);
-        note_failure(r, copy);
+        if (r->wanted.size > PROVED_FIRST_BYTES && is_current(r, copy))
+            copy->misses++; /* the proof goes on, and serves later reads */
+        else
+            note_failure(r, copy);
         renumber(r);
         ask_next(r);
     }

@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -315,7 +316,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         forget(self, op->path, false);
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no %s", op->path);
     }
-    if (redirected.size != op->size || redirected.mtime_ns != op->mtime_ns) {
+    if (redirected.size != op->size || !mtime_is_near(op->mtime_ns, redirected.mtime_ns)) {
         migrate_redirect(self, op->path, op->size, op->mtime_ns, op->mode);
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
     }
@@ -323,6 +324,7 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
     if (redirected.keepers.length == 0)
         return report_set(report, REFUSED, CAUSE_CONFLICT, "nobody keeps %s yet", op->path);
+    op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the keepers */
     body_copy(&op->body, redirected.keepers);
     return DONE;
 }

@@ -42,6 +42,8 @@ fits_row(struct walk *walk, const struct catalog_row *row)
     if (walk->entry.is_dated_late &&
         backend_look(walk->kind, walk->backend, walk->path, &exact, &untold) == DONE)
         walk->entry = exact;
+    if (walk->entry.mtime_ns == row->mtime_ns) /* a shorter file is then damaged, not older */
+        return fingerprint_covers(&recorded, walk->entry.size, walk->entry.mtime_ns);
     return fingerprint_fits(&recorded, walk->entry.size, walk->entry.mtime_ns);
 }
 

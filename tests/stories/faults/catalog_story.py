@@ -185,6 +185,18 @@ def taken_over(place):
     same(repair(place), {("repaired", "primary"): ("damaged", "b1", "mended")})
 
 
+def scan_after_a_restore(place):
+    begin(place)
+    for name in "lost", "cut":
+        put(place, name, b"pay 100")
+    same(place.stop(), 0)
+    os.remove(at(place, PRIMARY, "lost"))
+    forge(at(place, PRIMARY, "cut"), b"pay 1")
+    place.knarr("restore", "b1", "--missing")
+    place.start()
+    same([read(place, name) for name in ("lost", "cut")], [b"pay 100"] * 2)
+
+
 # ---- the hash decides ----------------------------------------------------------------------------
 
 
@@ -326,16 +338,16 @@ def refused_changes(place):
     """A refused rename must not record the loss of a file. A refused removal is half done."""
     needs_root()
     place.nobody()
-    place.configure([])
+    place.configure()
     place.start()
     for name in "p/d/lost", "p/d/a":
-        place.write(ROOT + name, "x")
+        put(place, name, b"x")
     before = recorded(place)
     os.remove(at(place, PRIMARY, "p/d/lost"))
     os.chown(at(place, PRIMARY, "p"), 0, 0)
     place.refused("mv", ROOT + "p/d", ROOT + "p/e")
     settle(place)
-    same(recorded(place), before)
+    same((recorded(place), content_of(at(place, "b1", "p/d/lost"))), (before, b"x"))
     place.refused("rm", "-r", ROOT + "p/d")
     rows_are_right(place)
 
@@ -444,6 +456,7 @@ stories = [
     ("also with encryption, and after a new key", encrypted_hashes),
     ("an encrypted workspace shows no hash, not even an older one", no_plain_hash),
     ("existing files get rows and hashes, and can be mended", taken_over),
+    ("the scan after a restore does not record damage", scan_after_a_restore),
     ("an encrypted copy of another file is neither served nor used", swapped),
     ("a right copy is used while its mode or name is pending", pending_mode_and_name),
     ("damage on the primary replaces no right copy", damage_replaces_no_copy),
