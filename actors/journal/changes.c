@@ -525,11 +525,17 @@ primary_done(struct journal *self, struct op *op)
         wait_free(wait);
 }
 
+bool
+primary_is_atomic(const struct journal *self)
+{
+    return (self->primary.wraps ? self->primary.wraps : self->primary_kind)->traits & RENAMES_WHOLE;
+}
+
 /* On a disk, a refused rename has at most made parents. No backup may remove the old name. */
 void
 update_limit_refused(const struct journal *self, struct update *u)
 {
-    if (u->kind == RENAME && (self->primary.wraps->traits & RENAMES_WHOLE))
+    if (u->kind == RENAME && primary_is_atomic(self))
         *u = (struct update){ .seq = u->seq, .kind = PUT, .path = u->to };
 }
 

@@ -307,6 +307,7 @@ void op_set_attributes(struct op *, struct view);
 struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
 void send_refused(struct journal *, const struct op *, enum outcome, const struct report *);
+bool primary_is_atomic(const struct journal *); /* a disk, not a bucket */
 /* Limit the comparison after a refused change to the paths that may have changed. */
 void update_limit_refused(const struct journal *, struct update *);
 void primary_applied(struct journal *, const struct message_applied *);

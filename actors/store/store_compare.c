@@ -261,6 +261,9 @@ compare_excluded(struct apply *apply, struct report *report)
 
     if (outcome != DONE || here.entry.is_directory)
         return is_absent(outcome, report) ? DONE : outcome;
+    if (apply->removes && !fingerprint_is_known(&apply->wanted) &&
+        here.entry.size != apply->change.size)
+        return DONE; /* a client has replaced the file */
     outcome = prove_copy(apply_place(apply), &copy, &apply->wanted, report);
     if (outcome == DONE)
         outcome = prove_source(apply, &copy, report);

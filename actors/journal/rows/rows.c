@@ -189,7 +189,7 @@ rows_doubt_path(struct journal *self, const char *doubted)
 void
 rows_doubt(struct journal *self, const struct op *op)
 {
-    const bool is_atomic = op->kind != REMOVE_TREE && (self->primary.wraps->traits & RENAMES_WHOLE);
+    const bool is_atomic = op->kind != REMOVE_TREE && primary_is_atomic(self);
     const char *const paths[] = { op->path, op->to, NULL };
     struct catalog_row row;
 
