@@ -54,7 +54,8 @@ struct catalog_row {
     uint64_t seq;          /* 0: a scan has found the path */
     uint64_t changed_ns;   /* the time of the change, since the epoch */
     enum change_kind kind; /* a directory always has MKDIR */
-    uint64_t size, mtime_ns;
+    uint64_t size;
+    uint64_t mtime_ns; /* of a directory: from the last request that named it; else 0 */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
     struct view attributes;           /* plain; valid until the next row is read */

@@ -252,6 +252,13 @@ rule_of(const struct journal *self, unsigned backup, const struct catalog_row *v
     return rule ? rule : "";
 }
 
+/* Like OpenViking, the status names a directory only if a client's request has named it. */
+static bool
+is_listed(const struct catalog_row *row)
+{
+    return row->kind != MKDIR || row->mtime_ns != 0;
+}
+
 /* Pack the state of one of the primary's paths on every backup. false: no room. */
 static bool
 pack_path(struct packing *p, const struct catalog_row *version)
@@ -323,7 +330,7 @@ pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
     while (rows.first) {
         struct version_row *row = rows.first;
 
-        has_room = has_room && pack_path(p, &row->version);
+        has_room = has_room && (!is_listed(&row->version) || pack_path(p, &row->version));
         if (has_room)
             snprintf(p->last, sizeof p->last, "%s", row->path);
         rows.first = row->next;
@@ -342,7 +349,8 @@ pack_gone(void *context, const struct target *target)
     struct catalog_row version;
     struct packing *p = context;
 
-    if (p->used < p->room / 2 && !catalog_row_get(p->journal->catalog, target->path, &version))
+    if (p->used < p->room / 2 &&
+        !(catalog_row_get(p->journal->catalog, target->path, &version) && is_listed(&version)))
         pack_target(p, p->backup, target, false, "");
 }
 

@@ -33,8 +33,8 @@ struct fallback_read {
     uint64_t due_ms;
     bool is_backing_off;
     struct report report; /* the last keeper's failure; for a damaged file, the primary's failure */
-    enum outcome outcome;
-    bool is_damaged; /* the primary has the file, but damaged */
+    enum outcome outcome; /* DONE: the primary has delivered, and only the check remains */
+    bool is_damaged;      /* the primary has the file, but damaged */
     struct fingerprint wanted;
     struct body paths; /* as in LOCATED */
 };
@@ -232,7 +232,7 @@ first_bytes(const struct fallbacks *self, const struct reading *reading)
     return self->kind->traits & ENDS_AT_ONCE ? PROVED_FIRST_BYTES : 0;
 }
 
-/* If a client has replaced the file since the read, the hash may belong to the new file. */
+/* BUSY: a client or a mend has replaced the file since the read, so the check says nothing. */
 static enum outcome
 check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report)
 {
@@ -252,7 +252,7 @@ check_job(struct fiber *fiber, void *fallbacks, void *arg, struct report *report
     if (outcome != DONE &&
         (is_absent(blocking_lookup(primary, &now, &untold), &untold) ||
             (now.entry.version != 0 && now.entry.version != again.if_version)))
-        outcome = DONE;
+        outcome = report_set(report, RETRY, CAUSE_BUSY, "the file was replaced");
     number(self, task);
     return outcome;
 }
@@ -262,11 +262,17 @@ on_checked(void *fallbacks, void *arg, enum outcome outcome, const struct report
 {
     struct fallbacks *self = fallbacks;
     struct fallback_read *task = arg;
+    struct reading *reading = task->reading;
 
+    if (outcome != DONE && report->cause == CAUSE_BUSY) {
+        forget(self, task);
+        self->kind->read(*self->backend, reading);
+        return;
+    }
     if (outcome != DONE && report->cause == CAUSE_CONFLICT) /* found at the last piece */
         host_post(self->host, "router",
             &(struct message){ .tag = OFFLOAD,
-                .offload = { .path = view_of(task->reading->path), .damaged = true } },
+                .offload = { .path = view_of(reading->path), .damaged = true } },
             NULL);
     task->outcome = outcome;
     task->report = *report;

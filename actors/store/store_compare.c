@@ -86,6 +86,7 @@ is_replaced_version(const struct apply *apply, const struct entry *here)
     const struct marker *marker = apply->store->marker;
 
     return marker && marker->complete > 0 && apply->wanted_seq > marker->complete &&
+        apply->wanted_seq > apply->store->complete &&
         !mtime_is_near(here->mtime_ns, apply->wanted.mtime_ns);
 }
 

@@ -5,7 +5,7 @@
  *       │ a target has the file
  *     KEEP       if its copy has the recorded hash, the target links the content to a
  *       │          private name, which no rename, removal or comparison of paths touches
- *     ASIDE      if the primary's bytes have another hash, they are set aside
+ *     PROVE      if the primary's bytes have another hash, they are set aside
  *       │
  *     OFFLOAD    the router waits until no client changes the file
  *       │

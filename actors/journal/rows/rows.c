@@ -108,6 +108,8 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
     row.kind = is_directory ? MKDIR : op->kind;
     if (op->kind == CHMOD)
         row.mode = op->mode;
+    if (is_directory)
+        row.mtime_ns = op->mtime_ns ? op->mtime_ns : clock_wall_ns();
     if (op->was_ns) {
         row.mtime_ns = op->mtime_ns;
         row.attributes = attributes;

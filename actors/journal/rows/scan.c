@@ -61,7 +61,8 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
             .changed_ns = clock_wall_ns(),
             .kind = entry->is_directory ? MKDIR : PUT,
             .size = entry->size };
-    row.mtime_ns = entry->mtime_ns;
+    if (!entry->is_directory)
+        row.mtime_ns = entry->mtime_ns;
     row.mode = entry->mode;
     catalog_row_put(self->catalog, &row);
 }

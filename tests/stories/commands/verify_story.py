@@ -133,8 +133,8 @@ def compared(place, service):
         place.start()
         place.knarr("plan", "--apply", "--wait")
         place.in_sync()
-        for name in "store", "b1":  # the newer bytes are set aside
-            has(place.knarr("prune", name, "--yes"), "1 file is removed")
+        for name, count in ("store", "1 file"), ("b1", "2 files"):  # other bytes are set aside
+            has(place.knarr("prune", name, "--yes"), count)
         place.in_sync()
         same(told(place), {"store": ["extra /default/resources/d/f "],
                            "b1": ["different /default/resources/e/a mode"], "cache": []})

@@ -220,7 +220,8 @@ def filled_by_clients(place):
                     has(str(error), "space")
         same(place.stop(), 0)
         place.start()
-        has(place.refused("write", ROOT + "new", "--content", "x" * 60000), "space")
+        writes = (place.run("write", ROOT + "new%d" % i, "--content", "x" * 60000) for i in range(200))
+        has(next(done for done in writes if done.returncode != 0).stderr.decode(), "space")  # a stop may free some room
         place.knarr("rm", "-r", ROOT + str(4 * MIB))
         until(lambda: place.run("write", ROOT + "new", "--content", "x").returncode == 0, "there is room")
         same(len(place.knarr("read", ROOT + "30000/0")), 30000)

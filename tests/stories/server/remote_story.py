@@ -404,14 +404,14 @@ def of_another_version(place):
     """Both the worker and the server's log get the reason, whatever fields the other version adds."""
     place.configure([FAR])
     place.start()
-    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (5, ["a field of the future"])):
+    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (6, ["a field of the future"])):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
         same(answer, ["ADMIT", 5, 0, 2])
-        has(reason, "the worker speaks protocol %d, and the server speaks protocol 4" % version, "install the same version")
+        has(reason, "the worker speaks protocol %d, and the server speaks protocol 5" % version, "install the same version")
         until(lambda: reason in place.said(), "the log has the refusal")
 
 

@@ -417,7 +417,7 @@ def moved_with_a_directory(place):
     seq = json.loads(place.knarr("mv", "viking://resources/d", "viking://resources/e", "--json"))["seq"]
     place.in_sync()
     found = {entry["path"]: entry["latest_seq"] for entry in place.entries("viking://resources/e")}
-    same(found, {"/default/resources/" + path: seq for path in ("e", "e/sub", "e/sub/a", "e/b")})
+    same(found, {"/default/resources/" + path: seq for path in ("e", "e/sub/a", "e/b")})
     same(place.entries("viking://resources/d"), [])
 
 
