@@ -136,27 +136,38 @@ queue_hold_back(struct queues *queues, struct queue *q, struct item *item)
     return true;
 }
 
+static void
+let_go(struct queue *q, struct item *item)
+{
+    queue_unlist(q, item);
+    item->is_held = false;
+    item->state = READY;
+    queue_list(q, item, false);
+}
+
+/* Saved renames can wait for each other. If only waiting items remain, the first item goes. */
 bool
 queue_let_go(struct queues *queues, struct queue *q)
 {
+    uint64_t waiting = 0;
     struct item *item, *next;
-    bool has_held = false;
 
     if (!q->has_held)
         return false;
     DL_FOREACH_SAFE(q->backing_off, item, next)
     {
-        if (!item->is_held)
-            continue;
-        has_held = true;
-        if (held_until_ms(queues, q, item) > 0)
-            continue;
-        queue_unlist(q, item);
-        item->is_held = false;
-        item->state = READY;
-        queue_list(q, item, false);
-        return true;
+        if (item->is_held && held_until_ms(queues, q, item) == 0) {
+            let_go(q, item);
+            return true;
+        }
+        waiting += item->is_held;
     }
-    q->has_held = has_held;
-    return false;
+    q->has_held = waiting > 0;
+    if (waiting == 0 || waiting < q->count + q->spilled || q->has_parked)
+        return false;
+    item = q->backing_off;
+    free(item->moved_to);
+    item->moved_to = NULL;
+    let_go(q, item);
+    return true;
 }

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { WINDOW = 16, ROUNDS = 20 };
+enum { WINDOW = 16, ROUNDS = 20, STEPS = 30, SEEDS = 20000 };
 
 static void
 rename_while_away(const char *from, const char *to, bool is_directory)
@@ -143,10 +143,74 @@ many_old_names_leave_room_for_the_new_ones(void)
     end_queues();
 }
 
+static bool
+drains(void)
+{
+    struct queue_state state;
+    const char *path, *after;
+
+    for (int round = 0; round < ROUNDS; round++, still_clock_pass_ms(QUARANTINE_MS / 3))
+        while (queue_next(queues, 0, &queue_order)) {
+            queue_ended(queues, 0, queue_order.attempt, DONE, CAUSE_NONE, view_of(""));
+            if (queue_walk(queues, 0, &path, &after))
+                queue_walk_paged(queues, 0, false, view_of(""));
+        }
+    queue_state(queues, 0, &state);
+    return state.pending == 0;
+}
+
+/* Random renames of directories on two levels, with attempts, checkpoints and restarts. */
+static void
+move_around(unsigned seed, uint64_t *seq)
+{
+    static const char *const names[] = { "/a", "/b", "/c", "/a/s", "/b/s", "/c/s" };
+    bool exists[] = { true, true, false, true, false, false };
+    struct report report;
+
+    for (unsigned i = 0; i < STEPS; i++) {
+        const int step = rand_r(&seed) % 16, from = rand_r(&seed) % 6;
+        const int to = from / 3 * 3 + rand_r(&seed) % 3;
+
+        if (step == 0) {
+            follow_queues(WINDOW);
+        } else if (step == 1) {
+            check(queues_save(queues, SIZE_MAX, &report) == DONE);
+        } else if (step == 2) {
+            queue_next(queues, 0, &queue_order);
+        } else if (exists[from] && !exists[to]) {
+            queue_add(queues, 0,
+                &(struct update){ .seq = ++*seq,
+                    .kind = RENAME,
+                    .path = names[from],
+                    .to = names[to],
+                    .is_directory = true },
+                NULL);
+            exists[to] = exists[to % 3] = true;
+            exists[3 + to % 3] = exists[3 + from % 3];
+            exists[from] = exists[3 + from % 3] = false;
+        }
+    }
+    follow_queues(WINDOW);
+}
+
+static void
+old_names_do_not_wait_for_each_other(void)
+{
+    uint64_t seq = 0;
+
+    begin_queues(WINDOW);
+    for (unsigned seed = 1; seed <= SEEDS; seed++) {
+        move_around(seed, &seq);
+        check(drains());
+    }
+    end_queues();
+}
+
 static const struct test tests[] = {
     { "an old copy stays until the renamed one is there",
         an_old_copy_stays_until_the_new_one_is_there },
     { "also after a rename that was refused", also_after_a_rename_that_was_refused },
+    { "old names do not wait for each other", old_names_do_not_wait_for_each_other },
     { "also after a restart", also_after_a_restart },
     { "an old tree stays until all of the renamed one is there",
         an_old_tree_stays_until_all_of_the_new_one_is_there },
