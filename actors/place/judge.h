@@ -9,16 +9,14 @@
  *
  *     knarr never writes to a place that is not its own.
  *
- * A backup calls judge_backup() when opening the place. A start calls judge_primary()
+ * A backup's store calls judge_backup() when opening the place. A start calls judge_primary()
  * before opening the journal. docs/OPERATIONS.md has both tables.
  */
 
 #include "actors/place/place.h"
 #include "conf/conf.h"
 
-enum { OTHER_DISKS_MAX = 16 };
-
-/* The facts about all places. Each backup has its own copy. */
+/* The facts about all places that a store needs. Each store has its own copy. */
 struct known_places {
     struct marker primary; /* includes the life of this run; no id: the primary has no marker */
     unsigned count;        /* configured backups */
@@ -27,7 +25,6 @@ struct known_places {
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
         bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
     } backups[BACKUPS_MAX];
-    char other_disks[OTHER_DISKS_MAX][PLACE_ID_BYTES]; /* accepted earlier under the judged name */
 };
 
 enum verdict {

@@ -2,14 +2,13 @@
 #define ACTORS_WORKER_HUB_H
 
 /*
- * hub - accepts workers, and carries the messages of their backup actors.
+ * hub - accepts workers, and carries messages between workers and handles.
  *
- *     journal, reader, prover ──▶ the mailbox "hub" ──┐
- *                                                     ├── hub ══ link ══ worker ── backup
- *     a command's proxy ─────────▶ a socket ──────────┘
+ *     handle (actors/worker/remote.h) ──MOUNT, requests──▶ hub ══link══▶ worker
+ *                              ◀──answers, LOST────     ◀════════
  *
- * A session ends when its worker connects again, or after some seconds of silence. The hub then
- * answers in the backup's name that the place is down. A backup has one worker at a time.
+ * The hub does not interpret requests.  A session ends when its worker connects again, or after
+ * some seconds of silence.  Then the hub sends LOST to the handles.  A backup has one worker at a time.
  *
  * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then serve
  * only the backup after which its key file is named.
@@ -37,7 +36,7 @@ struct hub *hub_open(const struct hub_args *, struct report *);
  * the key.  May be called while the hub runs.
  */
 void hub_know(struct hub *, const char *const *backups, size_t count);
-/* Close all proxies first. */
+/* Close all handles first. */
 void hub_close(struct hub **);
 
 #endif

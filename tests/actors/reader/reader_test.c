@@ -85,20 +85,21 @@ what_cannot_be_read_is_told_as_the_backend_said_it(void)
 }
 
 static void
-the_store_fetches_bytes(void)
+a_store_fetches_into_its_own_mailbox(void)
 {
     struct message fetch = { .tag = FETCH,
-        .fetch = { .attempt = 42,
+        .fetch = { .mailbox = view_of("backup-1"),
+            .attempt = 42,
             .path = view_of("/default/resources/a.txt"),
             .offset = 4,
             .length = 100 } };
-    struct inbox *store;
+    struct inbox *backup;
     const struct message_chunk *chunk;
 
     begin_reader();
-    store = inbox_open("store/0");
+    backup = inbox_open("backup-1");
     tell_reader(&fetch);
-    check(hear(store)->tag == CHUNK);
+    check(hear(backup)->tag == CHUNK);
     chunk = &envelope_message(heard)->chunk;
     check(chunk->attempt == 42 && chunk->outcome == DONE && chunk->offset == 4);
     check(chunk->size == 8 && chunk->version != 0 && (chunk->mode & 0777) == 0640);
@@ -106,10 +107,10 @@ the_store_fetches_bytes(void)
 
     fetch.fetch.path = view_of("/default/resources/gone");
     tell_reader(&fetch);
-    chunk = &hear(store)->chunk;
+    chunk = &hear(backup)->chunk;
     check(chunk->attempt == 42 && chunk->outcome == REFUSED && chunk->cause == CAUSE_NOT_FOUND);
     check(chunk->reason.length > 0);
-    inbox_close(&store);
+    inbox_close(&backup);
     end_reader();
 }
 
@@ -332,7 +333,7 @@ static const struct test tests[] = {
     { "a large file comes in chunks of one version", a_large_file_comes_in_chunks_of_one_version },
     { "what cannot be read is told as the backend said it",
         what_cannot_be_read_is_told_as_the_backend_said_it },
-    { "the store fetches bytes", the_store_fetches_bytes },
+    { "a store fetches into its own mailbox", a_store_fetches_into_its_own_mailbox },
     { "a long search keeps nobody waiting", a_long_search_keeps_nobody_waiting },
     { "a backend that ends late gives the same answers",
         a_backend_that_ends_late_gives_the_same_answers },

@@ -5,7 +5,7 @@
  * sockets - the sockets of libzmq and libczmq in a simulated network. Only the functions for
  * connections to workers exist.
  *
- *     proxy ─── DEALER ──inproc──▶ ROUTER  hub  ROUTER ◀══far══ DEALER ── worker
+ *     handle ── DEALER ──inproc──▶ ROUTER  hub  ROUTER ◀══far══ DEALER ── line ── PAIR ── worker
  */
 
 #include "tests/sim/runtime/threads.h"
