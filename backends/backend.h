@@ -79,6 +79,7 @@
 struct backend; /* an open handle; each kind defines its own */
 struct backend_kind;
 struct fiber;
+struct proxy_route;
 
 enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, STUB, CHANGE_KINDS };
 
@@ -226,14 +227,21 @@ enum backend_trait {
     KEEPS_OVER_RESTART = 1 << 2, /* flushed changes survive a restart */
     ENDS_AT_ONCE = 1 << 3,       /* every `ended` comes before the starting call returns */
     EXTENDS = 1 << 4,            /* see change.whole */
-    PROVES_HEAD = 1 << 5,        /* with `whole`: CONFLICT unless head and tail have change.hash */
-    RUNS_IN_ORDER = 1 << 6,      /* a flush covers every change that ends before the flush ends */
+};
+
+/* Stands for the keys in the judgement of a place, because a backup has no key. */
+struct key_holder {
+    /* DONE: a key opens the file with this header. REFUSED: no key does. */
+    enum outcome (*open)(struct key_holder *, const char *path, struct view header,
+        bool *is_retired, struct report *);
+    struct view guard; /* an encrypted empty file */
 };
 
 /* How a place encrypts files, see backends/encrypted/encrypted.h. */
 struct encrypted_args {
     const struct backend_kind *kind; /* the wrapped kind, which stores the files */
     struct keys *keys;               /* NULL: no encryption anywhere */
+    struct key_holder *holder;       /* instead of keys; or NULL */
     const char *owner;      /* all files belong to this path's account; NULL: by their own path */
     bool is_plain;          /* files arrive encrypted, but are stored unencrypted here */
     bool allows_other;      /* also accept files with different or no encryption */
@@ -243,7 +251,7 @@ struct encrypted_args {
 static inline bool
 is_encrypting(const struct encrypted_args *args)
 {
-    return args->keys && !args->is_plain;
+    return (args->keys || args->holder) && !args->is_plain;
 }
 
 /* The arguments of open(): strings from the configuration, already validated. */
@@ -254,7 +262,6 @@ struct backend_args {
     bool is_reader;     /* only lookup, read and list will be called */
     bool is_trial;      /* only inspect: open() leaves no files and removes no files */
     bool is_careless;   /* durability "process": flush need not reach the disk */
-    bool is_shared;     /* local, at a worker: other handles may have unfinished files there */
     bool is_primary;    /* backups copy this place: a failed change must not take effect later */
     /*
      * After a power cut, a replaced file has the complete flushed content or the complete new
@@ -268,7 +275,8 @@ struct backend_args {
      */
     uint64_t keep_days;
 
-    struct bucket *bucket; /* s3 */
+    struct bucket *bucket;     /* s3 */
+    struct proxy_route *route; /* proxy: see actors/place/proxy.h; or NULL */
     struct encrypted_args encrypted;
     const struct backend_kind *wraps; /* tiered: the kind that stores the files that are here */
     struct fallback *fallback;        /* tiered: if NULL, reads of stubs end with ELSEWHERE */
@@ -323,12 +331,6 @@ struct backend_kind {
      */
     enum outcome (*renew)(struct backend *, struct fiber *, const char *path, const char *owner,
         struct report *);
-
-    /*
-     * Another process may have changed the place: drop cached directories.  NULL: there is no
-     * cache.
-     */
-    void (*forget)(struct backend *);
 
     /* NULL with ENDS_AT_ONCE. watch() names the events to poll for; turn() handles the events. */
     int (*watch)(struct backend *, struct pollfd *, int limit, int *timeout_ms);

@@ -9,7 +9,7 @@ function(test_in_tier test kind tier)
   set(seconds_quick 900)
   set(seconds_long 2400)
   set_tests_properties(${test} PROPERTIES LABELS "${kind};${tier}" TIMEOUT ${seconds_${tier}})
-  if(test MATCHES "/(queue_model|random|local_states|wal_damage)_test$") # slow, so they begin early
+  if(test MATCHES "/(random|local_states|wal_damage)_test$") # slow, so they begin early
     set_tests_properties(${test} PROPERTIES COST 200)
   endif()
 endfunction()
@@ -48,9 +48,6 @@ foreach(layer base conf transport backends actors client gateway)
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
     target_link_libraries(${target} PRIVATE ${beneath})
-    if(name STREQUAL "remote_test") # a worker's place is a backend like any other
-      target_link_libraries(${target} PRIVATE backends_support)
-    endif()
     set(test ${KNARR_TEST_PREFIX}${layer}/${name})
     if(name STREQUAL "s3_test") # two real services, each of its own
       foreach(service ceph swift)

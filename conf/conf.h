@@ -61,8 +61,8 @@ struct conf_backend {
     struct policies *excludes;
     bool is_encrypted; /* files are encrypted */
     /*
-     * Names the backup's store and replica in a server: the slot, plus a multiple of BACKUPS_MAX.
-     * At a start, the index. A reload keeps the number as long as these actors continue.
+     * Names the backup's actor in a server: the slot, plus a multiple of BACKUPS_MAX.
+     * At a start, the index. A reload keeps the number as long as this actor continues.
      */
     uint64_t serial;
 };
@@ -109,7 +109,6 @@ struct conf_http {
 struct conf_worker {
     char *server;            /* "tcp://knarr.example.com:1935" */
     char *key, *server_key;  /* absolute paths of the worker's key and the server's key; or NULL */
-    bool compresses;         /* in both directions */
     uint64_t bandwidth_mbit; /* limit for each direction; 0: unlimited */
 };
 

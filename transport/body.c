@@ -77,3 +77,14 @@ body_holds(const struct body *body)
 
     return length < RECEIVE_BUFFER_BYTES ? RECEIVE_BUFFER_BYTES : length;
 }
+
+void
+body_take(struct body *body, struct bytes *bytes)
+{
+    body_init(body);
+    if (bytes->length > 0)
+        body_wrap(body, bytes->at, bytes->length);
+    else
+        free(bytes->at);
+    *bytes = (struct bytes){ NULL, 0, 0 };
+}

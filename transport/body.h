@@ -8,6 +8,7 @@
  * backups needs the memory only once. After body_wrap(), the bytes never change.
  */
 
+#include "base/bytes.h"
 #include "base/view.h"
 
 #include <stdint.h>
@@ -21,6 +22,7 @@ struct body {
 void body_init(struct body *);
 /* Takes ownership of a buffer from malloc(). */
 void body_wrap(struct body *, void *take_bytes, size_t length);
+void body_take(struct body *, struct bytes *); /* leaves an empty buffer */
 void body_copy(struct body *, struct view);
 void body_share(struct body *, const struct body *from);
 void body_move(struct body *, struct body *from);

@@ -8,23 +8,15 @@
 #include <utlist.h>
 
 enum {
-    HEAD_BYTES = 32,
-    AHEAD_MS = 50,      /* the longest burst with a rate limit */
-    BODY_MAX = 1 << 20, /* of a message, see message.h */
-    RESUMED_MIN = 8 << 20,
+    HEAD_BYTES = 32, /* the same in every version */
+    AHEAD_MS = 50,   /* the longest burst with a rate limit */
 };
 
 struct waiting {
     struct waiting *prev, *next;
-    uint64_t number, channel;
+    uint64_t number;
     struct body header, body;
 };
-
-bool
-link_resumes(uint64_t file_bytes)
-{
-    return file_bytes >= RESUMED_MIN && file_bytes != UINT64_MAX;
-}
 
 /* ---- frames --------------------------------------------------------------------------- */
 
@@ -67,13 +59,12 @@ send_shared(void *socket, const struct body *frame, bool has_more)
 /* A ROUTER refuses the first frame if the peer is gone. No other frame may follow then. */
 static bool
 send_head(const struct link *link, void *socket, const struct body *peer, uint64_t number,
-    uint64_t channel, bool has_more)
+    bool has_more)
 {
     uint8_t head[HEAD_BYTES] = { 0 };
 
     write_number(head, link->session);
     write_number(head + 8, number);
-    write_number(head + 24, channel);
     return (!peer || send_shared(socket, peer, true)) &&
         send_bytes(socket, (struct view){ (char *) head, sizeof head }, has_more);
 }
@@ -84,7 +75,7 @@ send_waiting(struct link *link, void *socket, const struct body *peer,
 {
     const bool has_body = body_view(&waiting->body).length > 0;
 
-    if (send_head(link, socket, peer, waiting->number, waiting->channel, true) &&
+    if (send_head(link, socket, peer, waiting->number, true) &&
         send_shared(socket, &waiting->header, has_body) && has_body)
         send_shared(socket, &waiting->body, false);
 }
@@ -120,7 +111,6 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
     body_init(&parcel->body);
     parcel->session = read_number((const uint8_t *) body_view(head).at);
     parcel->number = read_number((const uint8_t *) body_view(head).at + 8);
-    parcel->channel = read_number((const uint8_t *) body_view(head).at + 24);
     parcel->connection = zmq_msg_get(&head->frame, ZMQ_SRCFD);
     parcel->has_header = count > has_peer + 1;
     if (has_peer)
@@ -153,12 +143,11 @@ parcel_open(struct parcel *parcel)
 /* ---- sending --------------------------------------------------------------------------- */
 
 void
-link_begin(struct link *link, uint64_t session, bool packs, uint64_t rate)
+link_begin(struct link *link, uint64_t session, uint64_t rate)
 {
     link_end(link);
     link->session = session;
     link->rate = rate;
-    link->squeeze = packs ? squeeze_new() : NULL;
 }
 
 static void
@@ -177,26 +166,22 @@ link_end(struct link *link)
 {
     while (link->waiting)
         drop_first(link);
-    squeeze_free(&link->squeeze);
     memset(link, 0, sizeof *link);
 }
 
 void
-link_send_packed(struct link *link, void *socket, const struct body *peer, uint64_t channel,
-    struct view header, struct body *take_body)
+link_send(struct link *link, void *socket, const struct body *peer, const struct message *message,
+    struct body *take_body)
 {
+    struct bytes header = { NULL, 0, 0 };
     struct waiting *last = memory_new(sizeof *last);
 
     last->number = ++link->sent;
-    last->channel = channel;
-    body_copy(&last->header, header);
+    message_append(message, &header);
+    body_take(&last->header, &header);
     body_init(&last->body);
     if (take_body)
         body_move(&last->body, take_body);
-    if (link->squeeze)
-        squeeze_pack(link->squeeze, &last->header);
-    if (link->squeeze && body_view(&last->body).length > 0)
-        squeeze_pack(link->squeeze, &last->body);
     DL_APPEND(link->waiting, last);
     link_pump(link, socket, peer);
 }
@@ -221,20 +206,10 @@ link_pump(struct link *link, void *socket, const struct body *peer)
     return -1;
 }
 
-void
-link_send(struct link *link, void *socket, const struct body *peer, uint64_t channel,
-    const struct message *message, struct body *take_body)
-{
-    char header[HEADER_BYTES_MAX];
-    const size_t length = message_pack(message, header, sizeof header);
-
-    link_send_packed(link, socket, peer, channel, (struct view){ header, length }, take_body);
-}
-
 bool
 link_beat(struct link *link, void *socket, const struct body *peer)
 {
-    return send_head(link, socket, peer, 0, 0, false);
+    return send_head(link, socket, peer, 0, false);
 }
 
 void
@@ -244,24 +219,16 @@ link_hail(void *socket, const struct body *peer, const struct message *message)
     char header[HEADER_BYTES_MAX];
     const size_t length = message_pack(message, header, sizeof header);
 
-    if (send_head(&none, socket, peer, 0, 0, true))
+    if (send_head(&none, socket, peer, 0, true))
         send_bytes(socket, (struct view){ header, length }, false);
 }
 
 /* ---- receiving -------------------------------------------------------------------------- */
-
-static bool
-unpack(struct link *link, struct parcel *parcel)
-{
-    return squeeze_unpack(link->squeeze, &parcel->header, HEADER_BYTES_MAX) &&
-        (body_view(&parcel->body).length == 0 ||
-            squeeze_unpack(link->squeeze, &parcel->body, BODY_MAX));
-}
 
 bool
 link_receive(struct link *link, struct parcel *parcel)
 {
     if (!parcel->has_header)
         return true;
-    return parcel->number == ++link->heard && (!link->squeeze || unpack(link, parcel));
+    return parcel->number == ++link->heard;
 }

@@ -5,14 +5,13 @@
  * link - the messages of one session between a worker and the server.
  *
  * A session lives on one connection, and no message is repeated. After a broken connection, the
- * server asks again for all unfinished changes in a new session. The numbers only reveal a gap.
+ * backup begins again at its cursor. The numbers only reveal a gap.
  *
- *     frame 0   session, number, 0, channel        8 bytes each, little-endian
+ *     frame 0   session, number, 0, 0              8 bytes each, little-endian
  *     frame 1   header                             as in message.h; missing: a heartbeat
  *     frame 2   body                               optional
  *
- * A session can have a rate limit; waiting messages then leave with link_pump(). A session can also
- * be compressed: earlier messages help to compress frames 1 and 2.
+ * A session can have a rate limit; waiting messages then leave with link_pump(). 
  *
  * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
  * The server refuses a worker with a different LINK_PROTOCOL. Both sides can report the refusal,
@@ -20,9 +19,8 @@
  */
 
 #include "transport/message.h"
-#include "transport/squeeze.h"
 
-enum { LINK_PROTOCOL = 5 };
+enum { LINK_PROTOCOL = 6 };
 
 /*
  * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and
@@ -30,13 +28,9 @@ enum { LINK_PROTOCOL = 5 };
  */
 enum { PARCEL_BYTES = 128 << 10 };
 
-/* True for large files: the receiver first reports the existing part. 2^64-1 is an unknown size. */
-bool link_resumes(uint64_t file_bytes);
-
 /* A message with the fields of frame 0. */
 struct parcel {
     uint64_t session, number;
-    uint64_t channel; /* the recipient at either end */
     struct body peer; /* for a ROUTER: the address of the sender */
     struct body header, body;
     bool has_header;
@@ -58,17 +52,14 @@ struct link {
     struct waiting *waiting; /* messages that exceed the rate */
     uint64_t rate;           /* bytes a second; 0: unlimited */
     uint64_t free_ns;        /* when all sent bytes have passed at this rate */
-    struct squeeze *squeeze;
 };
 
-void link_begin(struct link *, uint64_t session, bool packs, uint64_t rate);
+void link_begin(struct link *, uint64_t session, uint64_t rate);
 void link_end(struct link *);
 
 /* `peer` is the address for a ROUTER, or NULL. */
-void link_send_packed(struct link *, void *socket, const struct body *peer, uint64_t channel,
-    struct view header, struct body *take_body);
-void link_send(struct link *, void *socket, const struct body *peer, uint64_t channel,
-    const struct message *, struct body *take_body);
+void link_send(struct link *, void *socket, const struct body *peer, const struct message *,
+    struct body *take_body);
 /* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */
 int link_pump(struct link *, void *socket, const struct body *peer);
 /* Send a heartbeat. False: a ROUTER knows that the peer is gone. */
@@ -76,7 +67,7 @@ bool link_beat(struct link *, void *socket, const struct body *peer);
 /* Send a message outside of the session. */
 void link_hail(void *socket, const struct body *peer, const struct message *);
 
-/* Take a message or a heartbeat. False after a gap or garbled bytes: the session must end. */
+/* Take a message or a heartbeat. False after a gap: the session must end. */
 bool link_receive(struct link *, struct parcel *);
 
 #endif

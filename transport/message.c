@@ -284,3 +284,11 @@ message_next(struct view *bytes, struct message *message)
     bytes->length -= header.length;
     return true;
 }
+
+void
+message_append(const struct message *message, struct bytes *bytes)
+{
+    char packed[HEADER_BYTES_MAX];
+
+    bytes_add(bytes, (struct view){ packed, message_pack(message, packed, sizeof packed) });
+}

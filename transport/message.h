@@ -47,6 +47,7 @@ struct message {
 #define FIELD(TYPE, name, doc)
 #define END
 #include "transport/messages.def"
+#include "base/bytes.h"
     };
 };
 
@@ -70,6 +71,9 @@ size_t message_pack(const struct message *, void *into, size_t room);
  * stays unchanged. The message contains views of the bytes and needs no cleanup.
  */
 bool message_next(struct view *bytes, struct message *);
+
+void message_append(const struct message *,
+    struct bytes *); /* a message that is too long adds nothing */
 
 /* A received message: peer, header and body. */
 struct envelope;

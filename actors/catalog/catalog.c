@@ -36,6 +36,7 @@ enum {
     LOG_HEADER_BYTES = 32,
 };
 
+#define IN_MEMORY ":memory:"
 #define CHECKPOINT "checkpoint" /* name of the number: the catalog is complete up to this seq */
 
 static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
@@ -54,20 +55,26 @@ static const char schema[] =
     "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
     "CREATE TABLE file (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, changed_ns INTEGER NOT NULL,"
     " kind INTEGER NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
-    " mode INTEGER NOT NULL, is_doubted INTEGER NOT NULL, hash BLOB, attributes BLOB)"
-    " WITHOUT ROWID;"
-    "CREATE INDEX file_tombstones ON file (seq) WHERE " IS_TOMBSTONE ";"
+    " mode INTEGER NOT NULL, is_doubted INTEGER NOT NULL, hash BLOB, attributes BLOB,"
+    " position INTEGER NOT NULL, is_append INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE INDEX file_positions ON file (position, seq, kind, size, mtime_ns);"
+    "CREATE INDEX file_tombstones ON file (position) WHERE " IS_TOMBSTONE ";"
     "CREATE INDEX file_unsettled ON file (path) WHERE " IS_UNSETTLED ";"
-    "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL);"
+    "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL,"
+    " position INTEGER NOT NULL);"
+    "CREATE INDEX renamed_by_source ON renamed (source);"
     "CREATE INDEX renamed_by_target ON renamed (target);"
     "CREATE TABLE aside (place INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
     " PRIMARY KEY (place, path)) WITHOUT ROWID;"
-    "CREATE TABLE pending (backup INTEGER NOT NULL, path BLOB NOT NULL, seq INTEGER NOT NULL,"
-    " kind INTEGER NOT NULL, mode INTEGER NOT NULL,"
-    " size INTEGER NOT NULL, since_ms INTEGER NOT NULL, failures INTEGER NOT NULL,"
-    " rest_until_ms INTEGER NOT NULL, is_dead INTEGER NOT NULL, reason TEXT,"
-    " PRIMARY KEY (backup, path)) WITHOUT ROWID;"
-    "CREATE INDEX pending_by_seq ON pending (backup, seq);"
+    "CREATE TABLE failed (path BLOB NOT NULL, backup INTEGER NOT NULL, session, position, size,"
+    " since_ns, since_seq, failures, is_quarantined, is_refused, cause, reason,"
+    " PRIMARY KEY (path, backup)) WITHOUT ROWID;"
+    "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
+    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB) WITHOUT ROWID;"
+    "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
+    "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
+    "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"
+    "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;"
     "CREATE TABLE held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
     "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
@@ -285,10 +292,11 @@ static void
 keep_room(struct catalog *self)
 {
     sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
-    sqlite3_int64 bytes = (sqlite3_int64) catalog_size_bytes(self) + ROOM_BYTES;
+    sqlite3_int64 bytes;
 
-    if (!log)
+    if (!log || self->is_index)
         return;
+    bytes = (sqlite3_int64) catalog_size_bytes(self) + ROOM_BYTES;
     log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ ROOM_STEP_BYTES });
     log->pMethods->xFileControl(log, SQLITE_FCNTL_SIZE_HINT, &bytes);
 }
@@ -353,6 +361,8 @@ prepare(struct catalog *self, struct report *report)
     };
 
     sqlite3_create_function(self->db, "rekey", 1, SQLITE_UTF8, self, catalog_rekey, NULL, NULL);
+    sqlite3_create_function(self->db, "step", 1, SQLITE_UTF8, self, catalog_step_counter, NULL,
+        NULL);
     for (size_t i = 0; i < STATEMENT_COUNT; i++) {
         int error = sqlite3_prepare_v3(self->db, texts[i], -1, SQLITE_PREPARE_PERSISTENT,
             &self->statements[i], NULL);
@@ -378,7 +388,7 @@ make_file(const struct catalog *self, struct report *report)
 static enum outcome
 open_all(struct catalog *self, struct report *report)
 {
-    enum outcome outcome = make_file(self, report);
+    enum outcome outcome = strcmp(self->file, IN_MEMORY) == 0 ? DONE : make_file(self, report);
     int error;
 
     if (outcome != DONE)
@@ -386,6 +396,9 @@ open_all(struct catalog *self, struct report *report)
     error = sqlite3_open_v2(self->file, &self->db,
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, NULL);
     outcome = error == SQLITE_OK ? execute(self, settings, report) : describe(self, error, report);
+    if (outcome == DONE && self->is_index)
+        outcome =
+            execute(self, "PRAGMA synchronous = NORMAL; PRAGMA secure_delete = FAST;", report);
     if (outcome == DONE)
         outcome = identify(self, report);
     if (outcome == DONE)
@@ -397,7 +410,7 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE)
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     if (outcome == DONE)
-        outcome = catalog_load_sums(self, report);
+        catalog_load_positions(self);
     if (outcome == DONE)
         outcome = catalog_load_held(self, report);
     if (outcome == DONE)
@@ -411,18 +424,39 @@ open_all(struct catalog *self, struct report *report)
     return outcome;
 }
 
-enum outcome
-catalog_open(struct catalog **catalog, const char *directory, struct report *report)
+static enum outcome
+open_in(struct catalog **catalog, const char *directory, bool is_index, struct report *report)
 {
     struct catalog *self = memory_new(sizeof *self);
     enum outcome outcome;
 
-    self->file = memory_print("%s/catalog.db", directory);
+    self->file = directory ? memory_print("%s/catalog.db", directory) : memory_print(IN_MEMORY);
+    self->is_index = is_index;
     outcome = open_all(self, report);
     if (outcome != DONE)
         catalog_close(&self);
     *catalog = self;
     return outcome;
+}
+
+enum outcome
+catalog_open(struct catalog **catalog, const char *directory, struct report *report)
+{
+    return open_in(catalog, directory, false, report);
+}
+
+enum outcome
+catalog_open_index(struct catalog **catalog, const char *directory, struct report *report)
+{
+    return open_in(catalog, directory, true, report);
+}
+
+bool
+catalog_is_broken(const struct catalog *self, struct report *report)
+{
+    if (self->is_broken)
+        *report = self->broken_report;
+    return self->is_broken;
 }
 
 void
@@ -434,7 +468,7 @@ catalog_close(struct catalog **catalog)
         return;
     for (size_t i = 0; i < STATEMENT_COUNT; i++)
         sqlite3_finalize(self->statements[i]);
-    if (self->db)
+    if (self->db && !self->is_index)
         empty_log(self);
     sqlite3_close(self->db);
     catalog_free_sums(self);
@@ -450,8 +484,10 @@ catalog_close(struct catalog **catalog)
 enum outcome
 catalog_commit(struct catalog *self, struct report *report)
 {
-    enum outcome outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
+    enum outcome outcome;
 
+    catalog_save_positions(self);
+    outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
     if (outcome == DONE) {
         self->commits++;
         keep_room(self);
@@ -498,6 +534,16 @@ catalog_set_number(struct catalog *self, const char *name, uint64_t number, stru
     catalog_bind_text(statement, 1, name);
     catalog_bind_number(statement, 2, number);
     return catalog_run(self, statement, report);
+}
+
+void
+catalog_note_number(struct catalog *self, const char *name, uint64_t number)
+{
+    struct report report;
+    const enum outcome outcome = catalog_set_number(self, name, number, &report);
+
+    if (outcome != DONE)
+        break_down(self, outcome, &report);
 }
 
 void

@@ -10,11 +10,12 @@
  *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
  *     renamed     (target, seq) -> source         renames that a backup may still lack
  *     aside       (place, path) -> size           files that a repair has set aside
- *     pending     (backup id, path) -> seq, ...   the pending paths of each backup
+ *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
  *     held        (backup id, path) -> size       files that a backup has and the primary does not
  *     redirected  path -> content id, keepers     keepers: the backups with the content
  *     attributes  content id -> text              the attributes of stubs
  *     garbage     content id -> keepers           content that is no longer needed
+ *     item        path -> a packed ITEM           only in a backup's index of its manifest
  *
  * All changes go into one open transaction. catalog_checkpoint() commits the transaction, with the
  * seq up to which the catalog is complete. A crash returns to the last checkpoint, and the journal
@@ -31,6 +32,7 @@
 
 #include "backends/backend.h"
 #include "base/attributes.h"
+#include "base/bytes.h"
 #include "base/content_hash.h"
 #include "base/names/path.h"
 #include "base/outcome.h"
@@ -51,6 +53,7 @@ struct catalog_backup {
 /* The newest change of a path. A row with the kind REMOVE is a tombstone. */
 struct catalog_row {
     const char *path;      /* valid until `each` returns; after a get, the caller's string */
+    uint64_t position;     /* unique, and higher for each new row; a cursor is a position */
     uint64_t seq;          /* 0: a scan has found the path */
     uint64_t changed_ns;   /* the time of the change, since the epoch */
     enum change_kind kind; /* a directory always has MKDIR */
@@ -59,37 +62,30 @@ struct catalog_row {
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
     struct view attributes;           /* plain; valid until the next row is read */
+    bool is_append;                   /* the change has only added bytes */
     bool is_doubted; /* a change has failed, and may or may not have reached the primary */
 };
 
-struct catalog_pending {
+/* A path that a backup could not apply. The strings are valid until the next such row is read. */
+struct catalog_failed {
+    const char *path;
     uint32_t backup;
-    const char *path; /* valid until `each` returns; after a get, the caller's string */
-    uint64_t seq;
-    unsigned kind; /* SYNC_TREE, SYNC_PRUNE or SYNC_PATH */
-    bool removes;  /* a recorded change removed the path */
-    bool compares; /* SYNC_PATH: found by a comparison; no change is pending */
-    uint32_t mode;
-    uint64_t size;
-    uint64_t since_ms;         /* pending since this time (wall clock, ms since the epoch) */
-    unsigned failures;         /* rounds */
-    uint64_t backoff_until_ms; /* end of the quarantine (wall clock); 0: none */
-    bool is_dead;
-    /*
-     * The reason for the last failure, or "". If the path does not back off: the path where the
-     * file must arrive before this row is applied. After a get, valid until the next get.
-     */
+    uint64_t session;             /* that has reported the path */
+    uint64_t position, size;      /* of the row */
+    uint64_t since_ns, since_seq; /* the oldest change that may be lacking; seq 0: unknown */
+    uint64_t failures;            /* 0: the path only waits for another path */
+    bool is_quarantined, is_refused;
+    enum cause cause;
     const char *reason;
 };
 
-/*
- * The kinds of pending work. A row describes a state, so applying a row twice is harmless. Files
- * that the primary does not have are removed only if `removes` is set.
- */
-enum {
-    SYNC_TREE = 100, /* make the path and its subtree equal to the primary */
-    SYNC_PRUNE,      /* at and below the path, remove files that the primary does not have */
-    SYNC_PATH,       /* make the path, without its subtree, equal to the primary */
+/* One path in a backup's index. The numbers select and order items; 0 keeps an item out. */
+struct catalog_item {
+    const char *path;
+    uint64_t content, seq;             /* of the copy */
+    uint64_t wanted, due_ms, position; /* of a failed path */
+    enum cause cause;
+    struct view packed;
 };
 
 /* A file that a backup has and the primary does not, though no recorded change removed it. */
@@ -113,6 +109,9 @@ struct catalog_redirected {
 
 /* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
 enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
+/* A catalog as a cache, whose commits are not synced. NULL is in memory. */
+enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
+bool catalog_is_broken(const struct catalog *, struct report *);
 void catalog_close(struct catalog **); /* rolls back to the last commit */
 
 /*
@@ -133,6 +132,8 @@ enum outcome catalog_checkpoint(struct catalog *, uint64_t seq, struct report *)
 /* Small named numbers that are saved with the checkpoint, such as the epoch. */
 uint64_t catalog_number(struct catalog *, const char *name); /* 0 if unset */
 enum outcome catalog_set_number(struct catalog *, const char *name, uint64_t, struct report *);
+void catalog_note_number(struct catalog *, const char *name,
+    uint64_t); /* a failure breaks the catalog */
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
 void catalog_numbers(struct catalog *, const char *beginning,
     void (*each)(void *context, const char *rest), void *context);
@@ -166,7 +167,23 @@ uint64_t catalog_size_bytes(struct catalog *);
 
 typedef void catalog_visit(void *context, const struct catalog_row *);
 
+/* With the position 0, the row gets the next position, and so goes to every backup. */
 void catalog_row_put(struct catalog *, const struct catalog_row *);
+/* The highest position so far. After a crash or a rollback, the next rows are higher again. */
+uint64_t catalog_head(const struct catalog *);
+/* Rows and tombstones after a position, in order, until `each` returns false. */
+typedef bool catalog_follow(void *context, const struct catalog_row *);
+void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);
+/* The same, but faster: only with path, position, seq, kind, size and mtime_ns. */
+void catalog_outline_after(struct catalog *, uint64_t position, catalog_follow *each,
+    void *context);
+/* The same for the paths below `path`, in path order. */
+void catalog_outline_below(struct catalog *, const char *path, uint64_t position,
+    catalog_follow *each, void *context);
+void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
+bool catalog_has_doubts(struct catalog *);
+/* The number of rows below a path, and the bytes of their longest path. */
+uint64_t catalog_tree_size(struct catalog *, const char *path, size_t *longest);
 /* False: no file or directory. The result is then the tombstone, or a tombstone with seq 0. */
 bool catalog_row_get(struct catalog *, const char *path, struct catalog_row *);
 /* Files and directories at and below path, in path order, after `after` ("" for the start). */
@@ -190,8 +207,11 @@ void catalog_rows_clear(struct catalog *);
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
 /* Undo the newest rename of `path` before `*seq`: set both to the former values. False: none. */
 bool catalog_former_path(struct catalog *, char path[PATH_BYTES_MAX + 1], uint64_t *seq);
-/* Drop the tombstones and renames up to `seq` that no backup's pending paths have to pass. */
-void catalog_forget_passed(struct catalog *, uint64_t seq);
+/* True if a change after `seq` has renamed the path or a parent. */
+bool catalog_was_moved(struct catalog *, const char *path, uint64_t seq);
+/* Drop the tombstones and renames up to a position, unless a failed path needs them. */
+void catalog_forget_passed(struct catalog *, uint64_t position);
+uint64_t catalog_forgotten(struct catalog *); /* the highest position of a dropped tombstone */
 
 /* `place` is the id of a backup, or 0 for the primary. */
 void catalog_aside_put(struct catalog *, uint32_t place, const char *path, uint64_t size);
@@ -205,29 +225,47 @@ void catalog_held_put(struct catalog *, const struct catalog_held *);
 void catalog_held_delete(struct catalog *, uint32_t backup, const char *path);
 void catalog_held_delete_below(struct catalog *, uint32_t backup, const char *path);
 void catalog_held_count(struct catalog *, uint32_t backup, uint64_t *held, uint64_t *missing);
-bool catalog_is_held(struct catalog *, uint32_t backup, const char *path);     /* only this path */
-bool catalog_holds_below(struct catalog *, uint32_t backup, const char *path); /* excluding path */
+bool catalog_is_held(struct catalog *, uint32_t backup, const char *path); /* only this path */
 /* Below path, in path order, after `after` ("" for the start), at most limit. */
 size_t catalog_held_below(struct catalog *, uint32_t backup, const char *path, const char *after,
     size_t limit, void (*each)(void *context, const struct catalog_held *), void *context);
 
-enum outcome catalog_pending_put(struct catalog *, const struct catalog_pending *, struct report *);
-bool catalog_pending_get(struct catalog *, uint32_t backup, const char *path,
-    struct catalog_pending *);
-void catalog_pending_delete(struct catalog *, uint32_t backup, const char *path);
-void catalog_pending_delete_below(struct catalog *, uint32_t backup,
-    const char *path); /* excluding path */
-void catalog_pending_delete_all(struct catalog *, uint32_t backup);
-/* In the order of (seq, path), starting after (after, after_path), at most limit. */
-size_t catalog_pending_by_seq(struct catalog *, uint32_t backup, uint64_t after,
-    const char *after_path, size_t limit,
-    void (*each)(void *context, const struct catalog_pending *), void *context);
-/* At and below path, in path order, path > after. */
-size_t catalog_pending_by_path(struct catalog *, uint32_t backup, const char *path,
-    const char *after, size_t limit, void (*each)(void *context, const struct catalog_pending *),
-    void *context);
-/* The number of rows and the sum of their sizes. Cached, O(1). */
-void catalog_pending_sum(struct catalog *, uint32_t backup, uint64_t *rows, uint64_t *bytes);
+void catalog_failed_put(struct catalog *, const struct catalog_failed *);
+bool catalog_failed_get(struct catalog *, uint32_t backup, const char *path,
+    struct catalog_failed *);
+bool catalog_failed_delete(struct catalog *, uint32_t backup, const char *path); /* false: no row */
+/* Keep only the paths of this session. Returns their number. */
+#define EVERY_SESSION UINT64_MAX
+uint64_t catalog_failed_keep(struct catalog *, uint32_t backup, uint64_t session);
+/* At and below `path`, in path order, until `each` returns false. */
+void catalog_failed_each(struct catalog *, uint32_t backup, const char *path,
+    bool (*each)(void *context, const struct catalog_failed *), void *context);
+
+enum item_query {
+    ITEMS_AT,      /* the path */
+    ITEMS_BELOW,   /* the path, in path order */
+    ITEMS_FAILED,  /* below the path, in path order */
+    ITEMS_DUE,     /* at `number`, the earliest first */
+    ITEMS_WITH,    /* the content `number`, from `seq` on, in that order */
+    ITEMS_WANTING, /* the content `number` */
+};
+
+struct item_search {
+    enum item_query query;
+    const char *path, *after; /* `after` may be NULL */
+    uint64_t number, seq;
+    size_t limit;
+};
+
+/* Append the packed items to `found`. Returns their number. */
+size_t catalog_items(struct catalog *, const struct item_search *, struct bytes *found);
+void catalog_item_put(struct catalog *, const struct catalog_item *);
+void catalog_item_delete(struct catalog *, const char *path);
+void catalog_item_delay(struct catalog *, const char *path, uint64_t due_ms);
+/* Make the failed paths at and below `path` due, if they have this cause. CAUSES: any cause. */
+void catalog_items_hurry(struct catalog *, const char *path, enum cause);
+uint64_t catalog_items_due_ms(struct catalog *); /* UINT64_MAX: no path has failed */
+void catalog_items_clear(struct catalog *);
 
 /* The previous content at the path becomes garbage, unless the content id is the same. */
 enum outcome catalog_redirected_put(struct catalog *, const struct catalog_redirected *,

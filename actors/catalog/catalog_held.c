@@ -9,10 +9,36 @@
 
 #include <string.h>
 
+static struct held_sum *
+sum_of(struct catalog *self, uint32_t backup)
+{
+    struct held_sum *sum;
+
+    HASH_FIND(hh, self->sums, &backup, sizeof backup, sum);
+    if (sum)
+        return sum;
+    sum = memory_new(sizeof *sum);
+    sum->backup = backup;
+    HASH_ADD(hh, self->sums, backup, sizeof sum->backup, sum);
+    return sum;
+}
+
+void
+catalog_free_sums(struct catalog *self)
+{
+    struct held_sum *sum, *next;
+
+    HASH_ITER(hh, self->sums, sum, next)
+    {
+        HASH_DEL(self->sums, sum);
+        free(sum);
+    }
+}
+
 static void
 add_sum(struct catalog *self, uint32_t backup, bool is_missing, int64_t rows)
 {
-    struct pending_sum *sum = catalog_sum_of(self, backup);
+    struct held_sum *sum = sum_of(self, backup);
     uint64_t *count = is_missing ? &sum->missing : &sum->held;
 
     *count = (uint64_t) ((int64_t) *count + rows);
@@ -32,7 +58,7 @@ catalog_load_held(struct catalog *self, struct report *report)
 void
 catalog_held_count(struct catalog *self, uint32_t backup, uint64_t *held, uint64_t *missing)
 {
-    const struct pending_sum *sum = catalog_sum_of(self, backup);
+    const struct held_sum *sum = sum_of(self, backup);
 
     *held = sum->held;
     *missing = sum->missing;
@@ -41,7 +67,7 @@ catalog_held_count(struct catalog *self, uint32_t backup, uint64_t *held, uint64
 static bool
 has_none(struct catalog *self, uint32_t backup)
 {
-    const struct pending_sum *sum = catalog_sum_of(self, backup);
+    const struct held_sum *sum = sum_of(self, backup);
 
     return sum->held + sum->missing == 0;
 }
@@ -133,13 +159,6 @@ catalog_held_below(struct catalog *self, uint32_t backup, const char *path, cons
     return visit_files(self, statement, backup, each, context);
 }
 
-static void
-ignore(void *context, const struct catalog_held *held)
-{
-    (void) context;
-    (void) held;
-}
-
 bool
 catalog_is_held(struct catalog *self, uint32_t backup, const char *path)
 {
@@ -153,12 +172,6 @@ catalog_is_held(struct catalog *self, uint32_t backup, const char *path)
     catalog_bind_path(statement, 2, path);
     found = catalog_step(statement);
     return catalog_end_untold(self, statement) && found;
-}
-
-bool
-catalog_holds_below(struct catalog *self, uint32_t backup, const char *path)
-{
-    return catalog_held_below(self, backup, path, "", 1, ignore, NULL) > 0;
 }
 
 /* ---- files that a repair has set aside ---------------------------------------------------- */

@@ -24,6 +24,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IS_TOMBSTONE "kind = 2"
 #define IS_UNSETTLED "(is_doubted OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
 #define MAY_EXIST "(kind <> 2 OR is_doubted)"
+#define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(path, ?6) AS BLOB)"
 
@@ -47,7 +48,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " ORDER BY retired, id DESC LIMIT 1")                                                      \
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
     STATEMENT(FILE_PUT,                                                                            \
-        "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)")            \
+        "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)")  \
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
@@ -59,52 +60,75 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT max(path) FROM"                                                                    \
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
-        "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size,"                   \
-        " mtime_ns, mode, is_doubted, hash, attributes FROM file" IN_BATCH " AND " MAY_EXIST)      \
+        "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
+        " is_doubted, hash, attributes, step(1), 0 FROM file" IN_BATCH " AND " MAY_EXIST)          \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
-        " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL" IN_BATCH " AND " MAY_EXIST)    \
+        " mode = 0, is_doubted = 0, hash = NULL, attributes = NULL,"                               \
+        " position = step(-1)" IN_BATCH " AND " MAY_EXIST)                                         \
     STATEMENT(BATCH_DOUBT, "UPDATE file SET is_doubted = 1" IN_BATCH)                              \
     STATEMENT(BATCH_DOUBT_MOVED,                                                                   \
-        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL"                  \
+        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0"      \
         " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_doubted = 1")                         \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
     STATEMENT(TOMBSTONES_DROP,                                                                     \
         "DELETE FROM file WHERE path IN (SELECT path FROM file INDEXED BY file_tombstones"         \
-        " WHERE " IS_TOMBSTONE " AND seq <= ?1 AND NOT is_doubted LIMIT 256)")                     \
-    STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3)")                    \
+        " WHERE " IS_TOMBSTONE " AND position <= ?1 AND NOT is_doubted"                            \
+        " AND path NOT IN (SELECT path FROM failed) LIMIT 256) RETURNING position")                \
+    STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3, ?4)")                \
     STATEMENT(RENAME_FIND,                                                                         \
         "SELECT seq, source FROM renamed WHERE target = ?1 AND seq < ?2 ORDER BY seq DESC")        \
-    STATEMENT(RENAMES_DROP, "DELETE FROM renamed WHERE seq <= ?1")                                 \
+    STATEMENT(RENAMES_DROP,                                                                        \
+        "DELETE FROM renamed WHERE position <= ?1 AND target NOT IN (SELECT path FROM failed)"     \
+        " AND source NOT IN (SELECT path FROM failed)")                                            \
     STATEMENT(ASIDE_PUT, "INSERT OR REPLACE INTO aside VALUES (?1, ?2, ?3)")                       \
     STATEMENT(ASIDE_DELETE, "DELETE FROM aside WHERE place = ?1 AND path = ?2")                    \
     STATEMENT(ASIDE_COUNT, "SELECT count(*) FROM aside WHERE place = ?1")                          \
     STATEMENT(ASIDE_RANGE,                                                                         \
         "SELECT path, size, 0 FROM aside WHERE place = ?1 AND path > ?2 ORDER BY path LIMIT ?3")   \
-    STATEMENT(PENDING_PASSED,                                                                      \
-        "SELECT min((SELECT min(seq) FROM pending WHERE backup = id)) FROM backup")                \
-    STATEMENT(PENDING_SUMS, "SELECT backup, COUNT(*), SUM(size) FROM pending GROUP BY backup")     \
-    STATEMENT(PENDING_SIZE, "SELECT size FROM pending WHERE backup = ?1 AND path = ?2")            \
-    STATEMENT(PENDING_PUT,                                                                         \
-        "INSERT OR REPLACE INTO pending"                                                           \
-        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                                  \
-    STATEMENT(PENDING_GET, "SELECT * FROM pending WHERE backup = ?1 AND path = ?2")                \
-    STATEMENT(PENDING_BY_SEQ,                                                                      \
-        "SELECT * FROM pending WHERE backup = ?1 AND (seq, path) > (?2, ?3) ORDER BY seq, path")   \
-    STATEMENT(PENDING_BY_PATH,                                                                     \
-        "SELECT * FROM pending"                                                                    \
-        " WHERE backup = ?1 AND path > ?2 AND path < ?3"                                           \
-        " ORDER BY path LIMIT ?4")                                                                 \
-    STATEMENT(PENDING_DELETE,                                                                      \
-        "DELETE FROM pending WHERE backup = ?1 AND path = ?2 RETURNING size")                      \
-    STATEMENT(PENDING_SUM_BELOW,                                                                   \
-        "SELECT COUNT(*), SUM(size) FROM pending"                                                  \
-        " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                          \
-    STATEMENT(PENDING_DELETE_BELOW,                                                                \
-        "DELETE FROM pending"                                                                      \
-        " WHERE backup = ?1 AND path > ?2 AND path < ?3")                                          \
-    STATEMENT(PENDING_DELETE_ALL, "DELETE FROM pending WHERE backup = ?1")                         \
+    STATEMENT(RENAME_FROM, "SELECT 1 FROM renamed WHERE source = ?1 AND seq > ?2")                 \
+    STATEMENT(RENAME_LAST, "SELECT max(seq) FROM renamed")                                         \
+    STATEMENT(FILE_AFTER, "SELECT * FROM file WHERE position > ?1 ORDER BY position")              \
+    STATEMENT(FILE_DOUBTED,                                                                        \
+        "SELECT 1 FROM file INDEXED BY file_unsettled WHERE " IS_UNSETTLED " AND is_doubted")      \
+    STATEMENT(FILE_SIZE,                                                                           \
+        "SELECT count(*), max(length(path)) FROM file"                                             \
+        " WHERE path > ?1 AND path < ?2 AND " MAY_EXIST)                                           \
+    STATEMENT(OUTLINE_TOMBSTONES,                                                                  \
+        OUTLINE " INDEXED BY file_tombstones WHERE " IS_TOMBSTONE                                  \
+                " AND position > ?1 AND path > ?2 AND path < ?3")                                  \
+    STATEMENT(OUTLINE_AFTER, OUTLINE " WHERE position > ?1 ORDER BY position")                     \
+    STATEMENT(OUTLINE_BELOW,                                                                       \
+        OUTLINE " WHERE +position > ?1 AND path > ?2 AND path < ?3 ORDER BY path")                 \
+    STATEMENT(FAILED_PUT,                                                                          \
+        "INSERT OR REPLACE INTO failed VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, "     \
+        "?12)")                                                                                    \
+    STATEMENT(FAILED_GET, "SELECT * FROM failed WHERE path = ?1 AND backup = ?2")                  \
+    STATEMENT(FAILED_DELETE, "DELETE FROM failed WHERE path = ?1 AND backup = ?2")                 \
+    STATEMENT(FAILED_KEEP, "DELETE FROM failed WHERE backup = ?1 AND session <> ?2")               \
+    STATEMENT(FAILED_COUNT, "SELECT count(*) FROM failed WHERE backup = ?1")                       \
+    STATEMENT(FAILED_BELOW,                                                                        \
+        "SELECT * FROM failed WHERE path > ?1 AND path < ?2 AND backup = ?3 ORDER BY path")        \
+    STATEMENT(ITEM_PUT, "INSERT OR REPLACE INTO item VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")     \
+    STATEMENT(ITEM_GET, "SELECT packed FROM item WHERE path = ?1")                                 \
+    STATEMENT(ITEM_BELOW, "SELECT packed FROM item WHERE path > ?1 AND path < ?2 ORDER BY path")   \
+    STATEMENT(ITEM_FAILED,                                                                         \
+        "SELECT packed FROM item INDEXED BY item_failed"                                           \
+        " WHERE due > 0 AND path > ?1 AND path < ?2 ORDER BY path")                                \
+    STATEMENT(ITEM_DUE,                                                                            \
+        "SELECT packed FROM item WHERE due > 0 AND due <= ?1 ORDER BY due, position")              \
+    STATEMENT(ITEM_WITH,                                                                           \
+        "SELECT packed FROM item WHERE content <> 0 AND content = ?1 AND seq >= ?2 ORDER BY seq")  \
+    STATEMENT(ITEM_WANTING,                                                                        \
+        "SELECT packed FROM item INDEXED BY item_wanted WHERE due > 0 AND wanted = ?1")            \
+    STATEMENT(ITEM_DELETE, "DELETE FROM item WHERE path = ?1")                                     \
+    STATEMENT(ITEM_DELAY, "UPDATE item SET due = ?2 WHERE path = ?1 AND due > 0")                  \
+    STATEMENT(ITEM_HURRY,                                                                          \
+        "UPDATE item INDEXED BY item_due SET due = 1 WHERE due > 0 AND due > 1"                    \
+        " AND (path = ?3 OR (path > ?1 AND path < ?2)) AND cause = coalesce(?4, cause)")           \
+    STATEMENT(ITEM_NEXT_DUE, "SELECT due FROM item WHERE due > 0 ORDER BY due")                    \
+    STATEMENT(ITEM_CLEAR, "DELETE FROM item")                                                      \
     STATEMENT(HELD_SUMS,                                                                           \
         "SELECT backup, is_missing, COUNT(*) FROM held GROUP BY backup, is_missing")               \
     STATEMENT(HELD_PUT, "INSERT OR REPLACE INTO held VALUES (?1, ?2, ?3, ?4)")                     \
@@ -159,15 +183,14 @@ enum statement {
         STATEMENT_COUNT
 };
 
-/* Totals of one backup: pending rows and bytes, held and missing files. */
-struct pending_sum {
+/* Totals of one backup: held and missing files. */
+struct held_sum {
     uint32_t backup;
-    uint64_t rows, bytes;
     uint64_t held, missing;
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 6 };
+enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 7 };
 
 /* The program and the format of a database. */
 struct catalog_stamp {
@@ -184,11 +207,15 @@ struct catalog {
     sqlite3_stmt *statements[STATEMENT_COUNT];
     uint64_t checkpoint_seq;
     uint64_t commits; /* since catalog_open; the first commit is number 1 */
-    struct pending_sum *sums;
-    char reason[PATH_BYTES_MAX + 1]; /* returned by the last catalog_pending_get */
-    char *keepers;                   /* returned by the last lookup in `redirected` */
-    struct attributes attributes;    /* of the last row that was read */
-    struct keys *keys;               /* or NULL */
+    struct held_sum *sums;
+    uint64_t head,
+        counter;          /* the highest position of a row; the last position that was handed out */
+    uint64_t renamed_seq; /* of the newest rename */
+    bool is_index;
+    char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
+    char *keepers;                  /* returned by the last lookup in `redirected` */
+    struct attributes attributes;   /* of the last row that was read */
+    struct keys *keys;              /* or NULL */
     bool encrypts;
 
     /*
@@ -232,9 +259,10 @@ void catalog_bind_below(sqlite3_stmt *, int index, struct catalog_range *, const
 
 struct view catalog_column_bytes(sqlite3_stmt *, int index); /* valid until the next step */
 
-/* Fill the sums from the table, at open. */
-enum outcome catalog_load_sums(struct catalog *, struct report *);
-struct pending_sum *catalog_sum_of(struct catalog *, uint32_t backup);
+/* catalog_rows.c: the SQL function step(), which moves the counter of positions. */
+void catalog_step_counter(sqlite3_context *, int count, sqlite3_value **);
+void catalog_load_positions(struct catalog *);
+void catalog_save_positions(struct catalog *);
 
 /* catalog_rows.c: run a BATCH statement on all rows below the path. */
 void catalog_run_batches(struct catalog *, enum statement, const struct catalog_tree *);

@@ -5,8 +5,62 @@
 
 #include "actors/catalog/catalog_internal.h"
 
+#include "base/clock.h"
+
 #include <stdio.h>
 #include <string.h>
+
+/* ---- positions --------------------------------------------------------------------------- */
+
+#define HEAD "head" /* numbers in the catalog */
+#define COUNTER "counter"
+#define FORGOTTEN "forgotten"
+#define LOST_POSITIONS (UINT64_C(1) << 32) /* more than one transaction can use */
+
+/* A backup may have seen rows that a crash or a snapshot has undone. So the counter jumps. */
+void
+catalog_load_positions(struct catalog *self)
+{
+    sqlite3_stmt *statement = catalog_begin(self, RENAME_LAST);
+    const uint64_t now_us = clock_wall_ns() / 1000;
+
+    self->renamed_seq = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
+    catalog_end_untold(self, statement);
+    self->head = catalog_number(self, HEAD);
+    self->counter = catalog_number(self, COUNTER) + LOST_POSITIONS;
+    if (self->counter < now_us)
+        self->counter = now_us;
+}
+
+void
+catalog_save_positions(struct catalog *self)
+{
+    catalog_note_number(self, HEAD, self->head);
+    catalog_note_number(self, COUNTER, self->counter);
+}
+
+static uint64_t
+step_counter(struct catalog *self, int64_t step)
+{
+    self->counter += (uint64_t) step;
+    if (self->counter > self->head)
+        self->head = self->counter;
+    return self->counter;
+}
+
+void
+catalog_step_counter(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    assert(count == 1);
+    sqlite3_result_int64(context,
+        (int64_t) step_counter(sqlite3_user_data(context), sqlite3_value_int64(*values)));
+}
+
+uint64_t
+catalog_head(const struct catalog *self)
+{
+    return self->head;
+}
 
 /* ---- single rows ------------------------------------------------------------------------- */
 
@@ -27,6 +81,8 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .mode = (uint32_t) catalog_column_number(statement, 6),
         .is_doubted = catalog_column_number(statement, 7),
         .attributes = attributes_view(&self->attributes),
+        .position = catalog_column_number(statement, 10),
+        .is_append = catalog_column_number(statement, 11),
     };
     content_hash_from(row->hash, attributes_view(&hash));
 }
@@ -56,6 +112,8 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     catalog_bind_number(statement, 8, row->is_doubted);
     bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
     bind_secret(self, statement, 10, row->attributes, &attributes);
+    catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
+    catalog_bind_number(statement, 12, row->is_append);
     catalog_run_untold(self, statement);
 }
 
@@ -73,7 +131,6 @@ catalog_row_get(struct catalog *self, const char *path, struct catalog_row *row)
 
 /* ---- many rows --------------------------------------------------------------------------- */
 
-/* A rename can make a path too long for any request. The row waits for a shorter name. */
 static size_t
 visit_rows(struct catalog *self, sqlite3_stmt *statement, size_t limit, catalog_visit *each,
     void *context)
@@ -83,8 +140,6 @@ visit_rows(struct catalog *self, sqlite3_stmt *statement, size_t limit, catalog_
     size_t count = 0;
 
     while (count < limit && catalog_step(statement)) {
-        if (catalog_column_bytes(statement, 0).length > PATH_BYTES_MAX)
-            continue;
         read_row(self, statement, catalog_column_path(statement, 0, path), &row);
         each(context, &row);
         count++;
@@ -119,6 +174,87 @@ catalog_rows_unsettled(struct catalog *self, const char *after, size_t limit, ca
 
     sqlite3_bind_blob(statement, 1, after, (int) strlen(after), SQLITE_TRANSIENT);
     return visit_rows(self, statement, limit, each, context);
+}
+
+void
+catalog_rows_after(struct catalog *self, uint64_t position, catalog_follow *each, void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_AFTER);
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    catalog_bind_number(statement, 1, position);
+    for (bool goes_on = true; goes_on && catalog_step(statement); goes_on = each(context, &row))
+        read_row(self, statement, catalog_column_path(statement, 0, path), &row);
+    catalog_end_untold(self, statement);
+}
+
+static void
+visit_outline(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
+    catalog_follow *each, void *context)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    catalog_bind_number(statement, 1, position);
+    for (bool goes_on = true; goes_on && catalog_step(statement); goes_on = each(context, &row))
+        row = (struct catalog_row){ .path = catalog_column_path(statement, 0, path),
+            .position = catalog_column_number(statement, 1),
+            .seq = catalog_column_number(statement, 2),
+            .kind = (enum change_kind) catalog_column_number(statement, 3),
+            .size = catalog_column_number(statement, 4),
+            .mtime_ns = catalog_column_number(statement, 5) };
+    catalog_end_untold(self, statement);
+}
+
+void
+catalog_outline_after(struct catalog *self, uint64_t position, catalog_follow *each, void *context)
+{
+    visit_outline(self, catalog_begin(self, OUTLINE_AFTER), position, each, context);
+}
+
+void
+catalog_outline_below(struct catalog *self, const char *path, uint64_t position,
+    catalog_follow *each, void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, OUTLINE_BELOW);
+    struct catalog_range range;
+
+    catalog_bind_below(statement, 2, &range, path, "");
+    visit_outline(self, statement, position, each, context);
+}
+
+void
+catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each, void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, OUTLINE_TOMBSTONES);
+    struct catalog_range range;
+
+    catalog_bind_below(statement, 2, &range, below, "");
+    visit_outline(self, statement, 0, each, context);
+}
+
+bool
+catalog_has_doubts(struct catalog *self)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_DOUBTED);
+    const bool is_found = catalog_step(statement);
+
+    return catalog_end_untold(self, statement) && is_found;
+}
+
+uint64_t
+catalog_tree_size(struct catalog *self, const char *path, size_t *longest)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_SIZE);
+    struct catalog_range range;
+    uint64_t count;
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    count = catalog_step(statement) ? catalog_column_number(statement, 0) : 0;
+    *longest = count > 0 ? (size_t) catalog_column_number(statement, 1) : 0;
+    catalog_end_untold(self, statement);
+    return count;
 }
 
 /* The last path of the batch that follows `after`; NULL at the end of the tree. */
@@ -169,12 +305,19 @@ catalog_run_batches(struct catalog *self, enum statement which, const struct cat
     }
 }
 
+/* The tombstones get their positions backwards, so a backup empties a directory first. */
 void
 catalog_tree_remove(struct catalog *self, const struct catalog_tree *tree)
 {
+    uint64_t end;
+    size_t longest;
+
     if (tree->to)
         catalog_run_batches(self, BATCH_COPY, tree);
+    end = self->counter + catalog_tree_size(self, tree->path, &longest);
+    self->counter = end + 1;
     catalog_run_batches(self, BATCH_REMOVE, tree);
+    self->counter = end;
 }
 
 void
@@ -201,6 +344,9 @@ catalog_rename_put(struct catalog *self, const char *source, const char *target,
     catalog_bind_number(statement, 1, seq);
     catalog_bind_path(statement, 2, source);
     catalog_bind_path(statement, 3, target);
+    catalog_bind_number(statement, 4, self->head);
+    if (seq > self->renamed_seq)
+        self->renamed_seq = seq;
     catalog_run_untold(self, statement);
 }
 
@@ -229,28 +375,50 @@ catalog_former_path(struct catalog *self, char path[PATH_BYTES_MAX + 1], uint64_
     return true;
 }
 
+bool
+catalog_was_moved(struct catalog *self, const char *path, uint64_t seq)
+{
+    struct view source = view_of(path);
+    bool is_found = false;
+
+    for (; self->renamed_seq > seq && source.length > 1 && !is_found;
+         source = path_parent(source)) {
+        sqlite3_stmt *statement = catalog_begin(self, RENAME_FROM);
+
+        sqlite3_bind_blob(statement, 1, source.at, (int) source.length, SQLITE_STATIC);
+        catalog_bind_number(statement, 2, seq);
+        is_found = catalog_step(statement);
+        catalog_end_untold(self, statement);
+    }
+    return is_found;
+}
+
 /* True: the statement has dropped some rows. */
 static bool
-drop(struct catalog *self, enum statement which, uint64_t seq)
+drop(struct catalog *self, enum statement which, uint64_t position, uint64_t *highest)
 {
     sqlite3_stmt *statement = catalog_begin(self, which);
 
-    catalog_bind_number(statement, 1, seq);
-    return catalog_run_untold(self, statement) && sqlite3_changes(self->db) > 0;
+    catalog_bind_number(statement, 1, position);
+    while (!self->is_broken && catalog_step(statement))
+        if (catalog_column_number(statement, 0) > *highest)
+            *highest = catalog_column_number(statement, 0);
+    return catalog_end_untold(self, statement) && sqlite3_changes(self->db) > 0;
+}
+
+uint64_t
+catalog_forgotten(struct catalog *self)
+{
+    return catalog_number(self, FORGOTTEN);
 }
 
 void
-catalog_forget_passed(struct catalog *self, uint64_t seq)
+catalog_forget_passed(struct catalog *self, uint64_t position)
 {
-    sqlite3_stmt *statement = catalog_begin(self, PENDING_PASSED);
-    uint64_t needed = seq + 1;
+    uint64_t highest = catalog_forgotten(self);
 
-    if (catalog_step(statement) && sqlite3_column_type(statement, 0) != SQLITE_NULL &&
-        catalog_column_number(statement, 0) < needed)
-        needed = catalog_column_number(statement, 0);
-    if (!catalog_end_untold(self, statement) || needed == 0)
-        return;
-    drop(self, RENAMES_DROP, needed - 1);
-    while (drop(self, TOMBSTONES_DROP, needed - 1))
+    drop(self, RENAMES_DROP, position, &highest);
+    while (drop(self, TOMBSTONES_DROP, position, &highest))
         ;
+    catalog_note_number(self, FORGOTTEN, highest);
 }

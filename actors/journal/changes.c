@@ -4,7 +4,7 @@
  *     COMMIT     becomes an op and a PROMISE record, in the order of arrival;
  *                a directory rename waits until all earlier changes are durable
  *                on the primary, and all later changes wait for the rename
- *     applied    the change is enqueued for the backups; the client gets the answer or waits
+ *     applied    the change gets its rows; the client gets the answer or waits
  *     refused    an ABORT record; the client gets the answer when the record is durable
  */
 
@@ -73,7 +73,6 @@ op_of(const struct message_commit *m, struct body *take_body)
     op->mtime_ns = m->mtime_ns;
     op->inode = m->inode;
     op->targets = m->targets;
-    op->compared = m->compared;
     op->acks = m->acks;
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
@@ -141,7 +140,7 @@ journal_targets(const struct journal *self, struct view ids)
 static enum outcome
 append_promise(struct journal *self, const struct op *op, struct report *report)
 {
-    char ids[4 * BACKUPS_MAX], compared_ids[4 * BACKUPS_MAX], header[RECORD_HEADER_ROOM];
+    char header[RECORD_HEADER_ROOM];
     struct message message = {
         .tag = PROMISE,
         .promise = {
@@ -153,8 +152,6 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
             .mode = op->mode,
             .mtime_ns = op->mtime_ns,
             .inode = op->inode,
-            .targets = { ids, journal_ids(self, op->targets, ids) },
-            .compared = { compared_ids, journal_ids(self, op->compared, compared_ids) },
             .content_id = op->content_id,
             .attributes = op_attributes(op),
             .was_ns = op->was_ns,
@@ -168,45 +165,6 @@ append_promise(struct journal *self, const struct op *op, struct report *report)
     length = message_pack(&message, header, sizeof header);
     return wal_append(self->wal, RECORD_PROMISE, op->seq, (struct view){ header, length },
         body_view(&op->body), report);
-}
-
-/*
- * Log the pending path before the backup gets any data. A power cut may tear the copy but leave the
- * right size and time. No later comparison would find the damage.
- */
-void
-journal_log_pending(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
-    uint64_t size)
-{
-    char ids[4];
-
-    journal_append_note(self, RECORD_PENDING,
-        &(struct message){
-            .tag = PROMISE,
-            .promise = { .kind = kind,
-                .path = view_of(path),
-                .size = size,
-                .compared = { ids, journal_ids(self, UINT64_C(1) << backup, ids) } },
-        });
-    self->has_pending_record = true;
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
-}
-
-void
-journal_enqueue(struct journal *self, unsigned backup, enum change_kind kind, const char *path,
-    uint64_t size)
-{
-    /* With the seq of a change in progress, the item would be mistaken for that change. */
-    const struct update u = {
-        .seq = journal_done_seq(self),
-        .kind = kind,
-        .path = path,
-        .size = size,
-    };
-
-    queue_compare(self->queues, backup, &u, NULL);
-    journal_log_pending(self, backup, kind, path, size);
 }
 
 /* ---- committing --------------------------------------------------------------- */
@@ -243,8 +201,7 @@ log_change(struct journal *self, struct op *op)
         journal_keep_stage(self, op->seq, op->stage);
     HASH_ADD(hh, self->ops, seq, sizeof op->seq, op);
     DL_APPEND(self->group, op);
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    journal_touch(self);
 }
 
 static void
@@ -260,20 +217,6 @@ admit(struct journal *self, struct op *op)
     }
 }
 
-/* A backup can have an old file at a new path only if the path or a parent is still pending. */
-static void
-compare_less(struct journal *self, struct op *op)
-{
-    struct staleness stale;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        const uint64_t backup = UINT64_C(1) << b;
-
-        if ((op->compared & backup) && !queue_is_pending(self->queues, b, op->path, &stale))
-            op->compared &= ~backup;
-    }
-}
-
 /* A file that vanished from the primary may have its last copy on a backup. */
 static enum outcome
 check_base(struct journal *self, const struct op *op, struct report *report)
@@ -285,7 +228,7 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         version.kind == MKDIR)
         return DONE;
     backup = (unsigned) __builtin_ctzll(op->targets);
-    journal_enqueue(self, backup, PUT, op->path, 0); /* the store reports the file as missing */
+    feed_suspect(self, backup, op->path); /* the backup reports the file as missing */
     if (op->stage)
         journal_keep_stage(self, journal_done_seq(self), op->stage);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
@@ -309,6 +252,17 @@ check_base_hash(struct journal *self, const struct op *op, struct fingerprint ba
     journal_mend_primary(self, op->path);
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "primary: %.400s is damaged. Try again after knarr verify --repair", op->path);
+}
+
+/* No request and no backup could reach such a path. */
+static bool
+makes_long_path(struct journal *self, const struct op *op)
+{
+    size_t longest;
+
+    return renames_directory(op) && strlen(op->to) > strlen(op->path) &&
+        catalog_tree_size(self->catalog, op->path, &longest) > 0 &&
+        longest + strlen(op->to) - strlen(op->path) > PATH_BYTES_MAX;
 }
 
 static bool
@@ -356,13 +310,15 @@ on_commit(void *arg, struct envelope *envelope)
 
     if (self->reload.is_router_behind)
         reload_replan(self, op);
-    else if (m->is_new)
-        compare_less(self, op);
     if (self->is_broken)
         outcome =
             report_set(&report, RETRY, CAUSE_IO, "the journal cannot be written; see the log");
     else if (lacks_room(self, op))
         outcome = refuse_content(self, op, &report);
+    else if (makes_long_path(self, op))
+        outcome = report_set(&report, REFUSED, CAUSE_INVALID_PATH,
+            "a path in the directory would be longer than %d bytes; choose a shorter name",
+            PATH_BYTES_MAX);
     else if (op->kind == STUB)
         outcome = redirected_check(self, op, &report);
     else if (op->kind == REMOVE_TREE && op->inode != 0 && map_is_frozen(self, op->path))
@@ -419,110 +375,14 @@ rename_flushed(struct journal *self, const struct message_flushed *m)
 
 /* ---- the primary's answers ------------------------------------------------------ */
 
-/* The op, as the queue needs it. For a backup, new attributes are a new version of the file. */
-static struct update
-update_of(const struct op *op)
-{
-    return (struct update){
-        .seq = op->seq,
-        .kind = op->was_ns ? PUT : op->kind,
-        .path = op->path,
-        .to = op->to,
-        .is_directory = op->inode != 0,
-        .mode = op->mode,
-        .size = op->size,
-        .mtime_ns = op->mtime_ns,
-        .body = op->kind == PUT && !op->stage ? &op->body : NULL,
-        .attributes = op_attributes(op),
-        .is_append = op->is_tail,
-    };
-}
-
-static void
-enqueue_change(struct journal *self, const struct op *op, struct wait *wait)
-{
-    struct update u = update_of(op);
-
-    u.is_applied = true;
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        bool gets_it = op->targets & (UINT64_C(1) << b);
-        struct staleness stale;
-
-        /* With a pending change, size and time do not prove that the backup has the content. */
-        u.was_ns =
-            op->was_ns && !queue_is_pending(self->queues, b, op->path, &stale) ? op->was_ns : 0;
-
-        if (op->compared & (UINT64_C(1) << b))
-            queue_compare(self->queues, b, &u, gets_it ? wait : NULL);
-        else if (gets_it)
-            queue_add(self->queues, b, &u, wait);
-    }
-}
-
-/* Record which receiving backups do not get this change, and why. */
-static void
-note_excluded(struct journal *self, const struct op *op, struct wait *wait)
-{
-    if (op->kind == STUB)
-        return; /* the file is unchanged */
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!self->backups[b].receives || (op->targets & (UINT64_C(1) << b)))
-            continue;
-        wait->backup[b].rule = plan_rule(self->conf, b, op->to ? op->to : op->path, op->size);
-        if (!wait->backup[b].rule)
-            continue; /* see reload_replan() */
-        wait->excluded |= UINT64_C(1) << b;
-        self->excluded[b]++;
-    }
-}
-
-static bool
-leaves_file(const struct op *op)
-{
-    return op->kind == PUT || ((op->kind == CHMOD || op->kind == RENAME) && op->inode == 0);
-}
-
-static void
-begin_wait(struct journal *self, const struct op *op, struct wait *wait)
-{
-    if (leaves_file(op)) {
-        wait->path = view_dup(view_of(op->to ? op->to : op->path));
-        wait->size = op->size;
-    }
-    if (op->targets == 0)
-        wait->deadline_ms = clock_ms(); /* no backup will answer */
-    else if (op->timeout_ms > 0)
-        wait->deadline_ms = clock_ms() + op->timeout_ms;
-    DL_APPEND(self->waits, wait);
-}
-
-/* The primary has the change. Enqueue the change, and answer the client or start the wait. */
 static void
 primary_done(struct journal *self, struct op *op)
 {
-    struct wait *wait = wait_new(self->backup_count, op->request, op->seq, op->targets);
-    struct body copies;
+    const uint64_t position = catalog_head(self->catalog);
 
-    wait->required = wait_required(op->acks, op->targets);
-    note_excluded(self, op, wait);
     rows_note(self, op);
     redirected_note(self, op);
-    enqueue_change(self, op, wait->required > 0 ? wait : NULL);
-    body_init(&copies);
-    if (wait->required > 0) {
-        begin_wait(self, op, wait);
-    } else {
-        wait->pending = op->targets;
-        pack_copies(self, wait, &copies);
-    }
-    send_committed(self, op->request,
-        &(struct message_committed){ .outcome = DONE,
-            .seq = op->seq,
-            .is_final = wait->required == 0,
-            .required = wait->required },
-        &copies);
-    if (wait->required == 0)
-        wait_free(wait);
+    waits_begin(self, op, position);
 }
 
 bool
@@ -531,32 +391,11 @@ primary_is_atomic(const struct journal *self)
     return (self->primary.wraps ? self->primary.wraps : self->primary_kind)->traits & RENAMES_WHOLE;
 }
 
-/* On a disk, a refused rename has at most made parents. No backup may remove the old name. */
-void
-update_limit_refused(const struct journal *self, struct update *u)
-{
-    if (u->kind == RENAME && primary_is_atomic(self))
-        *u = (struct update){ .seq = u->seq, .kind = PUT, .path = u->to };
-}
-
-/* The state of the primary is unknown now, so every backup compares the path. */
-static void
-enqueue_comparison(struct journal *self, const struct op *op)
-{
-    struct update u = update_of(op);
-
-    update_limit_refused(self, &u);
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if ((op->targets | op->compared) & (UINT64_C(1) << b))
-            queue_compare(self->queues, b, &u, NULL);
-}
-
 /* The primary has refused. Answer the client only when recovery can no longer redo the change. */
 static void
 primary_refused(struct journal *self, struct op *op, const struct message_applied *m)
 {
     rows_doubt(self, op);
-    enqueue_comparison(self, op);
     redirected_doubt(self, op->to ? op->to : op->path);
     op->outcome = m->outcome;
     op->report.cause = m->cause;
@@ -567,8 +406,7 @@ primary_refused(struct journal *self, struct op *op, const struct message_applie
         op_free(&op);
         return;
     }
-    journal_append_note(self, RECORD_ABORT,
-        &(struct message){ .tag = ABORT, .abort = { .seq = op->seq } });
+    journal_append_abort(self, op);
     DL_APPEND(self->aborted, op);
 }
 

@@ -1,14 +1,14 @@
 /*
  * checkpoint - let the journal release old records.
  *
- *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the queues, commit the catalog,
+ *     rotate, FLUSH ──▶ primary ──FLUSHED──▶ save the cursors, commit the catalog,
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *
  * The primary applies every change posted before the FLUSH first. So when FLUSHED arrives, all
  * changes logged before the FLUSH are durable on the primary. Only then is the content of
  * OpenViking's redirect maps known (maps.c). The maps are also made durable before the catalog
- * commits. One transaction saves the pending paths of the backups and the checkpoint's seq. A crash
+ * commits. One transaction saves the rows, the cursors and the checkpoint's seq. A crash
  * before the commit leaves the old checkpoint and all later records.
  *
  * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
@@ -35,7 +35,7 @@ is_due(const struct journal *self)
     if (self->dirty_ms == 0 || self->is_checkpointing || self->redo)
         return false;
     return self->is_finishing || self->reload.is_asked || self->migration.request > 0 ||
-        self->gate_requests || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
+        self->has_new_limits || self->migration.is_over || changes >= CHECKPOINT_CHANGES ||
         wal_segment(self->wal) > self->pending_segment + 1 || self->full_until_ms > 0 ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
 }
@@ -85,6 +85,7 @@ checkpoint_begin(struct journal *self)
     self->pending_seq = self->next_seq - 1;
     self->dirty_ms = 0;
     self->has_maps = false;
+    self->pending_position = catalog_head(self->catalog);
     rollback_note_primary(self);
     journal_flush(self, TICKET_CHECKPOINT);
 }
@@ -104,13 +105,12 @@ drop_stages(struct journal *self)
 static enum outcome
 complete(struct journal *self, struct report *report)
 {
-    enum outcome outcome = queues_save(self->queues, SIZE_MAX, report);
+    enum outcome outcome;
 
-    rows_forget_passed(self);
+    feeds_save(self);
     migrate_commits(self);
     maps_commit(self);
-    if (outcome == DONE)
-        outcome = rollback_commit(self, report);
+    outcome = rollback_commit(self, report);
     if (outcome == DONE)
         outcome = catalog_checkpoint(self->catalog, self->pending_seq, report);
     if (outcome != DONE)
@@ -148,7 +148,7 @@ checkpoint_flushed(struct journal *self, const struct message_flushed *m)
     garbage_committed(self);
     migrate_committed(self);
     maps_committed(self);
-    gates_committed(self);
+    limits_committed(self);
     reload_committed(self);
     redirected_catch_up(self);
     if (self->redo)

@@ -11,11 +11,12 @@
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  *
- * PRUNE also removes the files that a repair has set aside (store_aside.c), on the primary, too.
+ * PRUNE also removes the files that a repair has set aside (actors/place/aside.h), on the primary, too.
  */
 
 #include "actors/journal/redirect/offload_internal.h"
 
+#include "actors/place/aside.h"
 #include "actors/store/store.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -26,28 +27,10 @@
 #define RESTORES "restores"
 
 enum {
-    TOLD_MAX = 4096,         /* files in one message to a store */
-    PRUNED_AT_ONCE = 1024,   /* rows in memory */
+    TOLD_MAX = 4096,         /* files in one answer */
     TARGET_BYTES_MAX = 9000, /* packed: a path and its URI */
     ACCEPTED_NAME_BYTES = 160,
 };
-
-static void
-note_version(void *context, const struct catalog_row *version)
-{
-    (void) version;
-    *(bool *) context = true;
-}
-
-/* A directory in the root belongs to an account only if a path inside was recorded. */
-static bool
-is_account(struct journal *self, const char *path)
-{
-    bool found = false;
-
-    catalog_rows(self->catalog, path, "", 1, note_version, &found);
-    return found;
-}
 
 static bool
 is_recorded(struct journal *self, const char *path)
@@ -99,18 +82,6 @@ journal_is_changing(const struct journal *self, const char *path)
     return false;
 }
 
-/* The catalog may lose the row in a crash. The journal's note then lets a start find the file. */
-static void
-hold_aside(struct journal *self, unsigned backup, const char *path, uint64_t size)
-{
-    catalog_held_put(self->catalog,
-        &(struct catalog_held){ .backup = self->ids[backup],
-            .path = path,
-            .size = size,
-            .is_missing = has_unrecorded(self, backup) });
-    journal_log_pending(self, backup, PUT, path, 0);
-}
-
 static uint32_t
 place_id(const struct journal *self, uint64_t store)
 {
@@ -124,39 +95,47 @@ is_aside(struct view path)
 }
 
 void
-on_extra(void *arg, struct envelope *envelope)
+on_kept_aside(void *arg, struct envelope *envelope)
 {
-    const struct message_extra *m = &envelope_message(envelope)->extra;
+    const struct message_kept_aside *m = &envelope_message(envelope)->kept_aside;
     struct journal *self = arg;
-    const unsigned backup = journal_backup_of(self, m->store);
-    char *path;
+    char *path = view_dup(m->path);
 
-    if (m->store > 0 && backup >= self->backup_count)
-        return;
-    path = view_dup(m->path);
-    if (is_aside(m->path))
-        catalog_aside_put(self->catalog, m->store > 0 ? self->ids[backup] : 0, path, m->size);
-    else if (m->set_aside)
-        hold_aside(self, backup, path, m->size);
-    else if (journal_is_changing(self, path) ||
-        queue_will_change(self->queues, backup, m->attempt, path))
-        queue_overtaken(self->queues, backup, m->attempt, path);
-    else if (m->differs)
-        queue_newer(self->queues, backup, m->attempt);
-    else if (m->is_directory && is_account(self, path)) /* to find each file of the account */
-        queue_resync(self->queues, backup, path, journal_done_seq(self));
-    else if (!m->is_directory && strchr(path + 1, '/'))
-        catalog_held_put(self->catalog,
-            &(struct catalog_held){ .backup = self->ids[backup],
-                .path = path,
-                .size = m->size,
-                .is_missing = is_recorded(self, path) || has_unrecorded(self, backup) });
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    catalog_aside_put(self->catalog, 0, path, m->size);
+    journal_touch(self);
     free(path);
 }
 
-/* The store of a backup that has the file reports the file as an EXTRA. */
+void
+extras_hold(struct journal *self, unsigned backup, const char *path, uint64_t size)
+{
+    if (strchr(path + 1, '/') && !path_is_internal(view_of(path)))
+        catalog_held_put(self->catalog,
+            &(struct catalog_held){ .backup = self->ids[backup],
+                .path = path,
+                .size = size,
+                .is_missing = is_recorded(self, path) || has_unrecorded(self, backup) });
+}
+
+/* A path with a row is no extra: the row is on its way. An empty directory holds no bytes. */
+void
+extras_found(struct journal *self, unsigned backup, const char *path, uint64_t size,
+    bool is_directory)
+{
+    struct catalog_row row;
+
+    if (is_aside(view_of(path)))
+        catalog_aside_put(self->catalog, self->ids[backup], path, size);
+    else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
+        scan_is_incomplete(self->catalog))
+        return;
+    else if (is_directory)
+        offload_task_order(self, PRUNING, backup, TASK_REMOVE_EMPTY, &row, 0);
+    else
+        extras_hold(self, backup, path, size);
+}
+
+/* A backup that has the file asks the primary, and reports its copy as orphaned. */
 void
 on_unfound(void *arg, struct envelope *envelope)
 {
@@ -166,39 +145,8 @@ on_unfound(void *arg, struct envelope *envelope)
     if (is_recorded(self, path) && !journal_is_changing(self, path))
         for (unsigned b = 0; b < self->backup_count; b++)
             if (self->backups[b].receives && !catalog_is_held(self->catalog, self->ids[b], path))
-                journal_enqueue(self, b, PUT, path, 0);
+                feed_suspect(self, b, path);
     free(path);
-}
-
-struct telling {
-    char *at;
-    size_t length;
-};
-
-static void
-add_held(void *context, const struct catalog_held *held)
-{
-    struct telling *telling = context;
-    const size_t length = strlen(held->path) + 1;
-
-    telling->at = memory_resize(telling->at, telling->length + length);
-    memcpy(telling->at + telling->length, held->path, length);
-    telling->length += length;
-}
-
-/* ---- files that a removal must keep ---------------------------------------------------- */
-
-bool
-extras_pack(struct journal *self, unsigned backup, const char *path, struct body *body)
-{
-    struct telling telling = { .at = NULL };
-    const size_t count = catalog_held_below(self->catalog, self->ids[backup], path, "", TOLD_MAX,
-        add_held, &telling);
-
-    if (count > 0)
-        body_copy(body, (struct view){ telling.at, telling.length });
-    free(telling.at);
-    return count < TOLD_MAX;
 }
 
 /* ---- queries and commands of operators ------------------------------------------------- */
@@ -240,7 +188,7 @@ pack_held(void *context, const struct catalog_held *held)
     snprintf(p->last, sizeof p->last, "%s", held->path);
 }
 
-/* The store as in journal_post(). False: a reload has removed the backup. */
+/* 0 is the primary, and the backups follow. False: a reload has removed the backup. */
 static bool
 find_store(const struct journal *self, struct view name, unsigned *store)
 {
@@ -292,88 +240,61 @@ extras_survey(struct journal *self, const struct message_survey *m)
         &body);
 }
 
-struct pruning {
-    char *paths[PRUNED_AT_ONCE];
-    size_t count;
-    char last[PATH_BYTES_MAX + 1];
-};
-
-static void
-take_held(void *context, const struct catalog_held *held)
-{
-    struct pruning *pruning = context;
-
-    snprintf(pruning->last, sizeof pruning->last, "%s", held->path);
-    if (!held->is_missing)
-        pruning->paths[pruning->count++] = memory_copy(held->path, strlen(held->path));
-}
-
-static uint64_t
-prune_held(struct journal *self, unsigned backup)
-{
-    struct pruning *pruning = memory_new(sizeof *pruning);
-    uint64_t pruned = 0;
-    size_t found;
-
-    do {
-        pruning->count = 0;
-        found = catalog_held_below(self->catalog, self->ids[backup], "/", pruning->last,
-            PRUNED_AT_ONCE, take_held, pruning);
-        for (size_t i = 0; i < pruning->count; i++) {
-            catalog_held_delete(self->catalog, self->ids[backup], pruning->paths[i]);
-            queue_prune(self->queues, backup, pruning->paths[i], journal_done_seq(self));
-            journal_log_pending(self, backup, REMOVE, pruning->paths[i], 0);
-            free(pruning->paths[i]);
-        }
-        pruned += pruning->count;
-    } while (found == PRUNED_AT_ONCE);
-    free(pruning);
-    return pruned;
-}
-
 struct discarding {
     struct journal *journal;
     unsigned store;
+    uint64_t count;
+    bool is_closed; /* only count */
 };
 
-/* The file has a directory of its own. The row goes when the store has answered. */
+/* The row goes when the place has answered. A file that is aside has a directory of its own. */
 static void
-prune_aside(void *context, const struct catalog_held *aside)
+prune_file(void *context, const struct catalog_held *file)
 {
-    const struct discarding *discarding = context;
+    struct discarding *discarding = context;
     struct journal *self = discarding->journal;
-    const size_t length =
-        sizeof ASIDE_DIRECTORY + strcspn(aside->path + sizeof ASIDE_DIRECTORY, "/");
-    const uint64_t attempt = OWN_ATTEMPT | self->next_own++;
+    struct catalog_row row;
 
-    offload_task_new(self, PRUNING, attempt, aside->path);
-    journal_post(self, discarding->store,
-        &(struct message){ .tag = APPLY,
-            .apply = { .attempt = attempt,
-                .kind = REMOVE_TREE,
-                .path = { aside->path, length },
-                .inlined = true } },
-        NULL);
+    if (file->is_missing || catalog_row_get(self->catalog, file->path, &row))
+        return;
+    discarding->count++;
+    if (discarding->is_closed)
+        return;
+    if (discarding->store > 0)
+        offload_task_order(self, PRUNING, discarding->store - 1, TASK_REMOVE, &row, 0);
+    else
+        offload_task_send(self, PRUNING, file->path,
+            &(struct message_apply){ .kind = REMOVE_TREE,
+                .inlined = true,
+                .path = { file->path,
+                    sizeof ASIDE_DIRECTORY + strcspn(file->path + sizeof ASIDE_DIRECTORY, "/") } },
+            NULL);
 }
 
-uint64_t
-extras_prune(struct journal *self, struct view name)
+enum outcome
+extras_prune(struct journal *self, struct view name, uint64_t *count, struct report *report)
 {
-    uint64_t pruned = 0;
-    unsigned store;
+    struct discarding discarding = { .journal = self };
 
-    if (!find_store(self, name, &store))
-        return 0;
-    if (store == 0 || !queue_down_by(self->queues, store - 1))
-        pruned = catalog_asides(self->catalog, place_id(self, store), "", INT64_MAX, prune_aside,
-            &(struct discarding){ self, store });
-    return store == 0 ? pruned : pruned + prune_held(self, store - 1);
+    if (!find_store(self, name, &discarding.store))
+        return DONE;
+    discarding.is_closed =
+        discarding.store > 0 && !self->feeds[discarding.store - 1].session.is_open;
+    catalog_asides(self->catalog, place_id(self, discarding.store), "", INT64_MAX, prune_file,
+        &discarding);
+    catalog_held_below(self->catalog, place_id(self, discarding.store), "/", "", INT64_MAX,
+        prune_file, &discarding);
+    if (discarding.is_closed && discarding.count > 0)
+        return report_set(report, RETRY, CAUSE_NETWORK,
+            "'%.*s' is not open now, so nothing was removed. See knarr sync status", VIEW(name));
+    *count = discarding.count;
+    return DONE;
 }
 
 void
 extras_pruned(struct journal *self, uint64_t store, const char *path)
 {
     catalog_aside_delete(self->catalog, place_id(self, store), path);
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    catalog_held_delete(self->catalog, place_id(self, store), path);
+    journal_touch(self);
 }

@@ -2,11 +2,12 @@
  * The journal - log changes in batches, and apply them when they are durable.
  *
  * Handlers append records. journal_settled() makes the new records durable together and sends the
- * changes to the primary. Then each backup gets as many pending changes as it can take.
+ * changes to the primary. Then each backup gets the rows that it can take.
  */
 
 #include "actors/journal/journal_internal.h"
 
+#include "actors/place/marker.h"
 #include "actors/policy/plan.h"
 #include "actors/store/store.h"
 #include "base/clock.h"
@@ -17,8 +18,6 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between lines about a backup */
-
 void
 journal_break(struct journal *self, const struct report *report)
 {
@@ -28,6 +27,21 @@ journal_break(struct journal *self, const struct report *report)
     LOG(ERROR, "journal_broken", "reason=%s", log_quote(report->text));
     host_post(self->host, "supervisor",
         &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(report->text) } }, NULL);
+}
+
+void
+journal_touch(struct journal *self)
+{
+    if (self->dirty_ms == 0)
+        self->dirty_ms = clock_ms();
+}
+
+void
+journal_mend_primary(struct journal *self, const char *path)
+{
+    host_post(self->host, "router",
+        &(struct message){ .tag = OFFLOAD, .offload = { .path = view_of(path), .damaged = true } },
+        NULL);
 }
 
 void
@@ -60,23 +74,7 @@ journal_find_receiver(struct journal *self, uint64_t request, struct view name, 
     return false;
 }
 
-/* ---- the primary and the backups ------------------------------------------------- */
-
-void
-journal_post(struct journal *self, uint64_t store, const struct message *message,
-    struct body *take_body)
-{
-    char name[STORE_NAME_BYTES];
-
-    store_name(name, store > 0 ? 1 + self->conf->backups[store - 1].serial : 0);
-    host_post(self->host, name, message, take_body);
-}
-
-unsigned
-journal_backup_of(const struct journal *self, uint64_t store)
-{
-    return conf_index_of(self->conf, store - 1);
-}
+/* ---- the primary ----------------------------------------------------------------- */
 
 /* The field `kind` of COMMIT, PROMISE and APPLY. */
 uint64_t
@@ -144,71 +142,14 @@ journal_flush(struct journal *self, enum ticket ticket)
     host_post(self->host, "store/0", &(struct message){ .tag = FLUSH, .flush = { ticket } }, NULL);
 }
 
-/*
- * A backup in trouble fails thousands of times, so log at most one line per second. With a lasting
- * cause, probes fail for days, so the interval grows.
- */
-void
-journal_log_failure(struct journal *self, unsigned backup, const struct message_applied *m)
-{
-    struct failure_log *log = &self->failures[backup];
-    uint64_t now = clock_ms();
-    char *reason;
-
-    log->untold++;
-    if (now < log->quiet_until_ms)
-        return;
-    reason = view_dup(m->reason);
-    LOG(WARN, "apply_failed", "backup=%s outcome=%s times=%" PRIu64 " reason=%s",
-        self->backups[backup].name, outcome_name(m->outcome), log->untold, log_quote(reason));
-    free(reason);
-    log->untold = 0;
-    if (now > log->quiet_until_ms + FAILURE_LOG_MAX_MS)
-        log->quiet_ms = FAILURE_LOG_MS;
-    else if (log->quiet_ms < FAILURE_LOG_MAX_MS)
-        log->quiet_ms = log->quiet_ms ? 2 * log->quiet_ms : FAILURE_LOG_MS;
-    log->quiet_until_ms = now + log->quiet_ms;
-}
-
-static void
-backup_applied(struct journal *self, const struct message_applied *m)
-{
-    unsigned backup = (unsigned) m->store - 1;
-    const char *path;
-    uint64_t seq, size;
-
-    silence_broken(self, backup);
-    if (m->outcome == RETRY && m->cause == CAUSE_CONFLICT &&
-        queue_differs(self->queues, backup, m->attempt, &path, &size)) {
-        if (path)
-            journal_log_pending(self, backup, PUT, path, size);
-        return;
-    }
-    if (m->outcome == DONE && self->offload.due_ms != UINT64_MAX)
-        offload_soon(self);
-    if (m->outcome != DONE && queue_is_fault(self->queues, backup, m->attempt, m->cause))
-        journal_log_failure(self, backup, m);
-    seq = queue_ended(self->queues, backup, m->attempt, m->outcome, m->cause, m->reason);
-    if (seq > 0)
-        journal_append_noted(self, backup, seq);
-}
-
 static void
 on_applied(void *arg, struct envelope *envelope)
 {
-    struct message_applied by_index = envelope_message(envelope)->applied, *m = &by_index;
+    const struct message_applied *m = &envelope_message(envelope)->applied;
     struct journal *self = arg;
 
-    if (m->store > 0)
-        m->store = 1 + journal_backup_of(self, m->store);
-    if (m->store > self->backup_count || rollback_applied(self, m) || offload_applied(self, m))
-        return;
-    if (m->store > 0)
-        backup_applied(self, m);
-    else if (self->redo)
-        recovery_applied(self, m);
-    else
-        primary_applied(self, m);
+    if (!rollback_applied(self, m) && !offload_answered(self, 0, m))
+        (self->redo ? recovery_applied : primary_applied)(self, m);
 }
 
 static void
@@ -218,8 +159,8 @@ on_flushed(void *arg, struct envelope *envelope)
     struct journal *self = arg;
 
     /* After a failed flush, an open place never flushes again. The next checkpoint detects this. */
-    if (m->store == 0 && m->outcome != DONE && self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    if (m->outcome != DONE)
+        journal_touch(self);
     if (m->ticket & OWN_ATTEMPT)
         offload_flushed(self, m);
     else if (m->ticket == TICKET_RENAME)
@@ -228,122 +169,10 @@ on_flushed(void *arg, struct envelope *envelope)
         checkpoint_flushed(self, m);
 }
 
-/* ---- sending to backups ---------------------------------------------------------- */
-
-static void
-send_apply(struct journal *self, unsigned backup, const struct order *order)
-{
-    /* With encryption, every body in memory is encrypted. */
-    const uint64_t encrypted =
-        order->body && is_encrypting(&self->primary.encrypted) ? BODY_IS_ENCRYPTED : 0;
-    struct message message = {
-        .tag = APPLY,
-        .apply = {
-            .attempt = order->attempt,
-            .seq = order->seq,
-            .kind = order->kind == SYNC_PRUNE ? APPLY_PRUNE
-                : order->kind == SYNC_PATH    ? PUT
-                                             : order->kind | encrypted,
-            .path = view_of(order->path),
-            .to = view_of(order->to ? order->to : ""),
-            .size = order->size,
-            .mode = order->mode,
-            .mtime_ns = order->mtime_ns,
-            .inlined = order->kind != SYNC_PATH &&
-                (order->body || order->kind != PUT || order->size == 0),
-            .barrier = order->is_barrier,
-            .awaited = order->is_awaited,
-            .removes = order->removes,
-            .compares = order->compares,
-            .sets_aside = order->sets_aside,
-            .attributes = order->attributes,
-            .was_ns = order->was_ns,
-        },
-    };
-    struct catalog_row row = { .seq = 0 };
-    struct fingerprint wanted;
-    struct body body;
-
-    body_init(&body);
-    if (order->body)
-        body_share(&body, order->body);
-    else if (order->kind == SYNC_PRUNE)
-        message.apply.removes = order->removes && extras_pack(self, backup, order->path, &body);
-    else if (!message.apply.inlined)
-        catalog_row_get(self->catalog, order->path, &row);
-    wanted = row_fingerprint(&row);
-    message.apply.wanted = fingerprint_view(&wanted);
-    message.apply.wanted_seq = row.seq;
-    if (order->grows && row.seq == order->seq)
-        message.apply.kind |= IS_GROWING | (order->may_extend ? IS_TAIL : 0);
-    journal_post(self, backup + 1, &message, &body);
-}
-
-static void
-send_to(struct journal *self, unsigned backup)
-{
-    const char *path, *after;
-    struct order order;
-
-    gate_update(self, backup);
-    while (gate_next(self, backup, &order))
-        send_apply(self, backup, &order);
-    if (queue_walk(self->queues, backup, &path, &after))
-        host_post(self->host, "reader",
-            &(struct message){
-                .tag = WALK,
-                .walk = { .ticket = queue_walk_number(self->queues, backup) * BACKUPS_MAX + backup,
-                    .path = view_of(path),
-                    .after = view_of(after),
-                    .limit = queue_walk_limit(self->queues, backup) },
-            },
-            NULL);
-}
-
-/* A pause may last for days, so no client waits for a paused backup. */
-static bool
-needs_paused(const struct journal *self, const struct wait *wait)
-{
-    uint64_t paused = 0;
-
-    for (unsigned b = 0; b < self->backup_count; b++)
-        paused |= (uint64_t) gate_is_paused(self, b) << b;
-    paused &= wait->pending;
-    return paused != 0 &&
-        (uint64_t) __builtin_popcountll(wait->targets & ~wait->hopeless & ~paused) < wait->required;
-}
-
-static uint64_t
-answer_waits(struct journal *self)
-{
-    uint64_t now = clock_ms(), due = UINT64_MAX;
-    struct wait *wait, *next;
-
-    DL_FOREACH_SAFE(self->waits, wait, next)
-    {
-        if (!wait_is_met(wait) && now < wait->deadline_ms && wait_can_end(wait) &&
-            !needs_paused(self, wait)) {
-            due = wait->deadline_ms < due ? wait->deadline_ms : due;
-            continue;
-        }
-        send_waited(self, wait, !wait_is_met(wait));
-        DL_DELETE(self->waits, wait);
-        wait_free(wait);
-    }
-    return due;
-}
-
 static uint64_t
 earlier(uint64_t one, uint64_t other)
 {
     return one < other ? one : other;
-}
-
-/* Do not send before the PENDING records are durable: a crash could forget these pending paths. */
-static bool
-may_send(const struct journal *self)
-{
-    return !self->redo && !self->is_broken && !self->has_pending_record;
 }
 
 static void
@@ -354,19 +183,12 @@ journal_settled(void *arg)
 
     group_commit(self);
     ask_rename(self);
-    for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
-        send_to(self, b);
-    queues_primary_is_at(self->queues, self->next_seq - 1, journal_done_seq(self));
-    due = answer_waits(self);
-    due = earlier(due, older_work(self));
-    due = earlier(due, silence_work(self));
-    due = earlier(due, outages_work(self));
+    due = earlier(waits_answer(self), limits_answer(self));
     due = earlier(due, offload_work(self));
     due = earlier(due, migrate_work(self));
     due = earlier(due, settle_work(self));
+    feeds_work(self);
     checkpoint_consider(self);
-    for (unsigned b = 0; b < self->backup_count && may_send(self); b++)
-        due = earlier(due, gate_due_ms(self, b));
     due = earlier(due, group_due_ms(self));
     if (due != UINT64_MAX)
         host_wake_at(self->host, due);
@@ -391,7 +213,6 @@ journal_close(void *arg)
 {
     struct journal *self = arg;
     struct op *op, *next_op;
-    struct wait *wait, *next;
     struct report report;
 
     HASH_ITER(hh, self->ops, op, next_op)
@@ -400,16 +221,12 @@ journal_close(void *arg)
         op_free(&op);
     }
     free_ops(&self->aborted);
-    group_forget_notes(self);
     free_ops(&self->deferred);
     free_ops(&self->offload.later);
     op_free(&self->renaming);
-    queues_free(&self->queues);
-    DL_FOREACH_SAFE(self->waits, wait, next)
-    {
-        DL_DELETE(self->waits, wait);
-        wait_free(wait);
-    }
+    waits_free(self);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        feed_fini(&self->feeds[b]);
     while (self->stages) {
         struct stage_left *left = self->stages;
 
@@ -419,11 +236,10 @@ journal_close(void *arg)
     recovery_close(self);
     offload_free(self);
     migrate_close(self);
-    older_close(self);
-    gates_close(self);
+    limits_close(self);
     maps_free(self);
     if (self->wal && !self->is_broken)
-        wal_commit(self->wal, &report); /* notes; a lost note only repeats work */
+        wal_commit(self->wal, &report);
     wal_close(&self->wal);
     if (self->directory_fd >= 0)
         disk->close(self->directory_fd);
@@ -438,17 +254,16 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
 
     self->host = host;
     self->conf = a->conf;
+    self->marker = a->marker;
     self->primary_kind = a->primary_kind;
     self->primary = a->primary;
     /* With is_careless, a power cut may shorten the journal. */
-    self->rollback.is_on = a->is_marked && !a->primary.is_careless;
+    self->rollback.is_on = a->marker && a->marker->id[0] && !a->primary.is_careless;
     self->backup_count = a->backup_count;
     memcpy(self->backups, a->backups, sizeof self->backups);
     self->reload = (struct reload){ .describe = a->describe, .context = a->context };
-    if (recovery_open(self, a, report) == DONE) {
-        gates_open(self);
+    if (recovery_open(self, a, report) == DONE)
         return DONE;
-    }
     journal_close(self);
     return REFUSED;
 }
@@ -460,8 +275,10 @@ static const struct handler handlers[] = {
     { WALKED, on_walked },
     { TOUCHED, on_touched },
     { INSPECTED, on_inspected },
-    { PASSED, on_passed },
-    { EXTRA, on_extra },
+    { PROGRESS, on_progress },
+    { FOLLOW, on_follow },
+    { RESEND, on_resend },
+    { KEPT_ASIDE, on_kept_aside },
     { AWAIT, on_await },
     { GIVE_UP, on_give_up },
     { FINISH, on_finish },
@@ -469,9 +286,7 @@ static const struct handler handlers[] = {
     { RECONFIGURED, on_reconfigured },
     { RETRY_PATHS, on_retry_paths },
     { RETURNED, on_returned },
-    { REACHED, on_reached },
     { LEFT, on_left },
-    { PLACED, on_placed },
     { MIGRATE, on_migrate },
     { SURVEY, on_survey },
     { GATHER, on_gather },
@@ -480,7 +295,7 @@ static const struct handler handlers[] = {
     { RECALL, on_recall },
     { MEND, on_mend },
     { UNFOUND, on_unfound },
-    { SET_GATE, on_set_gate },
+    { SET_LIMIT, on_set_limit },
     { FIND_RECORDS, on_find_records },
     { ENQUEUE, on_enqueue },
 };

@@ -2,17 +2,19 @@
 #define ACTORS_JOURNAL_JOURNAL_H
 
 /*
- * journal - the actor that makes changes durable and gets them applied everywhere.
+ * journal - the actor that makes changes durable, and keeps the catalog.
  *
  *     receives  COMMIT AWAIT RETRY_PATHS      from the router
  *               SURVEY ROUTE RECALL           from the router
- *               APPLIED FLUSHED               from the stores
+ *               APPLIED FLUSHED               from the store
+ *               FOLLOW PROGRESS RESEND        from the backups
  *               WALKED LOCATE INSPECTED       from the reader
  *               RETURNED                      from the hub
  *               RECONFIGURE                   from the supervisor; see reload.c
  *     sends     COMMITTED SURVEYED ROUTED     to the router
  *               OFFLOAD RECALLED              to the router
- *               APPLY FLUSH                   to the stores
+ *               APPLY FLUSH                   to the store
+ *               ASSIGN TUNE FEED OFFER TASK   to the backups; see feed/feed.h
  *               WALK LOCATED INSPECT          to the reader
  *               SERVING FATAL FINISHED        to the supervisor
  *
@@ -20,12 +22,12 @@
  *                                                   │ APPLIED
  *          COMMITTED (async, or at the k-th ack) ◀──┤
  *                                                   ▼
- *                                                queues ──▶ APPLY to the backups
+ *                                                rows ──▶ OFFER to the backups
  *
  * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
  * an ABORT record is made durable before the client gets the error. So recovery never repeats the
- * change. Records are needed until a checkpoint has flushed the primary and saved the backups'
- * queues in the catalog.
+ * change. Records are needed until a checkpoint has flushed the primary and committed the
+ * catalog.
  *
  * Applying a record again is harmless. A record describes a state, not an action, and its content
  * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,
@@ -39,6 +41,9 @@
 #include "conf/conf.h"
 
 struct catalog;
+struct catalog_backup;
+struct catalog_row;
+struct marker;
 struct journal_backup;
 
 /*
@@ -53,7 +58,7 @@ struct journal_args {
     const char *directory; /* {workspace}/.knarr */
     const struct backend_kind *primary_kind;
     struct backend_args primary; /* for lookups during recovery */
-    bool is_marked;              /* the primary has a marker */
+    const struct marker *marker; /* of the primary, kept by the caller; or NULL */
     struct journal_backup {
         const char *name;
         const struct backend_kind *kind;
@@ -86,6 +91,12 @@ enum outcome journal_expect_restored(struct catalog *, struct report *);
 enum outcome journal_note_restore(struct catalog *, struct report *);
 enum outcome journal_note_accepted(struct catalog *, const char *backup, struct report *);
 
+/* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */
+bool journal_is_pending(struct catalog *, const char *backup, const char *path,
+    struct catalog_row *);
+uint64_t journal_count_pending(struct catalog *, uint32_t backup);
+/* The backup gets another disk. This disk may come back. The caller commits. */
+enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* Have the next start scan the primary (actors/journal/rows/scan.c). The caller commits. */
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);

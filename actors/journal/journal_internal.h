@@ -14,27 +14,23 @@
  *     rows.c           the row of each path follows the changes
  *     scan.c           rows for the files that a start finds
  *     settle.c         hashes and states that rows still lack
- *     survey.c         answers to operators and waiting clients
- *     routes.c         which backups may answer a read
+ *     survey.c         answers to operators
+ *     feed/            the backups: their rows, their cursors, and waiting clients
  *     redirected.c     redirected files: their rows in the catalog
  *     offload.c        redirected files: moving content from the primary, and back
  *     garbage.c        redirected files: garbage content on backups
  *     maps.c           redirected files: the maps for OpenViking
- *     compare.c        findings when a backup is compared with the primary
  *     extras.c         files that only a backup has
  *     migrate.c        migration of files to match the current policies
- *     older.c          files that a backup omits, because they are older than the backup
- *     outages.c        log lines about a backup that is down
- *     silence.c        a backup whose place hangs
  *     reload.c         the change to the next configuration
- *     gate.c           the pause and the rate of a backup
+ *     limits.c         the pause and the rate of a backup
  *     records.c        the records of files, for a repair
  */
 
-#include "actors/backup/queue.h"
-#include "actors/backup/wait.h"
 #include "actors/catalog/catalog.h"
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
+#include "actors/policy/plan.h"
 #include "actors/runtime/durations.h"
 #include "base/rate.h"
 #include "base/wal/wal.h"
@@ -42,7 +38,7 @@
 
 #include <uthash.h>
 
-enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_NOTED = 3, RECORD_PENDING = 4 };
+enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2 };
 
 enum { RECORD_HEADER_ROOM = 16384 }; /* of a packed PROMISE: two paths, a stage, attributes */
 
@@ -51,9 +47,6 @@ enum ticket { TICKET_CHECKPOINT = 1, TICKET_RENAME = 2 };
 /* Marks an attempt number that is not a seq: the journal's own changes on the primary. */
 #define OWN_ATTEMPT (UINT64_C(1) << 63)
 
-/* Marks a request from older.c to the reader. */
-#define OLDER_TICKET (UINT64_C(3) << 62)
-
 /* A change between its COMMIT and the primary's answer. */
 struct op {
     UT_hash_handle hh;      /* by seq */
@@ -61,7 +54,7 @@ struct op {
     uint64_t seq, request;
     enum change_kind kind;
     char *path, *to, *stage;
-    uint64_t size, mtime_ns, inode, targets, compared, acks, timeout_ms;
+    uint64_t size, mtime_ns, inode, targets, acks, timeout_ms;
     uint64_t content_id; /* for STUB, and RENAME of a stub */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
@@ -83,45 +76,6 @@ struct stage_left {
     char path[];
 };
 
-/* A record that must reach the log and is not durable yet. */
-struct note {
-    struct note *next;
-    enum record_type type;
-    size_t length;
-    char bytes[];
-};
-
-/* Limits the rate of log lines about a backup's failures. */
-struct failure_log {
-    uint64_t untold, quiet_ms, quiet_until_ms;
-};
-
-/* A backup is down, or still catching up afterwards; actors/journal/outages.c. */
-struct outage {
-    uint64_t since_ms; /* 0: no outage */
-    uint64_t up_ms;    /* when the backup came up again, or 0 */
-    uint64_t look_ms;  /* time of the next progress check */
-    uint64_t applied;  /* the backup's count of applied changes when the outage began */
-};
-
-/* A backup's store has not answered a probe yet; actors/journal/silence.c. */
-struct silence {
-    uint64_t since_ms;     /* 0: the store has answered */
-    uint64_t asked_ms;     /* time of the last probe; 0: none */
-    uint64_t complete_seq; /* in the last probe */
-};
-
-enum { GATE_PAUSED, GATE_RATE, GATE_TIMED_RATE, GATE_FROM, GATE_TO, GATE_NUMBERS };
-
-/* The pause and the rate of a backup; actors/journal/control/gate.c. */
-struct gate {
-    uint64_t numbers[GATE_NUMBERS]; /* as in the catalog; units as in LIMIT */
-    struct rate rate;               /* of this moment; the store knows the rate */
-    bool is_store_paused;
-    bool is_holding;    /* the gate was closed at the last gate_next() */
-    uint64_t update_ms; /* the time to choose the rate again */
-};
-
 struct offload_task; /* a request to a backup or the router about a redirected file */
 
 /* Transfers of redirected files. */
@@ -134,7 +88,6 @@ struct offload {
     struct offload_task *tasks;
     size_t recalls;                         /* tasks that bring a file back */
     uint64_t backoff_until_ms[BACKUPS_MAX]; /* backoff after a failed task */
-    uint64_t unfit_until_ms[BACKUPS_MAX];   /* cannot keep content; other tasks may go */
     uint64_t due_ms;               /* time of the next check; UINT64_MAX: no file is open */
     uint64_t backoff_ms;           /* the last delay between checks */
     uint64_t after, garbage_after; /* where to continue */
@@ -156,17 +109,11 @@ struct migration {
     uint64_t due_ms, backoff_ms;
     unsigned failures; /* consecutive failures to get the next page */
     uint64_t since;    /* the last change before this pass */
+    uint64_t renewed;  /* rows up to here have new positions; UINT64_MAX: all rows have */
+    uint64_t position; /* the end of the catalog before that work, and then after it */
     uint64_t closed;   /* directories that this pass could not list */
     char *closed_last; /* the last such directory, or NULL */
     uint64_t edited;   /* files that this pass has left, because another program has edited them */
-};
-
-/* Files that a backup omits, because they are older than the backup. */
-struct older {
-    bool is_counting, is_asked; /* is_asked: a page of the primary's tree is requested */
-    char *after;                /* where the next page begins, or NULL */
-    uint64_t due_ms;
-    uint64_t files, than_seq; /* the files are older than this change; 0: none is omitted */
 };
 
 /* The last write of the primary's highest change. */
@@ -180,6 +127,8 @@ struct settling {
     char after[PATH_BYTES_MAX + 1]; /* the last path that the pass has asked for */
     bool is_asked;
     uint64_t asked_seq; /* the primary had all changes up to this seq at the INSPECT */
+    uint64_t begun_position,
+        tried_position; /* the last row before this pass; before the last pass */
     uint64_t refusals;  /* the ticket: a refusal outdates the answer */
     uint64_t due_ms, backoff_ms;
     uint64_t hashed, told_ms; /* for the log */
@@ -191,7 +140,7 @@ struct reload {
     void *context;
     bool is_asked;             /* waits for the end of a checkpoint */
     bool is_router_behind;     /* COMMITs still follow the old configuration */
-    unsigned was[BACKUPS_MAX]; /* the old index of each backup's queue; BACKUPS_MAX: a new queue */
+    unsigned was[BACKUPS_MAX]; /* the old index of each backup; BACKUPS_MAX: a new backup */
 };
 
 struct journal {
@@ -203,19 +152,17 @@ struct journal {
     uint32_t ids[BACKUPS_MAX]; /* stable, by index */
     unsigned backup_count;
 
-    int directory_fd; /* of the segments */
-    struct failure_log failures[BACKUPS_MAX];
-    struct outage outages[BACKUPS_MAX];
-    struct silence silences[BACKUPS_MAX];
-    struct older older[BACKUPS_MAX];
-    struct gate gates[BACKUPS_MAX];
-    struct gate_request *gate_requests; /* answered after the next checkpoint */
-    uint64_t excluded[BACKUPS_MAX];     /* changes that a policy excluded, per backup */
+    int directory_fd;            /* of the segments */
+    const struct marker *marker; /* of the primary; or NULL */
+    struct feed feeds[BACKUPS_MAX];
+    uint64_t assignments;
+    uint64_t lost_position; /* rows up to here have no file since the last restore */
+    struct limit_request *limit_requests;
+    bool has_new_limits; /* a checkpoint is due */
     struct durations sync_times, checkpoint_times;
     uint64_t checkpoint_began_ns, recovery_began_ns, recovery_ns;
     struct wal *wal;
     struct catalog *catalog;
-    struct queues *queues;
     uint64_t next_seq;
     uint64_t durable_seq; /* the highest change that a start would find */
     uint64_t next_own;
@@ -231,22 +178,17 @@ struct journal {
     struct stage_left *stages;
     bool is_broken;
 
-    uint64_t noted_ms;       /* time of the oldest NOTED that is not durable; 0: none */
-    bool has_pending_record; /* a record of journal_enqueue is not durable yet */
-    struct note *notes;      /* the ABORT and PENDING records that are not durable yet */
-    uint64_t full_until_ms;  /* retry time after no space for a new segment; 0: not full */
-    bool lacks_room;         /* for new content, when the group began */
+    uint64_t full_until_ms; /* retry time after no space for a new segment; 0: not full */
+    bool lacks_room;        /* for new content, when the group began */
 
     uint64_t checkpoint_seq; /* of the last checkpoint */
     bool is_checkpointing;   /* a checkpoint is in progress */
     bool has_maps;           /* its maps are written */
     uint64_t pending_seq;    /* its last change */
-    uint64_t pending_segment;
+    uint64_t pending_segment, pending_position;
     bool is_finishing; /* the supervisor waits for the last checkpoint */
     uint64_t dirty_ms; /* when the first change after the last checkpoint was logged */
 
-    uint64_t spared;       /* backups that are not compared or read in this run; see recovery.c */
-    uint64_t returned;     /* backups in an unknown state: compare the whole tree */
     bool has_unknown_maps; /* a map may name files for which no target could be asked */
     struct settling settling;
     struct reload reload;
@@ -258,33 +200,31 @@ struct journal {
 
 /* journal.c */
 void journal_break(struct journal *, const struct report *);
-/* Post to a store.  `store` is 0 for the primary, else 1 + the backup's index. */
-void journal_post(struct journal *, uint64_t store, const struct message *, struct body *take_body);
-/* The index for the field `store` of a message.  backup_count: a reload has stopped the store. */
-unsigned journal_backup_of(const struct journal *, uint64_t store);
+void journal_touch(struct journal *); /* the catalog has news for the next checkpoint */
+void journal_mend_primary(struct journal *, const char *path);
 uint64_t journal_kind(const struct op *);
 void journal_apply(struct journal *, const struct op *, uint64_t attempt);
 void journal_flush(struct journal *, enum ticket);
 /* The primary has every change up to this seq. Changes in progress have higher numbers. */
 uint64_t journal_done_seq(const struct journal *);
 void journal_own_change(struct journal *, enum change_kind, const char *path);
-void journal_log_failure(struct journal *, unsigned backup, const struct message_applied *);
 /* Answer a request that is no change. The report's text goes to the client, also after DONE. */
 void journal_answer(struct journal *, uint64_t request, enum outcome, const struct report *);
 /* Find a backup that receives changes. False: the request is refused and answered. */
 bool journal_find_receiver(struct journal *, uint64_t request, struct view name, unsigned *backup);
 
-/* gate.c */
-void gates_open(struct journal *);
-void gates_close(struct journal *);
-void gates_committed(struct journal *);
-void on_set_gate(void *, struct envelope *);
-void gate_update(struct journal *, unsigned backup); /* follow the limits and the time of day */
-bool gate_next(struct journal *, unsigned backup, struct order *); /* as queue_next, if allowed */
-uint64_t gate_due_ms(const struct journal *, unsigned backup);     /* includes the backup's queue */
-bool gate_is_paused(const struct journal *, unsigned backup);
-/* Why the gate delays changes, in the report; or "". */
-const char *gate_reason(const struct journal *, unsigned backup, struct report *);
+/* limits.c */
+void limits_load(struct journal *, unsigned backup);
+void limits_save(struct journal *, unsigned backup);
+void limits_send(struct journal *, unsigned backup); /* a TUNE */
+void limits_follow_clock(struct journal *, unsigned backup);
+void limits_committed(struct journal *);
+uint64_t limits_answer(struct journal *); /* returns the next due time */
+void limits_close(struct journal *);
+void on_set_limit(void *, struct envelope *);
+bool limits_is_paused(const struct journal *, unsigned backup);
+/* Why the limits delay changes, in the report; or "". */
+const char *limits_reason(const struct journal *, unsigned backup, struct report *);
 
 /* records.c */
 void on_find_records(void *, struct envelope *);
@@ -295,11 +235,9 @@ enum outcome records_check(struct journal *, const struct op *, bool is_lost, st
 /* group.c */
 void group_commit(struct journal *);
 uint64_t group_due_ms(const struct journal *);
-void group_forget_notes(struct journal *);
 /* True if the failure was only no space for the next segment. The journal can continue. */
 bool journal_is_full(const struct journal *, const struct report *);
-void journal_append_note(struct journal *, enum record_type, const struct message *);
-void journal_append_noted(struct journal *, unsigned backup, uint64_t seq);
+void journal_append_abort(struct journal *, const struct op *);
 
 /* changes.c */
 void op_free(struct op **);
@@ -308,20 +246,9 @@ struct view op_attributes(const struct op *);
 void on_commit(void *, struct envelope *);
 void send_refused(struct journal *, const struct op *, enum outcome, const struct report *);
 bool primary_is_atomic(const struct journal *); /* a disk, not a bucket */
-/* Limit the comparison after a refused change to the paths that may have changed. */
-void update_limit_refused(const struct journal *, struct update *);
 void primary_applied(struct journal *, const struct message_applied *);
 void ask_rename(struct journal *);
 void rename_flushed(struct journal *, const struct message_flushed *);
-/*
- * Enqueue a path where a backup differs from the primary, although recovery would find no such
- * change in the journal. `kind` as for queue_compare: PUT, or REMOVE_TREE to include the subtree.
- */
-void journal_enqueue(struct journal *, unsigned backup, enum change_kind, const char *path,
-    uint64_t size);
-/* Like journal_enqueue, but only append the record: the queue already has the path. */
-void journal_log_pending(struct journal *, unsigned backup, enum change_kind, const char *path,
-    uint64_t size);
 void journal_keep_stage(struct journal *, uint64_t seq, const char *path);
 /* Write the stable ids of `targets`, 4 bytes each, little-endian. Returns the number of bytes. */
 size_t journal_ids(const struct journal *, uint64_t targets, char *ids);
@@ -333,12 +260,14 @@ void rows_note(struct journal *, const struct op *);      /* the primary has app
 void rows_doubt(struct journal *, const struct op *);     /* the primary has refused the change */
 void rows_doubt_path(struct journal *, const char *path); /* take the primary's state as the row */
 bool rows_have(struct journal *, const struct op *);      /* recovery: the rows show the change */
-void rows_forget_passed(struct journal *);                /* before a checkpoint commits */
 void on_touched(void *, struct envelope *);
 /* The recorded version of a file. Unknown if the row is doubted, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);
 /* The same by path. Also unknown during a change of the path. */
 struct fingerprint rows_wanted(struct journal *, const char *path);
+
+/* scan.c */
+bool scan_is_incomplete(struct catalog *); /* some directories could not be listed */
 
 /* settle.c */
 void settle_soon(struct journal *);
@@ -349,7 +278,6 @@ void on_inspected(void *, struct envelope *);
 void rollback_note_primary(struct journal *); /* before the flush of a checkpoint */
 bool rollback_applied(struct journal *, const struct message_applied *); /* false: another change */
 enum outcome rollback_commit(struct journal *, struct report *);         /* after that flush */
-void rollback_check_backup(struct journal *, unsigned backup, uint64_t marked_seq);
 
 /* checkpoint.c */
 void on_finish(void *, struct envelope *);
@@ -359,22 +287,11 @@ void checkpoint_flushed(struct journal *, const struct message_flushed *);
 
 /* recovery_open.c */
 enum outcome recovery_open(struct journal *, const struct journal_args *, struct report *);
-void on_placed(void *, struct envelope *);
 
 /* recovery.c */
 void recovery_applied(struct journal *, const struct message_applied *);
 void recovery_checkpointed(struct journal *);
 void recovery_close(struct journal *);
-
-/* routes.c */
-void on_mend(void *, struct envelope *);
-void on_route(void *, struct envelope *);
-/* The backups to ask for a damaged file. With a hash, every backup may have a copy. */
-size_t routes_for_damage(struct journal *, const char *path, bool has_hash,
-    uint64_t serials[BACKUPS_MAX]);
-void journal_mend_primary(struct journal *, const char *path);
-/* Have a copy proved, and replaced if wrong. No effect if the path is pending or changing. */
-void journal_compare_file(struct journal *, unsigned backup, const char *path, uint64_t size);
 
 /* recovery_open.c */
 void recovery_note_stop(struct journal *); /* after the last checkpoint of a stop */
@@ -431,7 +348,10 @@ void maps_free(struct journal *);
 /* offload.c */
 void offload_soon(struct journal *);
 uint64_t offload_work(struct journal *); /* returns the next due time */
-bool offload_applied(struct journal *, const struct message_applied *); /* false: not for a task */
+/* `store` is 0 for the primary, else 1 + the index of the backup. False: no task has that number. */
+bool offload_answered(struct journal *, uint64_t store, const struct message_applied *);
+void offload_lose_backup(struct journal *, unsigned backup); /* its tasks fail */
+bool offload_is_pruning(const struct journal *, unsigned backup);
 void offload_flushed(struct journal *, const struct message_flushed *);
 /* Write a map on the primary. The change is not logged in the journal. */
 void offload_note(struct journal *, const char *path, const struct message_apply *,
@@ -439,8 +359,7 @@ void offload_note(struct journal *, const char *path, const struct message_apply
 void offload_free(struct journal *);
 void offload_forget_backups(struct journal *); /* their tasks and backoffs, as at a start */
 void offload_recall(struct journal *, const struct op *);
-/* `backup` inherits the content kept by the backup `id`, because both are the same place. */
-void offload_inherit(struct journal *, uint32_t id, unsigned backup);
+void offload_change_disk(struct journal *, unsigned backup); /* the backup has another id */
 
 /* garbage.c */
 void garbage_committed(struct journal *);
@@ -452,52 +371,30 @@ void migrate_close(struct journal *);
 void migrate_commits(struct journal *); /* before a checkpoint commits */
 void migrate_committed(struct journal *);
 void on_migrate(void *, struct envelope *);
-void migrate_walked(struct journal *, const struct message_walked *, struct view places);
-uint64_t migrate_work(struct journal *); /* returns the next due time */
-uint64_t outages_work(struct journal *); /* returns the next due time */
-
-/* older.c */
-void older_know(struct journal *, unsigned backup, bool is_counted);
-uint64_t older_work(struct journal *); /* returns the next due time */
-void older_walked(struct journal *, const struct message_walked *, struct view places);
-bool older_has(const struct journal *, unsigned backup, const struct catalog_row *);
-void older_close(struct journal *);
-
-/* silence.c */
-uint64_t silence_work(struct journal *);                /* returns the next due time */
-void silence_broken(struct journal *, unsigned backup); /* the store has sent a message */
-
-/* compare.c */
 void on_walked(void *, struct envelope *);
-void on_passed(void *, struct envelope *);
-
+uint64_t migrate_work(struct journal *); /* returns the next due time */
 /* extras.c */
-void on_extra(void *, struct envelope *);
+void on_kept_aside(void *, struct envelope *);
+void extras_found(struct journal *, unsigned backup, const char *path, uint64_t size,
+    bool is_directory);
+void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
 void on_unfound(void *, struct envelope *);
 /* True if a change of the path is in progress, so the final state is unknown. */
 bool journal_is_changing(const struct journal *, const char *path);
-/* Pack the backup's held files below the path, each with a NUL. False: too many files. */
-bool extras_pack(struct journal *, unsigned backup, const char *path, struct body *);
-void extras_pruned(struct journal *, uint64_t store, const char *path); /* a file that was aside */
+void extras_pruned(struct journal *, uint64_t store, const char *path);
 void extras_survey(struct journal *, const struct message_survey *);
-uint64_t extras_prune(struct journal *, struct view backup); /* returns the number of files */
+enum outcome extras_prune(struct journal *, struct view backup, uint64_t *files, struct report *);
 
 /* reload.c */
 void on_reconfigure(void *, struct envelope *);
 void on_reconfigured(void *, struct envelope *);
 void reload_committed(struct journal *); /* after a checkpoint, before redirected_catch_up() */
+uint64_t reload_renumber(const struct journal *, uint64_t set); /* of backups */
 void reload_replan(struct journal *, struct op *); /* the op follows the old configuration */
 
 /* survey.c */
 void on_survey(void *, struct envelope *);
 void on_gather(void *, struct envelope *);
-void on_await(void *, struct envelope *);
-void on_give_up(void *, struct envelope *);
 void on_retry_paths(void *, struct envelope *);
-void on_returned(void *, struct envelope *);
-void on_reached(void *, struct envelope *);
-void send_waited(struct journal *, struct wait *, bool is_late);
-/* Pack a COPY message for each backup of the wait. */
-void pack_copies(struct journal *, const struct wait *, struct body *);
 
 #endif

@@ -2,35 +2,27 @@
  * recovery - at a start, replay the records in the journal.
  *
  * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
- * change. A PENDING record names a path that a backup must compare.
+ * change.
  *
- *     record                      on the primary                 for the backups it names
- *     ------------------------    ---------------------------    ------------------------
- *     PROMISE up to checkpoint    nothing                        nothing: in the catalog
- *     PROMISE with an ABORT       nothing                        compare: the state after
- *                                                                  the refusal is unknown
- *     PROMISE that policies       as below                       compare
- *       affect
- *     PROMISE before the last     nothing: flushed before the    enqueue again
- *       RENAME of a directory       RENAME was recorded
- *     that RENAME                 repeat if the directory        enqueue: compare both
- *                                   still has its old name         trees
- *     PUT                         write its bytes or its stage   enqueue again; copy the
- *                                   again; if a restore lost       current file
- *                                   the stage: nothing
- *     any change before a PUT     after a restore: nothing, if   enqueue again
- *       whose stage is lost         the PUT's path has a file
- *     PUT of a tail               write the tail again, unless   as for a PUT
- *                                   a later record takes the
- *                                   file from the path
- *     RENAME of a file            write its bytes or its stage   enqueue: compare both
- *                                   to the new name, remove        paths
- *                                   the old name
- *     STUB                        repeat: remove the content     nothing: they have it
- *     any other PROMISE           repeat                         enqueue again
- *     PENDING                     nothing                        compare
- *     NOTED                       nothing                        no longer pending
- *     any, and no catalog         as above                       compare the whole tree
+ *     record                                 on the primary
+ *     -----------------------------------    ---------------------------------------------------
+ *     PROMISE up to the checkpoint           nothing
+ *     PROMISE with an ABORT                  nothing; its rows are doubted
+ *     PROMISE before the last RENAME of a    nothing: flushed before the RENAME was recorded
+ *       directory
+ *     that RENAME                            repeat if the directory still has its old name
+ *     PUT                                    write its bytes or its stage again; nothing if a
+ *                                              restore has lost the stage
+ *     a change before a PUT whose stage      after a restore: nothing, if the PUT's path has a file
+ *       is lost
+ *     PUT of a tail                          write the tail again, unless a later record takes the
+ *                                              file from the path
+ *     RENAME of a file                       write its bytes or its stage to the new name, and
+ *                                              remove the old name
+ *     any other PROMISE                      repeat
+ *
+ * Each change after the checkpoint gets its rows again, at new positions. So every backup looks at
+ * these paths again, and the log needs no record about a backup.
  *
  * Recovery ends with a flush of all repeated changes and a checkpoint. After a crash during
  * recovery, the next start simply recovers again.
@@ -52,18 +44,8 @@ struct again {         /* a change found in the journal */
     UT_hash_handle hh; /* by seq */
     uint64_t seq;
     struct op *op;
-    char *ids; /* of its targets */
-    size_t ids_length;
-    char *compared_ids;
-    size_t compared_ids_length;
-    bool is_aborted, is_pending_record;
-    bool is_void;              /* must not be repeated on the primary */
-    struct again *prev, *next; /* in redo->pending */
-};
-
-struct noted {
-    uint32_t backup; /* stable id */
-    uint64_t seq;
+    bool is_aborted;
+    bool is_void; /* must not be repeated on the primary */
 };
 
 /* ---- reading -------------------------------------------------------------------- */
@@ -108,8 +90,6 @@ static void
 again_free(struct again *again)
 {
     op_free(&again->op);
-    free(again->ids);
-    free(again->compared_ids);
     free(again);
 }
 
@@ -120,12 +100,10 @@ forget(struct redo *redo, struct again *again)
     again_free(again);
 }
 
-/* A PENDING record has no seq of its own, but the seq of the last PROMISE before it. */
 static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
 {
-    const bool is_pending_record = record->type == RECORD_PENDING;
     struct redo *redo = self->redo;
     struct again *again;
 
@@ -134,33 +112,14 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
             record->segment);
-    if (record->seq <= self->checkpoint_seq && !is_pending_record)
+    if (record->seq <= self->checkpoint_seq)
         return DONE;
     again = memory_new(sizeof *again);
     again->op = op_of_promise(self, &m->promise, record->seq, body);
     again->seq = record->seq;
-    again->ids_length = m->promise.targets.length;
-    again->ids = memory_copy(m->promise.targets.at, again->ids_length);
-    again->compared_ids_length = m->promise.compared.length;
-    again->compared_ids = memory_copy(m->promise.compared.at, again->compared_ids_length);
-    again->is_pending_record = is_pending_record;
-    if (is_pending_record) {
-        DL_APPEND(redo->pending, again);
-        return DONE;
-    }
     HASH_ADD(hh, redo->found, seq, sizeof again->seq, again);
     self->offload.are_used |= again->op->kind == STUB;
     return DONE;
-}
-
-static void
-read_noted(struct redo *redo, const struct message_noted *m)
-{
-    if (redo->noted_count == redo->noted_room) {
-        redo->noted_room = redo->noted_room ? 2 * redo->noted_room : 256;
-        redo->noted = memory_resize(redo->noted, redo->noted_room * sizeof *redo->noted);
-    }
-    redo->noted[redo->noted_count++] = (struct noted){ (uint32_t) m->backup, m->seq };
 }
 
 enum outcome
@@ -177,108 +136,17 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
             " is of a kind this version does not know",
             record->seq, record->segment);
     switch ((enum record_type) record->type) {
-    case RECORD_PENDING:
     case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
     case RECORD_ABORT:
         again = find(self->redo, message.abort.seq);
         if (again)
             again->is_aborted = true;
         return DONE;
-    case RECORD_NOTED: read_noted(self->redo, &message.noted); return DONE;
     }
     return DONE;
 }
 
-/* ---- pending changes of backups ---------------------------------------------------- */
-
-static void
-enqueue_again(struct journal *self, const struct again *again)
-{
-    uint64_t targets = journal_targets(self, (struct view){ again->ids, again->ids_length });
-    uint64_t compared =
-        journal_targets(self, (struct view){ again->compared_ids, again->compared_ids_length });
-    const struct op *op = again->op;
-    struct update p = {
-        .seq = op->seq,
-        .kind = op->kind,
-        .path = op->path,
-        .to = op->to,
-        .mode = op->mode,
-        .size = op->size,
-        .mtime_ns = op->mtime_ns,
-        .is_directory = op->inode != 0,
-        .is_applied = !again->is_aborted && !again->is_pending_record,
-    };
-
-    if (again->is_aborted)
-        update_limit_refused(self, &p);
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        uint64_t backup = UINT64_C(1) << b;
-
-        if (self->backups[b].is_fresh || !self->backups[b].receives ||
-            !((targets | compared) & backup))
-            continue;
-        if (again->is_aborted || (compared & backup))
-            queue_compare(self->queues, b, &p, NULL);
-        else
-            queue_add_again(self->queues, b, &p);
-    }
-}
-
-static void
-believe_noted(struct journal *self, const struct noted *noted)
-{
-    struct again *again = find(self->redo, noted->seq);
-
-    if (!again || again->op->kind == RENAME)
-        return;
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->ids[b] == noted->backup && !self->backups[b].is_fresh)
-            queue_was_applied(self->queues, b, again->op->path, noted->seq);
-}
-
-/*
- * The resync gets its own seq. A change with the same seq would count as part of the resync,
- * although the resync may have read the path earlier. At a reload, the seq must be below the
- * changes in progress instead. One checkpoint saves both the item of the queue and the catalog
- * number, and fails if either cannot be saved.
- */
-static void
-enqueue_whole(struct journal *self, unsigned b)
-{
-    struct report report;
-
-    queue_resync(self->queues, b, "/", self->redo ? self->next_seq++ : journal_done_seq(self));
-    recovery_set_whole(self, b, IS_WHOLE, &report);
-}
-
-/*
- * A redirect map may name files for which no target could be asked. A backup may then have the only
- * copy of a file that the primary seems to lack. The comparison waits until a start knows more.
- */
-static void
-enqueue_whole_or_spare(struct journal *self, unsigned b)
-{
-    struct report report;
-
-    if (!self->has_unknown_maps) {
-        enqueue_whole(self, b);
-        return;
-    }
-    self->spared |= UINT64_C(1) << b;
-    recovery_set_whole(self, b, IS_NOT_WHOLE, &report);
-}
-
-void
-recovery_compare(struct journal *self, unsigned b)
-{
-    const bool forgot = self->redo && self->redo->forgot;
-
-    if (self->backups[b].is_fresh && self->backups[b].refills)
-        enqueue_whole(self, b);
-    else if ((forgot || (self->returned >> b & 1)) && self->backups[b].receives)
-        enqueue_whole_or_spare(self, b);
-}
+/* ---- the rows ---------------------------------------------------------------------- */
 
 /* Load the stubs in their state before the first repeated change. */
 static enum outcome
@@ -289,7 +157,7 @@ load_stubs(struct journal *self, struct report *report)
 }
 
 static enum outcome
-enqueue_all_again(struct journal *self, struct report *report)
+note_all_again(struct journal *self, struct report *report)
 {
     struct redo *redo = self->redo;
     enum outcome outcome = DONE;
@@ -303,21 +171,9 @@ enqueue_all_again(struct journal *self, struct report *report)
             rows_note(self, again->op);
         if (!again->is_aborted)
             redirected_note(self, again->op);
-        enqueue_again(self, again);
     }
     if (!redo->has_stubs)
         outcome = load_stubs(self, report);
-    for (size_t i = 0; i < redo->noted_count; i++)
-        believe_noted(self, &redo->noted[i]);
-    while (redo->pending) {
-        struct again *pending = redo->pending;
-
-        DL_DELETE(redo->pending, pending);
-        enqueue_again(self, pending);
-        again_free(pending);
-    }
-    for (unsigned b = 0; b < self->backup_count; b++)
-        recovery_compare(self, b);
     return outcome;
 }
 
@@ -473,8 +329,11 @@ static void
 end_redo(struct journal *self)
 {
     struct report report;
+    enum outcome outcome = scan_primary(self, &report);
 
-    if (scan_primary(self, &report) == DONE)
+    for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
+        outcome = feed_load(self, b, &report);
+    if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
         checkpoint_begin(self);
     else
         journal_break(self, &report);
@@ -507,7 +366,7 @@ recovery_begin(struct journal *self, struct report *report)
     enum outcome outcome = find_begin(self, report);
 
     if (outcome == DONE)
-        outcome = enqueue_all_again(self, report);
+        outcome = note_all_again(self, report);
     if (outcome == DONE)
         apply_all_again(self);
     return outcome;
@@ -519,10 +378,8 @@ send_serving(struct journal *self)
     uint64_t pending = 0;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
-        struct queue_state state;
-
-        queue_state(self->queues, b, &state);
-        pending += state.pending;
+        pending += feed_backlog(self, b)->rows;
+        feed_assign(self, b);
     }
     self->recovery_ns = clock_ns() - self->recovery_began_ns;
     host_post(self->host, "supervisor",
@@ -591,11 +448,6 @@ recovery_close(struct journal *self)
     {
         forget(self->redo, again);
     }
-    DL_FOREACH_SAFE(self->redo->pending, again, next)
-    {
-        again_free(again);
-    }
-    free(self->redo->noted);
     free(self->redo);
     self->redo = NULL;
 }

@@ -16,6 +16,7 @@
 enum {
     PACKED_MAX = 512 << 10,
     TARGETS_MAX = 1000,
+    BEHIND_MS = 5000, /* with a longer lag, a backup is "behind", not "syncing" */
 };
 
 /* A sequence of packed messages. */
@@ -24,8 +25,9 @@ struct packing {
     char *at;
     size_t used, room;
     uint64_t count;
-    const char *backup; /* the backup for the TARGETs */
-    struct view reads;  /* the SURVEY's body */
+    unsigned backup; /* for the TARGETs of removed paths */
+    size_t left;
+    struct view reads; /* the SURVEY's body */
     char last[PATH_BYTES_MAX + 1];
 };
 
@@ -41,49 +43,43 @@ pack(struct packing *p, const struct message *message)
 
 /* ---- retries ------------------------------------------------------------------- */
 
+static bool
+count_one(void *context, const struct catalog_failed *failed)
+{
+    (void) failed;
+    ++*(uint64_t *) context;
+    return true;
+}
+
 void
 on_retry_paths(void *arg, struct envelope *envelope)
 {
     const struct message_retry_paths *m = &envelope_message(envelope)->retry_paths;
     struct journal *self = arg;
-    uint64_t revived = m->holder.length > 0 ? extras_prune(self, m->holder) : 0;
-    char *path = view_dup(m->path);
+    struct report report = { .cause = CAUSE_NONE };
+    uint64_t count = 0;
+    const enum outcome outcome =
+        m->holder.length > 0 ? extras_prune(self, m->holder, &count, &report) : DONE;
+    char *path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
 
-    for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++)
-        revived += queue_retry(self->queues, b, path);
+    for (unsigned b = 0; b < self->backup_count && m->holder.length == 0; b++) {
+        if (feed_down_by(self, b))
+            count += feed_backlog(self, b)->rows;
+        else
+            catalog_failed_each(self->catalog, self->ids[b], path, count_one, &count);
+        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
+            NULL);
+    }
     free(path);
     host_post(self->host, "router",
-        &(struct message){
-            .tag = COMMITTED,
-            .committed = { .request = m->request, .is_final = true, .acked = revived },
-        },
+        &(struct message){ .tag = COMMITTED,
+            .committed = { .request = m->request,
+                .outcome = outcome,
+                .cause = report.cause,
+                .reason = view_of(report.text),
+                .is_final = true,
+                .acked = count } },
         NULL);
-}
-
-void
-on_returned(void *arg, struct envelope *envelope)
-{
-    const struct view name = envelope_message(envelope)->returned.backup;
-    struct journal *self = arg;
-
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (view_is(name, self->backups[b].name))
-            queue_retry(self->queues, b, "");
-}
-
-void
-on_reached(void *arg, struct envelope *envelope)
-{
-    const struct message_reached *m = &envelope_message(envelope)->reached;
-    struct journal *self = arg;
-    const unsigned backup = journal_backup_of(self, m->store);
-
-    if (backup == self->backup_count)
-        return;
-    silence_broken(self, backup);
-    queue_reached(self->queues, backup, m->reason);
-    if (m->reason.length == 0)
-        rollback_check_backup(self, backup, m->seq);
 }
 
 /* ---- status ----------------------------------------------------------------------- */
@@ -105,88 +101,117 @@ reads_of(struct view reads, const char *backup)
     return (struct message_reads){ 0 };
 }
 
-/* A worker's memory is known only by the id of its place. */
-static bool
-is_in_memory(struct journal *self, unsigned b)
-{
-    struct catalog_backup row;
-
-    return self->backups[b].is_fresh ||
-        (catalog_backup_find(self->catalog, self->backups[b].name, &row) &&
-            place_is_fleeting(row.place_id));
-}
-
-/* An empty queue does not prove that a backup has every file. */
+/* A cursor at the end does not prove that a backup has every file. */
 static const char *
-gap_of(struct journal *self, unsigned b, const struct queue_state *state)
+gap_of(struct journal *self, unsigned b)
 {
     if (!self->backups[b].receives)
         return "receives no writes";
-    if (is_in_memory(self, b))
+    if (self->backups[b].is_fresh)
         return "is only in memory";
-    if (self->spared >> b & 1)
+    if (self->has_unknown_maps)
         return "is not compared until a start reaches the targets of all redirected files";
-    if (state->is_comparing)
+    if (scan_is_incomplete(self->catalog))
+        return "lacks directories that the server may not list; mend their rights, and restart";
+    if (feed_is_filling(self, b))
         return "is not filled yet";
-    if (self->older[b].is_counting || self->older[b].files > 0)
+    if (self->feeds[b].standing.older_files > 0)
         return "lacks older files (\"history\": false)";
     return "";
+}
+
+/* A later change of a path hides the older change, so the rows alone may show too little lag. */
+static uint64_t
+lag_of(struct journal *self, unsigned b, const struct backlog *backlog)
+{
+    const struct feed *feed = &self->feeds[b];
+    const uint64_t now_ns = clock_wall_ns();
+
+    if (!backlog->oldest[0])
+        return 0;
+    if (feed->behind_ms > 0 && feed->failed == 0 && !feed->session.is_open)
+        return 1 + clock_ms() - feed->behind_ms;
+    return 1 + (now_ns > backlog->oldest_ns ? (now_ns - backlog->oldest_ns) / 1000000 : 0);
+}
+
+static const char *
+state_of(struct journal *self, unsigned b, const struct backlog *backlog, struct report *reason)
+{
+    const char *down = feed_down_by(self, b);
+    const bool is_paused = limits_is_paused(self, b);
+    struct report limited;
+
+    limits_reason(self, b, &limited);
+    if (down && is_paused)
+        report_set(reason, RETRY, CAUSE_NONE, "also paused (%s); %s", limited.text, down);
+    else if (is_paused || (!down && backlog->rows > 0 && !backlog->reason[0]))
+        *reason = limited;
+    else
+        report_set(reason, RETRY, CAUSE_NONE, "%s", down ? down : backlog->reason);
+    if (down || is_paused)
+        return down ? "down" : "paused";
+    if (feed_is_idle(self, b))
+        return "idle";
+    if (backlog->faults > 0 && backlog->rows == self->feeds[b].failed)
+        return "stalled";
+    if (feed_is_filling(self, b))
+        return "filling";
+    return lag_of(self, b, backlog) < BEHIND_MS ? "syncing" : "behind";
+}
+
+/* A change that is neither applied nor pending was superseded. */
+static void
+add_counts(struct journal *self, unsigned b, struct message_lag *lag)
+{
+    struct feed *feed = &self->feeds[b];
+    const uint64_t known = feed->counts.applied + lag->pending;
+
+    if (feed->counts.changes > known + feed->counts.superseded)
+        feed->counts.superseded = feed->counts.changes - known;
+    if (lag->pending > feed->counts.older)
+        feed->counts.older = known;
+    lag->older = feed_is_filling(self, b) ? feed->counts.older : 0;
+    lag->applied = feed->counts.applied;
+    lag->superseded = feed->counts.superseded;
+    lag->excluded = feed->counts.excluded;
+    lag->promised = known + lag->superseded + lag->excluded;
+    lag->failures = feed->counts.failures;
+    lag->probe_ms =
+        feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
+    lag->left_out = feed->standing.older_files;
+    lag->set_aside = catalog_aside_count(self->catalog, self->ids[b]);
+    catalog_held_count(self->catalog, self->ids[b], &lag->held, &lag->missing);
 }
 
 static void
 pack_lag(struct packing *p, unsigned b)
 {
-    const struct message_reads reads = reads_of(p->reads, p->journal->backups[b].name);
     struct journal *self = p->journal;
+    const struct message_reads reads = reads_of(p->reads, self->backups[b].name);
+    const struct backlog *backlog = feed_backlog(self, b);
+    struct report reason;
+    const char *state = state_of(self, b, backlog, &reason);
     char uri[URI_BYTES_MAX + 1] = "";
-    struct queue_state state;
-    struct report limited, both;
+    struct message message = { .tag = LAG,
+        .lag = { .backup = view_of(self->backups[b].name),
+            .kind = view_of(self->backups[b].kind->name),
+            .state = view_of(state),
+            .pending = backlog->rows,
+            .pending_bytes = backlog->bytes,
+            .lag_ms = lag_of(self, b, backlog),
+            .oldest_uri = view_of(backlog->oldest[0] ? uri_or_path(backlog->oldest, uri) : ""),
+            .reason = view_of(reason.text),
+            .quarantined = backlog->quarantined,
+            .dead = backlog->dead,
+            .read_hits = reads.hits,
+            .read_misses = reads.misses,
+            .read_failures = reads.failures,
+            .read_stale = reads.stale,
+            .read_rested = reads.rested,
+            .gap = view_of(gap_of(self, b)) } };
 
-    queue_state(self->queues, b, &state);
-    if (gate_is_paused(self, b) && strcmp(state.state, "down") == 0) {
-        report_set(&both, RETRY, CAUSE_NONE, "also paused (%s); %s", gate_reason(self, b, &limited),
-            state.reason);
-        state.reason = both.text;
-    } else if (gate_is_paused(self, b)) {
-        state.state = "paused";
-        state.reason = gate_reason(self, b, &limited);
-    } else if (state.pending > 0 && !*state.reason) {
-        state.reason = gate_reason(self, b, &limited);
-    }
-    pack(p,
-        &(struct message){
-            .tag = LAG,
-            .lag = {
-                .backup = view_of(self->backups[b].name),
-                .kind = view_of(self->backups[b].kind->name),
-                .state = view_of(state.state),
-                .pending = state.pending,
-                .pending_bytes = state.pending_bytes,
-                .lag_ms = state.lag_ms,
-                .oldest_uri =
-                    view_of(state.oldest_path ? uri_or_path(state.oldest_path, uri) : ""),
-                .reason = view_of(state.reason),
-                .quarantined = state.quarantined,
-                .dead = state.dead,
-                .applied = state.applied,
-                .superseded = state.superseded,
-                .failures = state.failures,
-                .excluded = self->excluded[b],
-                .probe_ms = state.probe_ms,
-                .promised = state.promised + self->excluded[b],
-                .read_hits = reads.hits,
-                .read_misses = reads.misses,
-                .read_failures = reads.failures,
-                .read_stale = reads.stale,
-                .read_rested = reads.rested,
-                .older = state.older,
-                .held = state.held,
-                .set_aside = catalog_aside_count(self->catalog, self->ids[b]),
-                .missing = state.missing,
-                .left_out = self->older[b].files,
-                .gap = view_of(gap_of(self, b, &state)),
-            },
-        });
+    add_counts(self, b, &message.lag);
+    pack(p, &message);
 }
 
 static void
@@ -202,54 +227,45 @@ pack_tally(struct packing *p)
         }
 }
 
-static const char *
-kind_name(unsigned kind)
-{
-    switch (kind) {
-    case SYNC_TREE: return "tree";
-    case SYNC_PRUNE: return "prune";
-    case SYNC_PATH: return "path";
-    default: return change_name((enum change_kind) kind);
-    }
-}
-
-/* Pack one path of one backup, with the excluding rule or "". false: no room. */
-static bool
-pack_target(struct packing *p, const char *backup, const struct target *t, bool is_in_sync,
-    const char *rule)
-{
-    char uri[URI_BYTES_MAX + 1] = "";
-
-    return pack(p,
-        &(struct message){
-            .tag = TARGET,
-            .target = {
-                .uri = view_of(uri_or_path(t->path, uri)),
-                .path = view_of(t->path),
-                .latest_seq = t->seq,
-                .op = view_of(t->compares ? "compare" : kind_name(t->kind)),
-                .size = t->size,
-                .backup = view_of(backup),
-                .acked_seq = is_in_sync ? t->seq : 0,
-                .failures = t->failures,
-                .quarantined = t->is_quarantined,
-                .in_sync = is_in_sync,
-                .reason = view_of(t->reason),
-                .excluded = view_of(rule),
-            },
-        });
-}
-
 /* The rule that excludes a path from a backup, or "". */
 static const char *
-rule_of(const struct journal *self, unsigned backup, const struct catalog_row *version, bool lacks)
+rule_of(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const char *rule =
-        version->kind == MKDIR ? NULL : plan_rule(self->conf, backup, version->path, version->size);
+    const char *rule = plan_rule(self->conf, b, row->path, row->size);
 
-    if (!rule && !lacks && version->kind != MKDIR && older_has(self, backup, version))
-        rule = "\"history\": false";
-    return rule ? rule : "";
+    if (row->kind == MKDIR || row->kind == REMOVE)
+        return "";
+    return rule ? rule
+        : !self->backups[b].is_fresh && row->seq < self->feeds[b].standing.older_seq
+        ? "\"history\": false"
+        : "";
+}
+
+/* Pack one path of one backup. false: no room. */
+static bool
+pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
+{
+    struct journal *self = p->journal;
+    const bool lacks = row->seq >= self->feeds[b].standing.older_seq && feed_lacks(self, b, row);
+    struct catalog_failed failed = { .reason = lacks ? self->feeds[b].down.text : "" };
+    char uri[URI_BYTES_MAX + 1] = "";
+
+    if (lacks)
+        catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
+    return pack(p,
+        &(struct message){ .tag = TARGET,
+            .target = { .uri = view_of(uri_or_path(row->path, uri)),
+                .path = view_of(row->path),
+                .latest_seq = row->seq,
+                .op = view_of(lacks && row->seq == 0 ? "compare" : change_name(row->kind)),
+                .size = row->size,
+                .backup = view_of(self->backups[b].name),
+                .acked_seq = lacks ? 0 : row->seq,
+                .failures = failed.failures,
+                .quarantined = failed.is_quarantined || failed.is_refused,
+                .in_sync = !lacks,
+                .reason = view_of(failed.reason),
+                .excluded = view_of(rule_of(self, b, row)) } });
 }
 
 /* Like OpenViking, the status names a directory only if a client's request has named it. */
@@ -268,23 +284,7 @@ pack_path(struct packing *p, const struct catalog_row *version)
     uint64_t count = p->count;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
-        struct target lacking,
-            is = {
-                .path = version->path,
-                .seq = version->seq,
-                .kind = version->kind,
-                .size = version->size,
-                .reason = "",
-            };
-        struct staleness stale; /* the path may be pending as part of a parent directory */
-        const bool lacks = queue_target(self->queues, b, version->path, &lacking);
-        const bool is_in_sync = !lacks && !queue_is_pending(self->queues, b, version->path, &stale);
-
-        /* A comparison may stand for the recorded change, unless a scan has made the row. */
-        lacking.compares = is.compares = version->seq == 0 && !is_in_sync;
-        if (!self->backups[b].receives ||
-            pack_target(p, self->backups[b].name, lacks ? &lacking : &is, is_in_sync,
-                rule_of(self, b, version, lacks)))
+        if (!self->backups[b].receives || pack_target(p, b, version))
             continue;
         p->used = used; /* all backups of a path, or none */
         p->count = count;
@@ -339,19 +339,29 @@ pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
     return !has_room || rows.count == limit;
 }
 
-/*
- * Pack a pending path that the primary no longer has, or has only as part of a tree. Half of the
- * page stays free for other paths.
- */
-static void
-pack_gone(void *context, const struct target *target)
+/* Pack a pending tombstone. Half of the page stays free for other paths. */
+static bool
+pack_gone(void *context, const struct catalog_row *row)
 {
-    struct catalog_row version;
     struct packing *p = context;
 
-    if (p->used < p->room / 2 &&
-        !(catalog_row_get(p->journal->catalog, target->path, &version) && is_listed(&version)))
-        pack_target(p, p->backup, target, false, "");
+    if (row->kind == REMOVE && row->seq > 0 && p->left > 0 &&
+        feed_lacks(p->journal, p->backup, row))
+        p->left -= pack_target(p, p->backup, row);
+    return p->left > 0 && p->used < p->room / 2;
+}
+
+static void
+pack_all_gone(struct packing *p, unsigned b, const char *path, size_t limit)
+{
+    struct journal *self = p->journal;
+    struct catalog_row top;
+
+    p->backup = b;
+    p->left = limit;
+    catalog_row_get(self->catalog, path, &top);
+    if (!feed_is_idle(self, b) && pack_gone(p, &top))
+        catalog_tombstones(self->catalog, path, pack_gone, p);
 }
 
 static bool
@@ -361,10 +371,8 @@ pack_targets(struct packing *p, const struct message_survey *m)
     char *path = view_dup(m->path), *after = view_dup(m->after);
     bool has_more;
 
-    for (unsigned b = 0; b < p->journal->backup_count && m->after.length == 0; b++) {
-        p->backup = p->journal->backups[b].name;
-        queue_targets(p->journal->queues, b, path, "", limit, pack_gone, p);
-    }
+    for (unsigned b = 0; b < p->journal->backup_count && m->after.length == 0; b++)
+        pack_all_gone(p, b, path, limit);
     has_more = limit > 0 && pack_paths(p, path, after, limit);
     free(path);
     free(after);
@@ -387,7 +395,6 @@ on_gather(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct packing p = { .journal = self, .at = memory_new(PACKED_MAX), .room = PACKED_MAX };
     struct bytes packed = { NULL, 0, 0 };
-    struct queue_state state;
     struct message counter;
     struct body body;
 
@@ -401,9 +408,8 @@ on_gather(void *arg, struct envelope *envelope)
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        queue_state(self->queues, b, &state);
-        pack_counter(&p, "sent_bytes", self->backups[b].name, state.applied_bytes);
-        pack_counter(&p, "rate_limit", self->backups[b].name, self->gates[b].rate.bytes_per_s);
+        pack_counter(&p, "sent_bytes", self->backups[b].name, self->feeds[b].counts.bytes);
+        pack_counter(&p, "rate_limit", self->backups[b].name, self->feeds[b].rate);
     }
     body_copy(&body, (struct view){ p.at, p.used });
     free(p.at);

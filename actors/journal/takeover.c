@@ -187,8 +187,7 @@ run(struct takeover *self, bool is_foreign, struct report *report)
     self->maps = maps_take_over_begin(journal, self->primary, is_foreign);
     outcome = look_everywhere(self, report);
     is_complete = maps_take_over_end(&self->maps);
-    for (unsigned b = 0; b < journal->backup_count && outcome == DONE; b++)
-        outcome = recovery_doubt_whole(journal, b, report);
+    feeds_compare_all(journal->catalog);
     if (outcome != DONE)
         return outcome;
     LOG(INFO, "adopted", "directories=%" PRIu64 " files=%" PRIu64, self->directories, self->files);

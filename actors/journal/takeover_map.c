@@ -26,6 +26,7 @@
 #include "actors/journal/recovery_internal.h"
 
 #include "actors/openviking/redirectmap.h"
+#include "actors/place/aside.h"
 #include "actors/place/marker.h"
 #include "actors/store/store.h"
 #include "base/log.h"
@@ -125,13 +126,13 @@ look_at_backup(struct maps *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
     const struct backend_kind *kind = backup->kind;
-    struct catalog_pending pending_row;
+    struct catalog_row row;
 
     if (!self->backups[b] && !self->is_down[b])
         self->is_down[b] = !open_backup(backup, &self->backups[b]);
     if (self->is_down[b])
         return (struct looking){ .outcome = RETRY };
-    if (catalog_pending_get(self->journal->catalog, self->journal->ids[b], path, &pending_row))
+    if (journal_is_pending(self->journal->catalog, backup->name, path, &row))
         return (struct looking){ .outcome = REFUSED, .is_missing = true };
     return look(kind, self->backups[b], path);
 }
@@ -255,7 +256,7 @@ set_aside(struct maps *self, const char *path, const struct looking *here)
     bool is_kept;
     char *name;
 
-    args.is_shared = true; /* with the primary's store */
+    args.is_trial = true; /* leaves the temporary files of the primary's store alone */
     if (here->outcome != DONE || args.wraps->open(&primary, &args, &untold) != DONE)
         return here->outcome != DONE;
     link.to = name = aside_name(path, here->entry.version);

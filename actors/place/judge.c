@@ -125,6 +125,15 @@ judge_line(const struct question *q, enum verdict verdict, struct report *report
         name, print_time(found->used_s, time), name, name);
 }
 
+static bool
+is_other_disk(const struct known_places *known, const char *id)
+{
+    for (size_t i = 0; i < OTHER_DISKS_MAX; i++)
+        if (strcmp(known->other_disks[i], id) == 0)
+            return true;
+    return false;
+}
+
 /* The marker is from this workspace. */
 static enum verdict
 judge_marked(const struct question *q, struct report *report)
@@ -142,7 +151,7 @@ judge_marked(const struct question *q, struct report *report)
     owner = find_by_name(q->known, found->name);
     if (owner && owner != backup)
         return AWAY("%.200s is the place of '%s'", q->where, owner->name);
-    if (backup->id[0])
+    if (backup->id[0] && !is_other_disk(q->known, found->id))
         return AWAY("%.200s is another disk of this workspace. To use it as '%s': knarr accept %s",
             q->where, backup->name, backup->name);
     return judge_line(q, IS_NEW, report);
@@ -159,22 +168,6 @@ is_of_another_workspace(const struct question *q)
     return strcmp(found->id, q->known->primary.id) != 0 && !find_by_id(q->known, found->id);
 }
 
-/* A worker's memory gets a new id each time. A new id means the same place, but empty. */
-static enum verdict
-judge_fleeting(const struct question *q, struct report *report)
-{
-    const char *id = q->backup->id;
-
-    if (strcmp(id, q->found->id) == 0)
-        return IS_OURS;
-    if (!id[0] || place_is_fleeting(id))
-        return IS_NEW;
-    return AWAY(
-        "%.200s is in a worker's memory, and '%s' was on a disk. To begin anew there: knarr "
-        "accept %s",
-        q->where, q->backup->name, q->backup->name);
-}
-
 enum verdict
 judge_backup(const struct known_places *known, unsigned backup, const char *where,
     const struct place *place, bool has_others, struct report *report)
@@ -185,8 +178,6 @@ judge_backup(const struct known_places *known, unsigned backup, const char *wher
 
     if (!place->marker.id[0])
         return judge_unmarked(&question, has_others, report);
-    if (place_is_fleeting(place->marker.id))
-        return judge_fleeting(&question, report);
     if (is_of_another_workspace(&question))
         return AWAY("%.200s belongs to the workspace at %s (last used %s). To take it over: knarr "
                     "accept %s",

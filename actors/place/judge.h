@@ -9,14 +9,16 @@
  *
  *     knarr never writes to a place that is not its own.
  *
- * A backup's store calls judge_backup() when opening the place. A start calls judge_primary()
+ * A backup calls judge_backup() when opening the place. A start calls judge_primary()
  * before opening the journal. docs/OPERATIONS.md has both tables.
  */
 
 #include "actors/place/place.h"
 #include "conf/conf.h"
 
-/* The facts about all places that a store needs. Each store has its own copy. */
+enum { OTHER_DISKS_MAX = 16 };
+
+/* The facts about all places. Each backup has its own copy. */
 struct known_places {
     struct marker primary; /* includes the life of this run; no id: the primary has no marker */
     unsigned count;        /* configured backups */
@@ -25,6 +27,7 @@ struct known_places {
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
         bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
     } backups[BACKUPS_MAX];
+    char other_disks[OTHER_DISKS_MAX][PLACE_ID_BYTES]; /* accepted earlier under the judged name */
 };
 
 enum verdict {

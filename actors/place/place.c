@@ -11,10 +11,6 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define GUARD_NAME "backend_meta.json"
-#define GUARD "/" GUARD_NAME
-#define FLEETING "fleeting" /* replaces the first eight digits of an id */
-
 enum { MADE_MAX = 256 };
 
 static enum outcome
@@ -45,7 +41,7 @@ get(const struct backend_kind *kind, struct backend *backend, const char *path, 
 void
 kept_path(char path[KEPT_PATH_BYTES], uint64_t content_id)
 {
-    snprintf(path, KEPT_PATH_BYTES, "/" INTERNAL_PREFIX "-kept/%016" PRIx64, content_id);
+    snprintf(path, KEPT_PATH_BYTES, KEPT_DIRECTORY "/%016" PRIx64, content_id);
 }
 
 /* ---- the guard ----------------------------------------------------------------------- */
@@ -56,20 +52,37 @@ shape_wanted(const struct backend_args *args)
     return is_encrypting(&args->encrypted) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
 }
 
-/* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
-static void
-read_guard(struct place *place, const struct backend_args *args, struct view guard)
+enum outcome
+place_try_keys(const struct encrypted_args *args, const char *path, struct view header,
+    bool *is_retired, struct report *report)
 {
     struct file_key key = { .root = 0 };
-    struct report report;
+    enum outcome outcome;
+
+    *is_retired = false;
+    if (header.length < CIPHER_HEADER || (!args->keys && !args->holder))
+        return report_set(report, REFUSED, CAUSE_DAMAGED, "no key opens the file");
+    if (args->holder)
+        return args->holder->open(args->holder, path, header, is_retired, report);
+    outcome = file_key_unwrap(args->keys, path, header.at, &key, report);
+    *is_retired = outcome == DONE && key.root > 0;
+    file_key_erase(&key);
+    return outcome;
+}
+
+/* The guard is an empty file: plain in a plain place, encrypted in an encrypted place. */
+static enum outcome
+read_guard(struct place *place, const struct backend_args *args, struct view guard,
+    struct report *report)
+{
+    enum outcome outcome;
 
     place->shape = cipher_is_encrypted(guard) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
-    if (place->shape != SHAPE_ENCRYPTED || !args->encrypted.keys)
-        return;
-    place->has_other_key = guard.length < CIPHER_HEADER ||
-        file_key_unwrap(args->encrypted.keys, GUARD, guard.at, &key, &report) != DONE;
-    place->has_old_guard = !place->has_other_key && key.root > 0;
-    file_key_erase(&key);
+    if (place->shape != SHAPE_ENCRYPTED || (!args->encrypted.keys && !args->encrypted.holder))
+        return DONE;
+    outcome = place_try_keys(&args->encrypted, PLACE_GUARD, guard, &place->has_old_guard, report);
+    place->has_other_key = outcome == REFUSED;
+    return outcome == RETRY ? RETRY : DONE;
 }
 
 static bool
@@ -78,7 +91,7 @@ has_guard(const struct backend_kind *kind, struct backend *backend)
     struct report report;
     struct entry entry;
 
-    return backend_look(kind, backend, GUARD, &entry, &report) == DONE ||
+    return backend_look(kind, backend, PLACE_GUARD, &entry, &report) == DONE ||
         report.cause != CAUSE_NOT_FOUND;
 }
 
@@ -128,12 +141,16 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
         outcome = read_seq(kind, backend, place, report);
     if (outcome != DONE)
         return outcome;
-    outcome = get(kind, backend, GUARD, guard, sizeof guard, &got, report);
+    outcome = get(kind, backend, PLACE_GUARD, guard, sizeof guard, &got, report);
     if (outcome != DONE)
         return outcome;
     if (has_guard(kind, backend))
-        read_guard(place, args, (struct view){ guard, got });
-    outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
+        outcome = read_guard(place, args, (struct view){ guard, got }, report);
+    /* A backup that has had changes needs no listing. */
+    place->is_empty =
+        args->is_primary || place->marker.seq == 0 || place->shape != shape_wanted(args);
+    if (outcome == DONE && place->is_empty)
+        outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
     /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
     if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_ENCRYPTED)
         place->shape = SHAPE_UNKNOWN;
@@ -183,45 +200,9 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
     return outcome;
 }
 
-enum outcome
-place_identify(const struct backend_kind *kind, const struct backend_args *args, const char *id,
-    bool *began_again, struct report *report)
-{
-    struct marker found;
-    enum outcome outcome = place_read_marker(kind, args, &found, report);
-
-    *began_again = outcome == DONE && place_began_again(id, found.id);
-    if (outcome != DONE || strcmp(found.id, id) == 0 || *began_again)
-        return outcome;
-    return report_set(report, RETRY, CAUSE_CONFIG,
-        "%s: what is at %.200s now is not the place that was there", args->name, args->place);
-}
-
-enum outcome
-place_mark_fleeting(const struct backend_kind *kind, struct backend *backend, struct report *report)
-{
-    char id[PLACE_ID_BYTES];
-    enum outcome outcome = marker_make_id(id, report);
-
-    memcpy(id, FLEETING, strlen(FLEETING));
-    return outcome == DONE ? put(kind, backend, PLACE_MARKER, view_of(id), report) : outcome;
-}
-
-bool
-place_is_fleeting(const char *id)
-{
-    return strncmp(id, FLEETING, strlen(FLEETING)) == 0;
-}
-
-bool
-place_began_again(const char *id, const char *found)
-{
-    return place_is_fleeting(id) && place_is_fleeting(found) && strcmp(id, found) != 0;
-}
-
 /*
- * A store that hung during its stop may mark a new place at the same time as its successor.
- * Therefore every store of this process gives a place the same id.
+ * A backup that hung during its stop may mark a new place at the same time as its successor.
+ * Therefore every backup of this process gives a place the same id.
  */
 static enum outcome
 new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *report)
@@ -255,8 +236,8 @@ new_id(const struct backend_args *args, char id[PLACE_ID_BYTES], struct report *
 static enum outcome
 remove_guard(const struct backend_kind *kind, struct backend *backend, struct report *report)
 {
-    return backend_do(kind, backend, &(struct change){ .kind = REMOVE, .path = GUARD, .seq = 1 },
-        NULL, report);
+    return backend_do(kind, backend,
+        &(struct change){ .kind = REMOVE, .path = PLACE_GUARD, .seq = 1 }, NULL, report);
 }
 
 /*
@@ -279,25 +260,28 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
         return outcome;
     if (place->shape != SHAPE_UNKNOWN && place->shape != wanted)
         return args->encrypted.allows_other ? remove_guard(kind, backend, report) : DONE;
-    if (wanted == SHAPE_ENCRYPTED)
-        cipher_encrypt(args->encrypted.keys, GUARD, view_of(""), &guard);
+    if (wanted == SHAPE_ENCRYPTED && args->encrypted.holder)
+        bytes_add(&guard, args->encrypted.holder->guard);
+    else if (wanted == SHAPE_ENCRYPTED)
+        cipher_encrypt(args->encrypted.keys, PLACE_GUARD, view_of(""), &guard);
     place->shape = wanted;
-    outcome = put(kind, backend, GUARD, (struct view){ guard.at, guard.length }, report);
+    outcome = put(kind, backend, PLACE_GUARD, (struct view){ guard.at, guard.length }, report);
     bytes_free(&guard);
     return outcome;
 }
 
-/* A hung store may still write when the place responds again. Another server may write, too. */
-static enum outcome
-lock_directory(const struct backend_kind *kind, struct backend *backend,
+/* A hung backup may still write when the place responds again. Another server may write, too. */
+enum outcome
+place_lock(const struct backend_kind *kind, struct backend *backend,
     const struct backend_args *args, struct report *report)
 {
     const int directory = kind->directory && !args->is_primary ? kind->directory(backend) : -1;
 
     if (directory < 0 || disk->lock(directory, LOCK_EX) == 0 || errno != EWOULDBLOCK)
         return DONE;
-    return report_set(report, RETRY, CAUSE_BUSY, "%s: another store still writes to %.200s",
-        args->name, args->place);
+    return report_set(report, RETRY, CAUSE_BUSY,
+        "%s: another process or an earlier connection still writes to %.200s", args->name,
+        args->place);
 }
 
 static enum outcome
@@ -329,7 +313,7 @@ static enum outcome
 mark(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
     const struct marker *wanted, struct place *place, struct report *report)
 {
-    enum outcome outcome = lock_directory(kind, backend, args, report);
+    enum outcome outcome = place_lock(kind, backend, args, report);
     char id[PLACE_ID_BYTES];
 
     if (outcome == DONE)
@@ -379,7 +363,7 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
             "the configuration names: bring that one back",
             args->name, args->place);
     if (place->shape == SHAPE_UNKNOWN || place->shape == wanted ||
-        (args->encrypted.keys && args->encrypted.allows_other))
+        ((args->encrypted.keys || args->encrypted.holder) && args->encrypted.allows_other))
         return DONE;
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,

@@ -8,13 +8,14 @@
  *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/rollback.c)
  *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
  *
- * Backend kinds that lose their files at a restart have no marker. But a worker may serve such a
- * place to the server. The worker then writes a new "fleeting" id at every start. A different
- * fleeting id means the same place, but empty.
+ * Backend kinds that lose their files at a restart have no marker. 
  */
 
 #include "actors/place/marker.h"
 
+#define PLACE_GUARD "/backend_meta.json"
+#define PLACE_PROBE "/" INTERNAL_PREFIX "-doctor" /* begins the names of test files */
+#define KEPT_DIRECTORY "/" INTERNAL_PREFIX "-kept"
 #define PLACE_SEQ PLACE_MARKER "-seq"
 #define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
 
@@ -45,18 +46,12 @@ enum outcome place_look(const struct backend_kind *, const struct backend_args *
 /* Needs only one request, also for a remote place. */
 enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
     struct marker *, struct report *);
-/*
- * Check that the place has this id, with one request. If not, RETRY: the disk may not be mounted.
- * `began_again`: the place is the same, but has lost its files.
- */
-enum outcome place_identify(const struct backend_kind *, const struct backend_args *,
-    const char *id, bool *began_again, struct report *);
-
-/* Write a new fleeting id, for a kind that loses its files at a restart. */
-enum outcome place_mark_fleeting(const struct backend_kind *, struct backend *, struct report *);
-bool place_is_fleeting(const char *id);
-/* True if a place with the old `id` and the new id `found` has restarted empty. */
-bool place_began_again(const char *id, const char *found);
+/* RETRY if another handle has locked the directory of a backup. The lock ends with the handle. */
+enum outcome place_lock(const struct backend_kind *, struct backend *, const struct backend_args *,
+    struct report *);
+/* As key_holder.open, with the keys or with their holder. */
+enum outcome place_try_keys(const struct encrypted_args *, const char *path, struct view header,
+    bool *is_retired, struct report *);
 
 /*
  * Write the marker with the fields of `wanted`. If `wanted` has no id, the place keeps its id or

@@ -21,7 +21,7 @@ look_at(const struct backend_kind *kind, struct backend *backend, const struct b
         .shows_damage = true };
     enum outcome outcome = backend_read(kind, backend, &beginning, report);
     enum shape found = SHAPE_PLAIN;
-    struct file_key key;
+    bool is_retired;
     struct report untold;
     uint64_t size;
 
@@ -29,11 +29,13 @@ look_at(const struct backend_kind *kind, struct backend *backend, const struct b
         return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
     if (cipher_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
             &untold) == DONE) {
-        const bool is_ours = args->encrypted.keys &&
-            file_key_unwrap(args->encrypted.keys, path, header, &key, &untold) == DONE;
-
+        outcome = place_try_keys(&args->encrypted, path, (struct view){ header, beginning.got },
+            &is_retired, report);
+        if (outcome == RETRY)
+            return RETRY;
         found = SHAPE_ENCRYPTED;
-        place->has_other_key = (place->shape == SHAPE_UNKNOWN || place->has_other_key) && !is_ours;
+        place->has_other_key =
+            (place->shape == SHAPE_UNKNOWN || place->has_other_key) && outcome != DONE;
     }
     place->shape = place->shape == SHAPE_UNKNOWN || place->shape == found ? found : SHAPE_MIXED;
     return DONE;

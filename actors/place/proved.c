@@ -85,10 +85,11 @@ renew(struct proved_copy *copy, const struct reading *reading, const struct fing
 }
 
 static enum outcome
-judge_piece(struct proved_copy *copy, struct blocking place, const struct reading *reading,
-    const struct fingerprint *wanted, uint64_t first_bytes, struct report *report)
+judge_piece(const struct proved *self, struct proved_copy *copy, struct blocking place,
+    const struct reading *reading, const struct fingerprint *wanted, uint64_t first_bytes,
+    struct report *report)
 {
-    const bool is_cheap = wanted->size <= PROVED_FIRST_BYTES && (place.kind->traits & ENDS_AT_ONCE);
+    const bool is_cheap = wanted->size <= PROVED_FIRST_BYTES && self->is_near;
     bool proves_first = wanted->size <= first_bytes ||
         !fingerprint_fits(wanted, reading->entry.size, reading->entry.mtime_ns);
     enum outcome outcome;
@@ -144,7 +145,7 @@ proved_read(struct proved *self, struct blocking place, struct reading *reading,
     if (!fiber_wait(place.fiber, &turn.has_come))
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
     if (outcome == DONE)
-        outcome = judge_piece(copy, place, reading, wanted, first_bytes, report);
+        outcome = judge_piece(self, copy, place, reading, wanted, first_bytes, report);
     DL_DELETE(copy->turns, &turn);
     if (copy->turns) {
         copy->turns->has_come = true;

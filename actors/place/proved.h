@@ -26,6 +26,7 @@ struct proved_copy;
 struct proved {
     struct proved_copy *copies; /* the least recently used first */
     size_t count;
+    bool is_near; /* set by the owner: the place is a disk or memory of this machine */
 };
 
 void proved_fini(struct proved *); /* after the end of all jobs */

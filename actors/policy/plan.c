@@ -37,28 +37,14 @@ plan_redirect(const struct conf *conf, const char *path, uint64_t size,
     return rule;
 }
 
-struct plan
-plan_change(const struct conf *conf, uint64_t receivers, const struct subject *s)
+uint64_t
+plan_targets(const struct conf *conf, uint64_t receivers, const struct subject *s)
 {
-    const bool has_upload = is_upload(s->path) || is_upload(s->to);
-    struct plan plan = { .targets = receivers };
-
     if (s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE)
-        return plan;
-    if (has_upload && s->kind == REMOVE)
-        return (struct plan){ 0 }; /* no backup ever had the file */
-    for (unsigned b = 0; b < conf->backup_count; b++) {
-        uint64_t backup = UINT64_C(1) << b;
-        const char *path = s->kind == RENAME ? s->to : s->path;
-
-        if (!(receivers & backup) || !(conf->backups[b].excludes || conf->redirects || has_upload))
-            continue;
-        if (plan_rule(conf, b, path, s->size)) {
-            plan.targets &= ~backup;
-            plan.compared |= backup;
-        } else if (s->kind == RENAME && plan_rule(conf, b, s->path, s->size)) {
-            plan.compared |= backup;
-        }
-    }
-    return plan;
+        return receivers;
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((receivers >> b & 1) &&
+            plan_rule(conf, b, s->kind == RENAME ? s->to : s->path, s->size))
+            receivers &= ~(UINT64_C(1) << b);
+    return receivers;
 }

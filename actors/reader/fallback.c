@@ -2,7 +2,6 @@
 
 #include "actors/place/proof.h"
 #include "actors/place/proved.h"
-#include "actors/reader/replica.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -17,7 +16,7 @@ enum {
     PATIENCE_MS = 1000,       /* timeout for a keeper, if another keeper remains */
     LAST_PATIENCE_MS = 10000, /* timeout for the last keeper */
     OPENING_MS = 3000,        /* after a start, places may not be open yet */
-    CLOSING_MS = 2000,        /* at a reload, the old stores end before that */
+    CLOSING_MS = 2000,        /* at a reload, the old backups end before that */
     BACKOFF_MS = 20,          /* delay between attempts during that time */
     CHECKS_MAX = 256,
 };
@@ -123,6 +122,7 @@ fallbacks_new(struct host *host, const struct backend_kind *kind, struct backend
 
     self->fallback = (struct fallback){ read_elsewhere, check_here };
     self->kind = kind;
+    self->proved.is_near = kind->traits & ENDS_AT_ONCE;
     self->backend = backend;
     self->checks = (struct fibers){ .owner = self, .limit = CHECKS_MAX };
     self->host = host;
@@ -176,7 +176,6 @@ static void
 ask_next(struct fallbacks *self, struct fallback_read *task)
 {
     const struct reading *reading = task->reading;
-    char name[REPLICA_NAME_BYTES];
     struct body paths;
 
     if (task->keeper_count == 0 && clock_ms() < self->opening_until_ms) {
@@ -193,17 +192,17 @@ ask_next(struct fallbacks *self, struct fallback_read *task)
     HASH_DEL(self->reads, task);
     number(self, task);
     task->asked = 1 + task->keepers[0];
-    replica_name(name, task->keepers[0]);
     task->keeper_count--;
     memmove(task->keepers, task->keepers + 1, task->keeper_count * sizeof *task->keepers);
     task->due_ms =
         clock_ms() + (task->keeper_count > task->has_second_try ? PATIENCE_MS : LAST_PATIENCE_MS);
     body_share(&paths, &task->paths);
     host_wake_at(self->host, task->due_ms);
-    host_post(self->host, name,
+    host_post(self->host, "prover",
         &(struct message){
             .tag = READ_KEPT,
-            .read_kept = { .ticket = task->ticket,
+            .read_kept = { .backup = task->asked - 1,
+                .ticket = task->ticket,
                 .content_id = reading->entry.content_id,
                 .path = view_of(reading->path),
                 .offset = reading->offset,

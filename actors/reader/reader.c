@@ -15,6 +15,7 @@
 #include "actors/reader/fallback.h"
 #include "actors/reader/inspection.h"
 #include "actors/reader/search.h"
+#include "actors/reader/supply.h"
 #include "actors/reader/transfers.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -51,6 +52,7 @@ struct reader {
     struct backend *backend;
     struct fallbacks *fallbacks;
     struct transfers *transfers;
+    struct supplies *supplies;
     struct browse *browses;
     bool is_plain; /* the primary has no encrypted files */
     struct fibers searches, inspections;
@@ -363,6 +365,7 @@ settled(void *state)
     if (fibers_resume(&self->inspections))
         host_wake_at(self->host, clock_ms());
     fallbacks_settled(self->fallbacks);
+    supplies_settled(self->supplies);
 }
 
 /* ---- the actor ------------------------------------------------------------------------------ */
@@ -383,12 +386,14 @@ reader_open(void *state, struct host *host, const void *reader_args, struct repo
     self->is_plain = !backend.encrypted.keys;
     self->fallbacks = fallbacks_new(host, self->kind, &self->backend);
     self->transfers = transfers_new(host, self->kind, &self->backend, fallback_of(self->fallbacks));
+    self->supplies = supplies_new(host, args->conf, self->kind, &self->backend);
     backend.is_reader = true;
     backend.fallback = fallback_of(self->fallbacks);
     outcome = self->kind->open(&self->backend, &backend, report);
     if (outcome != DONE) {
         fallbacks_free(&self->fallbacks);
         transfers_free(&self->transfers);
+        supplies_free(&self->supplies);
     }
     return outcome;
 }
@@ -403,6 +408,7 @@ reader_close(void *state)
     browses_end(&self->browses, NULL);
     fallbacks_free(&self->fallbacks);
     transfers_free(&self->transfers);
+    supplies_free(&self->supplies);
     fibers_cancel(&self->searches);
     fibers_cancel(&self->inspections);
 }
@@ -442,14 +448,26 @@ on_hashing(void *state, struct envelope *envelope)
 }
 
 static void
+on_pull(void *state, struct envelope *envelope)
+{
+    struct reader *self = state;
+
+    supplies_pull(self->supplies, &envelope_message(envelope)->pull);
+}
+
+static void
 on_reconfigure(void *state, struct envelope *envelope)
 {
-    (void) envelope;
-    fallbacks_renew(((struct reader *) state)->fallbacks);
+    struct reader *self = state;
+
+    fallbacks_renew(self->fallbacks);
+    supplies_reconfigure(self->supplies);
+    host_post(self->host, "router", envelope_message(envelope), NULL);
 }
 
 static const struct handler handlers[] = {
     { READ_REQUEST, on_read_request },
+    { PULL, on_pull },
     { FETCH, on_fetch },
     { WALK, on_walk },
     { INSPECT, on_inspect },

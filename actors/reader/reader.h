@@ -5,10 +5,11 @@
  * reader - the actor that serves slow read requests from the primary.
  *
  *     receives  READ_REQUEST  from the router: READ, LIST, GLOB, GREP of clients
- *               FETCH         from stores that catch up: bytes of one file
- *               WALK          from the journal: the entries of a tree, to copy them again
- *               RECONFIGURE   from the journal: a reload may replace the replicas to ask
- *     sends     READ_RESPONSE, CHUNK, WALKED
+ *               FETCH         from the store: bytes of a file that comes back
+ *               PULL          from the backups; see supply.h
+ *               WALK          from the journal: the entries of a tree, for a migration
+ *               RECONFIGURE   from the prover; goes on to the router
+ *     sends     READ_RESPONSE, CHUNK, PIECE, WALKED
  *               LOCATE, READ_KEPT for content that is on backups instead; see fallback.h
  *
  * The reader has its own handle of the primary's place and changes no file.
@@ -29,9 +30,12 @@ enum reader_kind {
 
 enum { PAGE_BYTES_MAX = 256 << 10 }; /* the size limit of a page of entries or matches */
 
+struct conf;
+
 struct reader_args {
     const struct backend_kind *kind;
     struct backend_args backend;
+    const struct conf *conf;
 };
 
 extern const struct actor_kind reader_actor;

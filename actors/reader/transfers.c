@@ -16,7 +16,7 @@ struct transfer {
     struct transfers *all;
     struct line *line;
     uint64_t number; /* the number of the READ_REQUEST or FETCH */
-    char *mailbox;   /* of the FETCH, else NULL */
+    bool is_fetch;
     char *path;
     bool is_for_mend;             /* the primary is not read; reading.entry is the wanted version */
     bool is_carried;              /* the content comes from a backup */
@@ -41,7 +41,6 @@ struct transfers {
 static void
 transfer_free(struct transfer *transfer)
 {
-    free(transfer->mailbox);
     free(transfer->path);
     free(transfer->reading.into);
     free(transfer->reading.attributes);
@@ -90,22 +89,20 @@ send_chunk(struct transfer *transfer, enum outcome outcome, const struct report 
         chunk->size = reading->entry.size;
         chunk->version = reading->entry.version;
         chunk->mtime_ns = reading->entry.mtime_ns;
-        chunk->content_id = reading->entry.content_id;
-        chunk->encrypted_size = reading->encrypted_size;
         if (reading->attributes)
             chunk->attributes = attributes_view(reading->attributes);
     } else {
         chunk->cause = report->cause;
         chunk->reason = view_of(report->text);
     }
-    host_post(transfer->all->host, transfer->mailbox, &message, body);
+    host_post(transfer->all->host, "store/0", &message, body);
 }
 
 static void
 send_answer(struct transfer *transfer, enum outcome outcome, const struct report *report,
     struct body *body)
 {
-    (transfer->mailbox ? send_chunk : send_content)(transfer, outcome, report, body);
+    (transfer->is_fetch ? send_chunk : send_content)(transfer, outcome, report, body);
 }
 
 /* ---- the queue ---------------------------------------------------------------------------- */
@@ -181,7 +178,7 @@ ask(struct transfers *self, struct transfer *transfer, struct view path)
     const enum outcome outcome = readable_path(path, &report);
 
     transfer->all = self;
-    transfer->line = transfer->mailbox ? &self->of_stores : &self->of_clients;
+    transfer->line = transfer->is_fetch ? &self->of_stores : &self->of_clients;
     transfer->reading.ended = on_read;
     if (outcome != DONE) {
         send_answer(transfer, outcome, &report, NULL);
@@ -217,12 +214,10 @@ transfers_fetch(struct transfers *self, const struct message_fetch *fetch)
     struct transfer *transfer = memory_new(sizeof *transfer);
 
     transfer->number = fetch->attempt;
-    transfer->mailbox = view_dup(fetch->mailbox);
+    transfer->is_fetch = true;
     transfer->reading = (struct reading){ .offset = fetch->offset,
         .length = fetch->length,
-        .if_version = fetch->version,
-        .shows_damage = fetch->shows_damage,
-        .takes_encrypted = !fetch->plain && strcmp(transfer->mailbox, "store/0") != 0 };
+        .if_version = fetch->version };
     transfer->is_for_mend = fingerprint_is_known(&wanted);
     transfer->reading.entry = (struct entry){ .size = wanted.size, .mtime_ns = wanted.mtime_ns };
     if (fetch->offset == 0 && fetch->length > 0)

@@ -37,8 +37,8 @@ timeout_of(const struct request *r)
     return r->waits ? 0 : r->router->conf->write_ack_timeout_ms;
 }
 
-static struct plan
-plan_of(struct request *r, enum change_kind kind)
+static uint64_t
+targets_of(struct request *r, enum change_kind kind)
 {
     struct subject subject = {
         .kind = kind,
@@ -49,10 +49,10 @@ plan_of(struct request *r, enum change_kind kind)
     };
 
     if (kind == STUB)
-        return (struct plan){ 0 }; /* the backups already have the content */
+        return 0; /* the backups already have the content */
     if (r->tag == DELETE_EMPTY)
-        return (struct plan){ r->router->targets, r->router->targets };
-    return plan_change(r->router->conf, r->router->targets, &subject);
+        return r->router->targets;
+    return plan_targets(r->router->conf, r->router->targets, &subject);
 }
 
 /* The size of the file after a PUT, or before any other change. */
@@ -93,14 +93,11 @@ static void
 change_plan(struct request *r, struct message_commit *m)
 {
     const enum change_kind kind = (enum change_kind)(m->kind & ~KIND_FLAGS);
-    const struct plan plan = plan_of(r, kind);
 
-    m->targets = plan.targets;
-    m->compared = plan.compared;
-    m->is_new = kind == PUT && plan.compared != 0 && r->old.version == 0 && r->has_parent;
+    m->targets = targets_of(r, kind);
     m->lacks_base = (r->how == APPEND || r->how == AT_OFFSET || r->repairs) && r->old.version == 0;
     m->repairs = r->repairs;
-    m->acks = acks_of(r, plan.targets);
+    m->acks = acks_of(r, m->targets);
     m->timeout_ms = timeout_of(r);
 }
 

@@ -17,8 +17,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/place/proved.h"
-#include "actors/reader/replica.h"
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "backends/backend.h"
 #include "base/clock.h"
 
@@ -109,7 +108,6 @@ static void
 read_backup(struct request *r, struct copy *copy)
 {
     struct router *self = r->router;
-    char name[REPLICA_NAME_BYTES];
 
     renumber(r);
     copy->unanswered++;
@@ -117,11 +115,11 @@ read_backup(struct request *r, struct copy *copy)
     r->due_ms = clock_ms() + self->conf->settings.read_patience_ms;
     DL_APPEND2(self->at_backups, r, at_backup_prev, at_backup_next);
     host_wake_at(self->host, self->at_backups->due_ms);
-    replica_name(name, copy->serial);
-    host_post(self->host, name,
+    host_post(self->host, "prover",
         &(struct message){
             .tag = READ_BACKUP,
-            .read_backup = { .request = r->number,
+            .read_backup = { .backup = copy->serial,
+                .request = r->number,
                 .path = view_of(r->path),
                 .offset = r->offset,
                 .length = r->length,
@@ -208,10 +206,9 @@ on_routed(void *arg, struct envelope *envelope)
 /* ---- a backup that the client names --------------------------------------------------- */
 
 static void
-ask_named(struct request *r, struct view backup, const struct message *question)
+ask_named(struct request *r, struct view backup, struct message *question)
 {
     const struct conf *conf = r->router->conf;
-    char name[REPLICA_NAME_BYTES];
     struct report report;
     unsigned b = 0;
 
@@ -226,8 +223,8 @@ ask_named(struct request *r, struct view backup, const struct message *question)
     r->due_ms = clock_ms() + NAMED_MS;
     DL_APPEND2(r->router->naming, r, at_backup_prev, at_backup_next);
     host_wake_at(r->router->host, r->router->naming->due_ms);
-    replica_name(name, r->named->serial);
-    host_post(r->router->host, name, question, NULL);
+    question->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
+    host_post(r->router->host, "prover", question, NULL);
 }
 
 void
@@ -445,7 +442,7 @@ copies_woken(struct router *self)
         host_wake_at(self->host, self->at_backups->due_ms);
 }
 
-/* A request that names a backup goes on if the backup's replica does. */
+/* A request that names a backup goes on if the backup's actor does. */
 static void
 renew_named(struct request *r)
 {

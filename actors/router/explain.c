@@ -85,7 +85,7 @@ answer_explained(struct request *r, const struct subject *subject, const struct 
 {
     const struct router *self = r->router;
     struct answer answer = { .room = (1 + self->conf->backup_count) * HEADER_BYTES_MAX };
-    uint64_t targets = plan_change(self->conf, self->targets, subject).targets;
+    uint64_t targets = plan_targets(self->conf, self->targets, subject);
     char uri[URI_BYTES_MAX + 1] = "", readers[READERS_BYTES];
     const struct conf_targets *keepers = NULL;
     const struct policy *redirect = NULL;

@@ -542,8 +542,8 @@ on_limit(void *arg, struct envelope *envelope)
     }
     send_journal(r->router,
         &(struct message){
-            .tag = SET_GATE,
-            .set_gate = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
+            .tag = SET_LIMIT,
+            .set_limit = { r->number, m->backup, m->action, m->rate, m->from_minute, m->to_minute },
         },
         NULL);
 }

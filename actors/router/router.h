@@ -9,14 +9,14 @@
  *               OFFLOAD RECALLED RECONFIGURE            from the journal
  *               STAGED STAGE_ROOM                       from the primary's store
  *               READ_RESPONSE                           from the reader
- *               BACKUP_RESPONSE                         from the replicas
+ *               BACKUP_RESPONSE                         from the prover
  *               CONFIGURED                              from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
  *               COMMIT AWAIT RETRY_PATHS SURVEY ROUTE   to the journal
  *               RECALL RECONFIGURED                     to the journal
  *               STAGE STAGE_DATA                        to the primary's store
  *               READ_REQUEST                            to the reader
- *               READ_BACKUP                             to the replicas
+ *               READ_BACKUP                             to the prover
  *               CONFIGURE TAKE_PLACE                    to the supervisor
  *
  *     a change   checks ──▶ lock ──granted──▶ validate ──▶ COMMIT ──▶ ANSWER

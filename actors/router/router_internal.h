@@ -143,7 +143,6 @@ struct request {
     struct fiber *fiber; /* of the step; NULL if the primary never blocks */
     bool is_suspended;   /* the step waits for a fiber, or for the primary */
     bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
-    bool has_parent;     /* parents_fit() has found the parent directory */
 
     uint64_t content_id;     /* as in OFFLOAD; else the content that was recalled last */
     struct entry old;        /* the entry at path, read under the lock; zeros: no entry */

@@ -161,7 +161,6 @@ parents_fit(struct request *r, const char *path, struct report *report)
     struct entry entry;
     enum outcome outcome;
 
-    r->has_parent = true;
     while (parent.length > 1) {
         memcpy(above, parent.at, parent.length);
         above[parent.length] = '\0';
@@ -178,7 +177,6 @@ parents_fit(struct request *r, const char *path, struct report *report)
             client_error_of_path(report, report->cause, above);
             return outcome;
         }
-        r->has_parent = false;
         parent = path_parent(parent);
     }
     return DONE;

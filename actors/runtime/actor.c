@@ -76,7 +76,7 @@ struct actor {
     struct team *own_team; /* or NULL */
 };
 
-/* The outlet to "store/1@7" takes the place of the outlet to "store/1"; see mailbox.h. */
+/* The outlet to "backup/1@7" takes the place of the outlet to "backup/1"; see mailbox.h. */
 static struct outlet *
 outlet_to(struct host *host, const char *name)
 {

@@ -8,7 +8,7 @@
  * bytes in flight; ZeroMQ does not limit the number of messages.
  *
  * Messages for a mailbox that is not open yet wait until it opens. A name is not used twice: after
- * "store/1", a reload starts "store/1@7". So the new actor can start while the old actor hangs.
+ * "backup/1", a reload starts "backup/1@7". So the new actor can start while the old actor hangs.
  */
 
 #include "transport/message.h"

@@ -15,8 +15,8 @@
  * The stage of an append may have only the new bytes, the tail. The base is then only hashed.
  */
 
+#include "actors/place/prefixes.h"
 #include "actors/runtime/actor.h"
-#include "actors/store/append/prefixes.h"
 #include "backends/backend.h"
 
 struct stagings; /* all stages of one store */

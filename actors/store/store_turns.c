@@ -25,7 +25,7 @@ struct flush_turn {
 void
 turns_open(struct store *self)
 {
-    if (self->number == 0 && !(self->kind->traits & ENDS_AT_ONCE))
+    if (!(self->kind->traits & ENDS_AT_ONCE))
         self->turns = path_locks_new();
 }
 

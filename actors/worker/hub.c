@@ -28,13 +28,18 @@ receive_some(struct hub *self)
     int got;
 
     for (unsigned i = 0; i < AT_ONCE; i++) {
-        got = message_receive(zsock_resolve(self->handles), true, &envelope);
+        got = message_receive(zsock_resolve(self->proxies), true, &envelope);
         if (got == 0)
             break;
         if (got > 0 && envelope_message(envelope)->tag == FIND_WORKER)
             visits_answer(self, envelope);
-        else if (got > 0)
-            handle_receive(self, &envelope);
+        else if (got > 0 && envelope_message(envelope)->tag == ACCESS)
+            relay_to_worker(self, &envelope);
+        envelope_close(&envelope);
+    }
+    for (unsigned i = 0;
+         i < AT_ONCE && message_receive(zsock_resolve(self->mailbox), false, &envelope) > 0; i++) {
+        relay_to_worker(self, &envelope);
         envelope_close(&envelope);
     }
     for (unsigned i = 0; i < AT_ONCE; i++) {
@@ -54,22 +59,27 @@ thread_main(zsock_t *pipe, void *arg)
     struct hub *self = arg;
     zmq_pollitem_t items[] = {
         { zsock_resolve(pipe), -1, ZMQ_POLLIN, 0 },
-        { zsock_resolve(self->handles), -1, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self->proxies), -1, ZMQ_POLLIN, 0 },
         { zsock_resolve(self->workers), -1, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self->mailbox), -1, ZMQ_POLLIN, 0 },
     };
 
     outlet_open(&self->journal, "journal");
+    outlet_open(&self->reader, "reader");
+    outlet_open(&self->prover, "prover");
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN)) {
-        zmq_poll(items, 3, sessions_pump(self, TICK_MS));
+        zmq_poll(items, 4, sessions_pump(self, TICK_MS));
         receive_some(self);
         sessions_tick(self);
-        handles_tick(self);
+        relay_tick(self);
     }
     sessions_free(self);
     visits_free(self);
-    handles_free(self);
+    relay_free(self);
     outlet_close(&self->journal);
+    outlet_close(&self->reader);
+    outlet_close(&self->prover);
     OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
 }
 
@@ -84,9 +94,10 @@ listen_at(struct hub *self, const char *endpoint, struct report *report)
         return REFUSED;
     zsock_set_maxmsgsize(socket, FRAME_MAX);
     zsock_set_handshake_ivl(socket, HANDSHAKE_MS);
-    zsock_set_sndhwm(socket, 0); /* the handles limit the data under way */
+    zsock_set_sndhwm(socket, 0); /* windows limit the data under way */
     zsock_set_router_mandatory(socket, 1);
     zsock_set_ipv6(socket, 1);
+    zsock_set_linger(socket, TICK_MS);
     self->limit = connection_limit_open(zsock_resolve(socket), WORKERS_MAX);
     if (zsock_bind(socket, "%s", endpoint) >= 0)
         return DONE;
@@ -100,7 +111,7 @@ serve_others(struct hub *self, const char *endpoint)
 {
     const char *path = strstr(endpoint, "://") + 3;
 
-    if (zsock_bind(self->handles, "%s", endpoint) < 0 || chmod(path, 0600) != 0)
+    if (zsock_bind(self->proxies, "%s", endpoint) < 0 || chmod(path, 0600) != 0)
         LOG(WARN, "hub_not_shared", "endpoint=%s reason=%s", endpoint,
             log_quote(zmq_strerror(errno)));
 }
@@ -112,14 +123,16 @@ hub_open(const struct hub_args *args, struct report *report)
     int failed;
 
     keys_begin(self, args->curve_dir);
+    self->ticket = clock_wall_ns(); /* a worker may still answer the last server */
     self->all_vacant_until_ms = clock_ms() + VACANT_MS;
-    self->handles = zsock_new(ZMQ_ROUTER);
+    self->proxies = zsock_new(ZMQ_ROUTER);
     self->workers = zsock_new(ZMQ_ROUTER);
-    assert(self->handles && self->workers);
-    zsock_set_sndhwm(self->handles, 0);
-    zsock_set_rcvhwm(self->handles, 0);
-    zsock_set_router_mandatory(self->handles, 1);
-    failed = zsock_bind(self->handles, HUB_ENDPOINT);
+    self->mailbox = mailbox_open("hub");
+    assert(self->proxies && self->workers && self->mailbox);
+    zsock_set_sndhwm(self->proxies, 0);
+    zsock_set_rcvhwm(self->proxies, 0);
+    zsock_set_router_mandatory(self->proxies, 1);
+    failed = zsock_bind(self->proxies, HUB_ENDPOINT);
     assert(!failed);
     (void) failed;
     if (args->own_endpoint)
@@ -144,8 +157,9 @@ hub_close(struct hub **hub)
     zactor_destroy(&self->thread);
     connection_limit_close(&self->limit);
     zsock_destroy(&self->workers);
-    zsock_unbind(self->handles, HUB_ENDPOINT); /* libzmq closes sockets asynchronously */
-    zsock_destroy(&self->handles);
+    zsock_unbind(self->proxies, HUB_ENDPOINT); /* libzmq closes sockets asynchronously */
+    zsock_destroy(&self->proxies);
+    mailbox_close(&self->mailbox);
     zactor_destroy(&self->guard);
     keys_end(self);
     free(self);

@@ -2,13 +2,14 @@
 #define ACTORS_WORKER_HUB_H
 
 /*
- * hub - accepts workers, and carries messages between workers and handles.
+ * hub - accepts workers, and carries the messages of their backup actors.
  *
- *     handle (actors/worker/remote.h) ──MOUNT, requests──▶ hub ══link══▶ worker
- *                              ◀──answers, LOST────     ◀════════
+ *     journal, reader, prover ──▶ the mailbox "hub" ──┐
+ *                                                     ├── hub ══ link ══ worker ── backup
+ *     a command's proxy ─────────▶ a socket ──────────┘
  *
- * The hub does not interpret requests.  A session ends when its worker connects again, or after
- * some seconds of silence.  Then the hub sends LOST to the handles.  A backup has one worker at a time.
+ * A session ends when its worker connects again, or after some seconds of silence. The hub then
+ * answers in the backup's name that the place is down. A backup has one worker at a time.
  *
  * With a directory of keys, connections are encrypted (actors/runtime/curve.h).  A worker may then serve
  * only the backup after which its key file is named.
@@ -36,7 +37,7 @@ struct hub *hub_open(const struct hub_args *, struct report *);
  * the key.  May be called while the hub runs.
  */
 void hub_know(struct hub *, const char *const *backups, size_t count);
-/* Close all handles first. */
+/* Close all proxies first. */
 void hub_close(struct hub **);
 
 #endif

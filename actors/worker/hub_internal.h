@@ -5,7 +5,7 @@
  * hub_internal - shared declarations of the hub.
  *
  *     hub.c           the loop
- *     hub_handle.c    channels of handles
+ *     hub_relay.c     messages between the server and the workers
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
  *     hub_invitation.c, hub_visit.c   `knarr-worker join` and `knarr worker list`
@@ -27,25 +27,8 @@ struct session {
     char *backup;
     char *key; /* the worker's public key; NULL without keys */
     uint64_t instance, heard_ms, beat_ms;
-    bool has_rival; /* a second worker was refused and logged */
-};
-
-/* A request that waits for a worker. */
-struct held {
-    struct held *prev, *next;
-    struct envelope *envelope;
-};
-
-/* A handle's MOUNT. */
-struct mount {
-    struct mount *prev, *next;
-    struct body peer;
-    char *backup;
-    uint64_t channel;
-    struct session *session; /* NULL: waits for a worker, or is lost */
-    bool is_lost;
-    bool is_beside; /* the handle is in a separate process */
-    struct held *held;
+    bool is_assigned; /* the worker has got an ASSIGN */
+    bool has_rival;   /* a second worker was refused and logged */
 };
 
 /* A backup whose worker has just ended.  A successor may be starting. */
@@ -57,8 +40,8 @@ struct vacancy {
 
 struct hub {
     zactor_t *thread;
-    zsock_t *workers, *handles;
-    struct outlet journal; /* gets RETURNED; unconnected if no server runs */
+    zsock_t *workers, *proxies, *mailbox;
+    struct outlet journal, reader, prover; /* unconnected if no server runs */
     zactor_t *guard;
     struct connection_limit *limit;
     char *curve_dir;
@@ -67,23 +50,22 @@ struct hub {
     char **order;       /* names of backups, in the order of ov.conf */
     size_t order_count;
     pthread_mutex_t order_mutex;
-    uint64_t next_channel;
+    uint64_t ticket;              /* of the last ACCESS */
     uint64_t all_vacant_until_ms; /* deadline for workers of the previous server */
     struct vacancy *vacancies;
     unsigned strays; /* stray messages since the last tick */
     struct session *sessions;
-    struct mount *mounts;
+    struct assignment *assignments;
+    struct forwarded *accesses;
     struct worker_visit *visits;
-    uint64_t look_ms; /* next check for killed programs */
 };
 
-/* hub_handle.c */
-void handle_receive(struct hub *, struct envelope **);
-void handle_answer(struct hub *, const struct session *, struct parcel *);
-void handles_serve(struct hub *, struct session *); /* send the held requests */
-void handles_lose(struct hub *, const struct session *, const char *reason);
-void handles_tick(struct hub *); /* fail mounts that get no worker */
-void handles_free(struct hub *);
+/* hub_relay.c */
+void relay_to_worker(struct hub *, struct envelope **); /* may take the envelope */
+void relay_to_server(struct hub *, struct session *, struct parcel *);
+void relay_end(struct hub *, const struct session *, const char *reason);
+void relay_tick(struct hub *); /* pass reads on, and answer for backups without a worker */
+void relay_free(struct hub *);
 
 /* hub_session.c */
 struct session *session_for(const struct hub *, const char *backup); /* or NULL */

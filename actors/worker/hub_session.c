@@ -3,7 +3,6 @@
  */
 #include "actors/worker/hub_internal.h"
 
-#include "actors/worker/lease.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -15,6 +14,7 @@
 
 enum {
     BEAT_MS = 1000,
+    LOST_MS = 5000,   /* after this silence, the session ends */
     SILENT_MS = 2500, /* after this silence, a second worker may take over */
     STRAYS_MAX = 100, /* answered in one tick */
 };
@@ -78,7 +78,7 @@ static void
 session_end(struct hub *self, struct session *session, const char *reason)
 {
     LOG(WARN, "worker_lost", "backup=%s reason=%s", session->backup, log_quote(reason));
-    handles_lose(self, session, reason);
+    relay_end(self, session, reason);
     session_free(self, session);
 }
 
@@ -153,12 +153,11 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->instance = m->instance;
     session->heard_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
-    link_begin(&session->link, draw(), m->packs, m->rate);
+    link_begin(&session->link, draw(), m->rate);
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
     visits_begin(self, session, address_of(parcel), m->program);
     answer_hail(self, parcel, session, "");
-    handles_serve(self, session);
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = RETURNED, .returned = { view_of(session->backup) } }, NULL);
 }
@@ -305,7 +304,7 @@ session_receive(struct hub *self, struct parcel *parcel)
     if (!link_receive(&session->link, parcel))
         session_end(self, session, "what the worker says makes no sense");
     else if (parcel->has_header)
-        handle_answer(self, session, parcel);
+        relay_to_server(self, session, parcel);
 }
 
 int
@@ -350,8 +349,11 @@ sessions_tick(struct hub *self)
 void
 sessions_free(struct hub *self)
 {
-    while (self->sessions)
+    while (self->sessions) { /* the workers close their places at once */
+        link_hail(zsock_resolve(self->workers), &self->sessions->peer,
+            &(struct message){ .tag = ASTRAY, .astray = { self->sessions->link.session } });
         session_free(self, self->sessions);
+    }
     while (self->vacancies)
         vacancy_free(self, self->vacancies);
 }

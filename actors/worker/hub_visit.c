@@ -93,7 +93,7 @@ visits_answer(struct hub *self, const struct envelope *envelope)
     if (visit)
         answer.worker_seen.silent_ms =
             clock_ms() - (is_connected ? session->heard_ms : visit->heard_ms);
-    message_send(zsock_resolve(self->handles), envelope_peer(envelope), &answer, NULL);
+    message_send(zsock_resolve(self->proxies), envelope_peer(envelope), &answer, NULL);
 }
 
 void

@@ -1,190 +1,313 @@
+/* The connection has the first thread, so heartbeats go on while the disk is slow. */
 #include "actors/worker/worker.h"
 
-#include "actors/place/place.h"
-#include "actors/worker/worker_internal.h"
+#include "actors/backup/backup.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
-#include "base/memory.h"
+#include "transport/link.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <openssl/crypto.h>
 #include <openssl/rand.h>
 
-enum { TURN_MS = 50, IDLE_MS = 250, LOCK_AGAIN_MS = 2 };
+enum {
+    BEAT_MS = 1000,
+    SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
+    WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
+    AGAIN_MS = 500,
+    COMPLAIN_MS = 60000,
+    LINGER_MS = 500,
+    FRAME_MAX = (1 << 20) + HEADER_BYTES_MAX,
+};
 
-void
-worker_send(struct worker *self, uint64_t channel, const struct message *message,
-    struct body *take_body)
+struct line {
+    const struct worker_args *args;
+    uint64_t instance;
+    zsock_t *server;  /* or NULL */
+    zsock_t *mailbox; /* from the actor */
+    struct outlet actor;
+    struct link link;  /* without a session until the server answers the HAIL */
+    uint64_t heard_ms; /* the connect, or the last message from the server; clock_awake_ms() */
+    uint64_t beat_ms, dial_ms;
+    uint64_t complain_ms; /* earliest time to log the next refusal */
+};
+
+/* ---- the session --------------------------------------------------------------------------- */
+
+/* The actor closes its place. */
+static void
+forget_session(struct line *self)
 {
-    const struct passage passage = { self->session, channel };
-
-    message_send(zsock_resolve(self->line),
-        (struct view){ (const char *) &passage, sizeof passage }, message, take_body);
+    if (self->link.session)
+        message_send(zsock_resolve(self->actor.socket), view_of(""),
+            &(struct message){ .tag = ASSIGN }, NULL);
+    link_end(&self->link);
 }
 
-/* ---- the lease ------------------------------------------------------------------------------ */
+static void
+hang_up(struct line *self)
+{
+    forget_session(self);
+    zsock_destroy(&self->server);
+    self->dial_ms = clock_ms() + AGAIN_MS;
+}
 
 /*
- * If the lease has expired, wait until the line thread renews or ends the lease.  After a freeze,
- * the main thread may wake up before the line thread.
+ * False after too long a silence; keep_alive() then ends the session.  After a freeze, a received
+ * message may be older than the eviction.
  */
 static bool
-is_leased(struct worker *self, uint64_t session)
+note_heard(struct line *self)
 {
-    while (session && atomic_load(&self->lease.session) == session &&
-        clock_awake_ms() >= atomic_load(&self->lease.until_ms))
-        poll(NULL, 0, 1);
-    return session && atomic_load(&self->lease.session) == session;
+    const uint64_t now_ms = clock_awake_ms();
+
+    if (now_ms >= self->heard_ms + SILENT_MS)
+        return false;
+    self->heard_ms = now_ms;
+    return true;
 }
 
-bool
-worker_may_work(struct worker *self)
-{
-    return is_leased(self, self->session);
-}
-
-/* Drop the requests of the previous session. */
 static void
-follow_session(struct worker *self, uint64_t session)
+hail(struct line *self)
 {
-    if (session == self->session)
+    link_hail(zsock_resolve(self->server), NULL,
+        &(struct message){
+            .tag = HAIL,
+            .hail = { .protocol = LINK_PROTOCOL,
+                .program = view_of("knarr-worker " KNARR_VERSION),
+                .backup = view_of(self->args->backup),
+                .instance = self->instance,
+                .rate = self->args->rate },
+        });
+}
+
+static void
+set_keys(struct line *self)
+{
+    zcert_t *own = self->args->key ? zcert_load(self->args->key) : NULL;
+    zcert_t *theirs = self->args->server_key ? zcert_load(self->args->server_key) : NULL;
+
+    if (own && theirs) {
+        zcert_apply(own, self->server);
+        zsock_set_curve_serverkey(self->server, zcert_public_txt(theirs));
+    }
+    zcert_destroy(&own);
+    zcert_destroy(&theirs);
+}
+
+static void
+dial(struct line *self)
+{
+    self->server = zsock_new(ZMQ_DEALER);
+    assert(self->server);
+    zsock_set_linger(self->server, 0);
+    zsock_set_sndhwm(self->server, 0);
+    zsock_set_maxmsgsize(self->server, FRAME_MAX);
+    zsock_set_handshake_ivl(self->server, SILENT_MS); /* six round trips */
+    zsock_set_ipv6(self->server, 1);
+    set_keys(self);
+    self->heard_ms = clock_awake_ms();
+    if (zsock_connect(self->server, "%s", self->args->server) == 0)
+        hail(self);
+    else
+        hang_up(self);
+}
+
+/* ---- messages from the server --------------------------------------------------------------- */
+
+static void
+on_admit(struct line *self, const struct message_admit *m)
+{
+    if (m->session == 0 && clock_ms() >= self->complain_ms) {
+        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->args->server, VIEW(m->reason));
+        self->complain_ms = clock_ms() + COMPLAIN_MS;
+    }
+    if (m->session == 0) {
+        hang_up(self);
         return;
-    mounts_leave(self);
-    self->session = session;
+    }
+    self->complain_ms = 0;
+    link_begin(&self->link, m->session, self->args->rate);
+    LOG(INFO, "admitted", "server=%s backup=%s", self->args->server, self->args->backup);
+}
+
+/* ASTRAY: libzmq has connected again, or the server has ended the session, perhaps long ago. */
+static void
+on_control(struct line *self, struct parcel *parcel)
+{
+    struct envelope *envelope = parcel_open(parcel);
+    const struct message *message = envelope ? envelope_message(envelope) : NULL;
+    const uint64_t session = self->link.session;
+
+    if (message && message->tag == ADMIT && !session && note_heard(self)) {
+        on_admit(self, &message->admit);
+    } else if (message && message->tag == ASTRAY && session && message->astray.session == session) {
+        forget_session(self);
+        hail(self);
+    }
+    envelope_close(&envelope);
+}
+
+static void
+pass_order(struct line *self, struct parcel *parcel)
+{
+    struct envelope *envelope = parcel_open(parcel);
+
+    if (envelope)
+        message_send(zsock_resolve(self->actor.socket), view_of(""), envelope_message(envelope),
+            envelope_body(envelope));
+    envelope_close(&envelope);
+}
+
+static void
+receive(struct line *self, struct parcel *parcel)
+{
+    fault_point("heard");
+    if (parcel->session == 0) {
+        on_control(self, parcel);
+        return;
+    }
+    if (parcel->session != self->link.session || !note_heard(self))
+        return;
+    if (link_receive(&self->link, parcel))
+        pass_order(self, parcel);
+    else
+        hang_up(self);
 }
 
 /* ---- the loop --------------------------------------------------------------------------------- */
 
 static void
-follow_order(struct worker *self, struct envelope **envelope)
+receive_server(struct line *self)
 {
-    struct passage passage;
+    const uint64_t end_ms = clock_ms() + BEAT_MS / 4;
+    struct parcel parcel;
+    int got = 1;
 
-    memcpy(&passage, envelope_peer(*envelope).at, sizeof passage);
-    if (!is_leased(self, passage.session))
-        return;
-    follow_session(self, passage.session);
-    fault_point("order");
-    if (!is_leased(self, passage.session)) /* follow_session() may have taken long */
-        return;
-    mounts_receive(self, passage.channel, envelope);
+    while (self->server && clock_ms() < end_ms &&
+        (got = parcel_receive(zsock_resolve(self->server), false, &parcel))) {
+        if (got < 0)
+            continue;
+        receive(self, &parcel);
+        parcel_clear(&parcel);
+    }
 }
 
-/* False if orders remain. */
-static bool
-follow_orders(struct worker *self)
+static void
+pass_answers(struct line *self)
 {
-    const uint64_t end_ms = clock_ms() + TURN_MS;
     struct envelope *envelope;
 
-    while (clock_ms() < end_ms) {
-        const int got = message_receive(zsock_resolve(self->line), true, &envelope);
-
-        if (got == 0)
-            return true;
-        assert(got > 0);
-        follow_order(self, &envelope);
+    while (message_receive(zsock_resolve(self->mailbox), false, &envelope) > 0) {
+        if (self->link.session)
+            link_send(&self->link, zsock_resolve(self->server), NULL, envelope_message(envelope),
+                envelope_body(envelope));
         envelope_close(&envelope);
     }
-    return false;
 }
 
 static void
-run(struct worker *self)
+keep_alive(struct line *self)
 {
-    struct pollfd fds[] = { { self->args->stop, POLLIN, 0 },
-        { (int) zsock_fd(self->line), POLLIN, 0 } };
+    const uint64_t now = clock_ms(), silent_ms = clock_awake_ms() - self->heard_ms;
 
-    while (!fds[0].revents) {
-        if (!is_leased(self, self->session))
-            follow_session(self, 0);
-        mounts_turn(self);
-        if (follow_orders(self))
-            poll(fds, 2, mounts_wait(self) ? LOCK_AGAIN_MS : IDLE_MS);
-        else
-            poll(fds, 2, 0);
+    if (self->server && silent_ms >= SILENT_MS) {
+        if (self->link.session)
+            LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
+        hang_up(self);
+    }
+    if (!self->server && now >= self->dial_ms)
+        dial(self);
+    if (self->link.session && now >= self->beat_ms + BEAT_MS) {
+        self->beat_ms = now;
+        link_beat(&self->link, zsock_resolve(self->server), NULL);
     }
 }
 
-/* ---- start and stop ------------------------------------------------------------------------- */
-
-/* No high-water marks: the server limits the data under way. */
-static zsock_t *
-end_new(void)
+/* Send data that waited for bandwidth.  Returns the time until the next call. */
+static int
+send_more(struct line *self)
 {
-    zsock_t *end = zsock_new(ZMQ_PAIR);
+    const int wait_ms =
+        self->link.session ? link_pump(&self->link, zsock_resolve(self->server), NULL) : -1;
 
-    assert(end);
-    zsock_set_sndhwm(end, 0);
-    zsock_set_rcvhwm(end, 0);
-    return end;
+    return wait_ms >= 0 && wait_ms < BEAT_MS / 4 ? wait_ms : BEAT_MS / 4;
 }
 
-/* Unbind at once: libzmq would free the name only some time after the close. */
 static void
-connect_ends(zsock_t *one, zsock_t *other, uint64_t instance)
+send_farewell(struct line *self)
 {
-    char name[48];
-    int failed;
-
-    snprintf(name, sizeof name, "inproc://knarr-line-%" PRIx64, instance);
-    failed = zsock_bind(one, "%s", name);
-
-    assert(!failed);
-    failed = zsock_connect(other, "%s", name);
-    assert(!failed);
-    (void) failed;
-    zsock_unbind(one, "%s", name);
+    if (!self->link.session)
+        return;
+    link_hail(zsock_resolve(self->server), NULL,
+        &(struct message){ .tag = FAREWELL, .farewell = { .session = self->link.session } });
+    zsock_set_linger(self->server, LINGER_MS);
 }
 
-/* A place in memory exists only while a handle is open. */
-static enum outcome
-hold_place(const struct worker_args *args, struct backend **held, struct report *report)
+static void
+run(struct line *self)
 {
+    zmq_pollitem_t items[] = { { NULL, self->args->stop, ZMQ_POLLIN, 0 },
+        { zsock_resolve(self->mailbox), -1, ZMQ_POLLIN, 0 }, { NULL, -1, ZMQ_POLLIN, 0 } };
+
+    while (!(items[0].revents & ZMQ_POLLIN)) {
+        keep_alive(self); /* first: after a freeze, received messages are stale */
+        receive_server(self);
+        pass_answers(self);
+        items[2].socket = self->server ? zsock_resolve(self->server) : NULL;
+        zmq_poll(items, self->server ? 3 : 2, send_more(self));
+    }
+}
+
+/* A wrong directory shows at the start. The server has not checked the marker yet. */
+static enum outcome
+check_place(const struct worker_args *args, struct report *report)
+{
+    struct backend_args trial = args->backend;
+    struct backend *backend;
     enum outcome outcome;
 
-    if (args->kind->traits & KEEPS_OVER_RESTART)
-        return DONE;
-    outcome = args->kind->open(held, &args->backend, report);
-    return outcome == DONE ? place_mark_fleeting(args->kind, *held, report) : outcome;
-}
-
-static void
-serve(struct worker *self, struct line_args *line)
-{
-    zactor_t *thread = zactor_new(line_main, line);
-
-    assert(thread);
-    run(self);
-    mounts_drop(self);
-    zactor_destroy(&thread);
+    trial.is_trial = true;
+    outcome = args->kind->open(&backend, &trial, report);
+    if (outcome == DONE)
+        args->kind->close(&backend);
+    return outcome;
 }
 
 enum outcome
 worker_run(const struct worker_args *args, struct report *report)
 {
-    struct worker worker = { .args = args };
-    struct line_args line = { .worker = args, .lease = &worker.lease };
-    struct backend *held = NULL;
-    enum outcome outcome = lock_check(args, report);
+    char name[MAILBOX_NAME_BYTES], relay[MAILBOX_NAME_BYTES];
+    char *indexes = memory_print("%s" INDEX_DIRECTORY, args->backend.place);
+    const struct backup_args backup = { .kind = args->kind,
+        .backend = args->backend,
+        .indexes = indexes,
+        .relay = relay,
+        .window_bytes = args->rate / WINDOW_PARTS,
+        .piece_bytes = PARCEL_BYTES };
+    struct line self = { .args = args };
+    struct actor *actor = NULL;
 
-    assert(args->kind->traits & ENDS_AT_ONCE);
-    if (outcome == DONE)
-        outcome = hold_place(args, &held, report);
-    if (outcome != DONE) {
-        args->kind->close(&held);
-        return outcome;
-    }
-    if (RAND_bytes((unsigned char *) &line.instance, sizeof line.instance) != 1)
+    if (RAND_bytes((unsigned char *) &self.instance, sizeof self.instance) != 1)
         memory_exhausted();
-    worker.changes = line.instance >> 8; /* temporary names differ between workers */
-    worker.line = end_new();
-    line.place = end_new();
-    connect_ends(worker.line, line.place, line.instance);
-    serve(&worker, &line);
-    zsock_destroy(&worker.line);
-    zsock_destroy(&line.place);
-    args->kind->close(&held);
+    snprintf(name, sizeof name, "backup/%" PRIx64, self.instance);
+    snprintf(relay, sizeof relay, "worker/%" PRIx64, self.instance);
+    if (check_place(args, report) == DONE)
+        actor = actor_start(&backup_actor, name, &backup, report);
+    free(indexes);
+    if (!actor)
+        return REFUSED;
+    self.mailbox = mailbox_open(relay);
+    outlet_open(&self.actor, name);
+    run(&self);
+    actor_stop(&actor);
+    pass_answers(&self);
+    send_farewell(&self);
+    link_end(&self.link);
+    zsock_destroy(&self.server);
+    outlet_close(&self.actor);
+    mailbox_close(&self.mailbox);
     return DONE;
 }

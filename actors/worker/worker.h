@@ -2,14 +2,13 @@
 #define ACTORS_WORKER_WORKER_H
 
 /*
- * worker - keeps the files of a backup, and executes the server's requests.
+ * worker - runs one backup actor, and carries its messages to the server (actors/worker/hub.h).
  *
- * The worker connects to the server (actors/worker/hub.h), and reconnects by itself.  A session ends with
- * its connection, and its requests end with the session.  An evicted worker therefore changes no
- * file behind the back of the server or of a successor.
+ * The worker connects to the server, and reconnects by itself. At the end of a connection the actor
+ * closes its place. The actor locks its directory. So a successor waits for a worker that was given
+ * up, even if that worker is frozen in the middle of a change.
  *
- * The backend must have the trait ENDS_AT_ONCE: a directory, or memory.  The server relies on answers
- * in the order of execution (RUNS_IN_ORDER).
+ * The place is a directory. The index of its manifest is in /.knarr-index there.
  */
 
 #include "backends/backend.h"
@@ -21,7 +20,6 @@ struct worker_args {
     struct backend_args backend;
     /* Key files of the worker and of the server, from `knarr keygen`; or NULL. */
     const char *key, *server_key;
-    bool packs;    /* compress the connection */
     uint64_t rate; /* bytes a second in each direction; 0: no limit */
     int stop;      /* the worker stops when the descriptor is readable */
 };

@@ -26,8 +26,6 @@
 
 enum { PLACE_BYTES = 512 }; /* for a longer path, the report suggests no command */
 
-#define OTHERS_NS (3600 * UINT64_C(1000000000)) /* longest change by another process */
-
 enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
@@ -162,7 +160,7 @@ backend_new(const struct backend_args *args)
     self->is_dirty = true;
     self->aside_ns = clock_wall_ns();
     if (!args->is_trial) /* a trial sweeps no asides: a server may be using them */
-        self->swept_ns = self->aside_ns - (args->is_shared ? OTHERS_NS : 0);
+        self->swept_ns = self->aside_ns;
     return self;
 }
 
@@ -275,5 +273,4 @@ const struct backend_kind backend_local = {
     .space = local_space,
     .directory = local_directory,
     .patch = local_patch,
-    .forget = parents_forget,
 };

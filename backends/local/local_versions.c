@@ -320,6 +320,8 @@ keep_for_move(struct keeping *keeping)
     outcome = keep_above(keeping, change->to);
     if (outcome == DONE)
         outcome = keep(keeping, change->to, true);
+    if (outcome == DONE && change->kind == LINK && !path_is_internal(view_of(change->to)))
+        outcome = record_target(keeping, change->path);
     keeping->fate = RENAMED;
     return outcome == DONE && change->kind == RENAME ? keep(keeping, change->path, true) : outcome;
 }

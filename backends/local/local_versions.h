@@ -9,7 +9,7 @@
  *
  * Before a change takes a file from its path, the file gets a second name: a record. The name says
  * until when (UTC) the file was at the path. An empty record that ends in ".absent" says that the
- * path had no file until then; a RENAME writes such records for its targets.
+ * path had no file until then; RENAME and LINK write such records for their targets.
  *
  * The file of a path at the time T is the first record after T, or else the present file. A file
  * with a modification time after T did not exist yet. So a new file needs no record.

@@ -13,7 +13,8 @@ enum { SPARE_MAX = 32 }; /* stacks that wait for the next job */
 struct fiber {
     struct fiber *prev, *next;
     struct fiber *paused_prev, *paused_next;
-    bool is_resumed;
+    struct fiber *woken_prev, *woken_next;
+    bool is_resumed, is_woken;
     struct fibers *fibers;
     struct coroutine *coroutine;
     enum { RUNS, WAITS, HAS_ENDED } state;
@@ -72,6 +73,9 @@ end(struct fiber *self)
 static void
 resume(struct fiber *self)
 {
+    if (self->is_woken)
+        DL_DELETE2(self->fibers->woken, self, woken_prev, woken_next);
+    self->is_woken = false;
     self->state = RUNS;
     coroutine_resume(self->coroutine);
     if (self->state == HAS_ENDED)
@@ -161,6 +165,15 @@ fiber_wake(struct fiber *self)
 }
 
 void
+fiber_wake_later(struct fiber *self)
+{
+    if (self->state != WAITS || self->is_woken)
+        return;
+    self->is_woken = true;
+    DL_APPEND2(self->fibers->woken, self, woken_prev, woken_next);
+}
+
+void
 fiber_pause(struct fiber *self)
 {
     if (!self)
@@ -178,6 +191,8 @@ fibers_resume(struct fibers *fibers)
         fibers->paused->is_resumed = true;
         fiber_wake(fibers->paused);
     }
+    while (fibers->woken)
+        resume(fibers->woken);
     return fibers->paused != NULL;
 }
 

@@ -28,7 +28,7 @@ struct fibers {
     /* Jobs at once; more wait in order. 0: the jobs never wait, and run at once without a fiber. */
     size_t limit;
 
-    struct fiber *running, *queued, *spare, *paused;
+    struct fiber *running, *queued, *spare, *paused, *woken;
     size_t running_count, spare_count;
     bool is_starting, is_cancelled;
 };
@@ -42,10 +42,12 @@ void fiber_start(struct fibers *, fiber_job *, fiber_ended *, void *arg);
 /* Wait until *is_over is true at a fiber_wake(). False: the job is cancelled, and must return. */
 bool fiber_wait(struct fiber *, const bool *is_over);
 void fiber_wake(struct fiber *); /* no effect unless the fiber waits */
+/* Like fiber_wake, but in the next fibers_resume(). For a caller that the job must not enter. */
+void fiber_wake_later(struct fiber *);
 bool fiber_is_cancelled(const struct fiber *);
 /* Let the thread do other work in a long job, until fibers_resume(). No effect for NULL. */
 void fiber_pause(struct fiber *);
-/* Continue the job that has paused first. True: some job is paused now, so call again soon. */
+/* Continue the woken jobs, and the job that has paused first. True: call again soon. */
 bool fibers_resume(struct fibers *);
 
 /*

@@ -1,5 +1,5 @@
 /*
- * knarr-worker - gives a server access to the place of one backup, usually on another machine.
+ * knarr-worker - runs one backup of a server, usually on another machine.
  *
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
  *     knarr-worker join LINE           set up this machine, with a line of `knarr worker invite`
@@ -61,13 +61,9 @@ serve(const struct conf *conf)
         .server = conf->worker.server,
         .backup = backup->name,
         .kind = backend_kind_find(backup->kind),
-        .backend = { .name = backup->name,
-            .place = backup->place,
-            .max_bytes = backup->max_bytes,
-            .keep_days = backup->keep_days },
+        .backend = { .name = backup->name, .place = backup->place, .keep_days = backup->keep_days },
         .key = conf->worker.key,
         .server_key = conf->worker.server_key,
-        .packs = conf->worker.compresses,
         .rate = conf->worker.bandwidth_mbit * 1000000 / 8,
         .stop = open_signals(),
     };

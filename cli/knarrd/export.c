@@ -3,7 +3,7 @@
 #include "actors/journal/journal.h"
 #include "actors/openviking/redirectmap.h"
 #include "actors/openviking/state.h"
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "backends/tiered/tiered.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"
@@ -112,13 +112,13 @@ static enum outcome
 check_idle(struct catalog *catalog, const struct conf_backend *backup, struct report *report)
 {
     struct catalog_backup row;
-    uint64_t pending, bytes;
+    uint64_t pending;
 
     if (!place_is_kept(backup) || !backup->receives)
         return DONE;
     if (!catalog_backup_find(catalog, backup->name, &row) || row.retired)
         return refuse_unfinished(report);
-    catalog_pending_sum(catalog, row.id, &pending, &bytes);
+    pending = journal_count_pending(catalog, row.id);
     if (pending == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,

@@ -7,7 +7,7 @@
 
 #include "cli/knarrd/export.h"
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/names/uri.h"

@@ -7,7 +7,6 @@
  *     knarrd plan NEW.conf [--json]             show the effect of another configuration
  *     knarrd verify [--content] [--json]        compare every backup with the primary
  *     knarrd restore NAME [OPTION [URI]]        copy a backup to the primary
- *     knarrd prune NAME [--yes] [--json]        list or remove files that only the backup has
  *     knarrd export                             prepare the workspace for OpenViking
  *     knarrd key init | rotate                  create a root key
  *     knarrd key audit [--json]                 count the files by root key
@@ -30,7 +29,6 @@
 #include "cli/knarrd/places/workers.h"
 #include "cli/knarrd/places/workspace.h"
 #include "cli/knarrd/plan.h"
-#include "cli/knarrd/prune.h"
 #include "cli/knarrd/restore/restore.h"
 #include "cli/knarrd/server/serve.h"
 #include "cli/knarrd/verify.h"
@@ -50,7 +48,6 @@ struct options {
     int wants_help;
     int wants_version, wants_json, is_forced, reads_content;
     int is_missing, is_newer, is_in_place; /* of `restore` */
-    int removes;                           /* of `prune` */
 };
 
 /* One run of a command. */
@@ -202,16 +199,6 @@ do_restore(struct run *run)
 }
 
 static int
-do_prune(struct run *run)
-{
-    const struct prune_options how = { .name = run->arguments[0],
-        .removes = run->options->removes,
-        .wants_json = run->options->wants_json };
-
-    return finish(prune(run->conf, &how, &run->report), &run->report);
-}
-
-static int
 do_export(struct run *run)
 {
     if (run->options->wants_json || run->options->is_forced)
@@ -251,7 +238,6 @@ static const struct command {
     { "verify", NULL, 0, INT_MAX, do_verify, "[--content] [--json]" },
     { "restore", NULL, 1, 2, do_restore,
         "NAME [--in-place | --missing [URI] | --newer [URI]] [--force]" },
-    { "prune", NULL, 1, 1, do_prune, "NAME [--yes] [--json]" },
     { "export", NULL, 0, 0, do_export, "" },
     { "doctor", NULL, 0, INT_MAX, do_doctor, "" },
 };
@@ -321,7 +307,7 @@ main(int argc, const char **argv)
     struct poptOption table[] = {
         { "config", 'c', POPT_ARG_STRING, &options.config, 0, "the configuration file", "FILE" },
         { "json", 0, POPT_ARG_NONE, &options.wants_json, 0,
-            "answer in JSON (doctor, plan, verify, prune, key audit)", NULL },
+            "answer in JSON (doctor, plan, verify, key audit)", NULL },
         { "content", 0, POPT_ARG_NONE, &options.reads_content, 0,
             "compare every byte and the attributes, too (verify)", NULL },
         { "force", 0, POPT_ARG_NONE, &options.is_forced, 0,
@@ -334,7 +320,6 @@ main(int argc, const char **argv)
             "copy also files that are newer on the backup (restore)", NULL },
         { "in-place", 0, POPT_ARG_NONE, &options.is_in_place, 0,
             "make the backup's own place the primary (restore)", NULL },
-        { "yes", 0, POPT_ARG_NONE, &options.removes, 0, "remove the held files (prune)", NULL },
         { "version", 0, POPT_ARG_NONE, &options.wants_version, 0, "print the version", NULL },
         { "help", '?', POPT_ARG_NONE, &options.wants_help, 0, "print this text", NULL },
         POPT_TABLEEND,
@@ -344,7 +329,7 @@ main(int argc, const char **argv)
 
     poptSetOtherOptionHelp(words,
         "[OPTION...] [init | doctor | key init | key rotate | key audit | plan NEW.conf | verify | "
-        "restore NAME | prune NAME | export | accept NAME|primary [--force] | "
+        "restore NAME | export | accept NAME|primary [--force] | "
         "backup rename OLD NEW | backup accept NAME [--force]]");
     problem = poptGetNextOpt(words);
     fault_install();

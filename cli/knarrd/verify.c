@@ -4,9 +4,9 @@
 
 #include "cli/knarrd/verify.h"
 
+#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
-#include "actors/worker/remote.h"
 #include "backends/backend.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"
@@ -599,7 +599,7 @@ static bool
 visit_one(void *context)
 {
     const struct all *all = context;
-    const bool is_remote = place_kind(all->conf->backups[all->backup].kind) == &remote_kind;
+    const bool is_remote = place_kind(all->conf->backups[all->backup].kind) == &proxy_kind;
     struct report report;
     struct visit visit;
     bool is_same;

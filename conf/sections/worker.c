@@ -14,7 +14,6 @@ static const struct key worker_keys[] = {
     { ROW_TEXT("server", conf, worker.server, NULL) },
     { ROW_TEXT("key", conf, worker.key, NULL) },
     { ROW_TEXT("server_key", conf, worker.server_key, NULL) },
-    { ROW_FLAG("compress", conf, worker.compresses, false) },
     { ROW_NUMBER("bandwidth_mbit", conf, worker.bandwidth_mbit, 0, 0, 1000000, "Mbit/s") },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },
@@ -76,9 +75,10 @@ read_worker(struct reader *self, json_t *json)
     else
         read_item(self, backup, &spot, NULL);
     if (conf->backup_count > 0 && conf->backups[0].kind &&
-        strcmp(conf->backups[0].kind, "remote") == 0)
+        (strcmp(conf->backups[0].kind, "remote") == 0 ||
+            strcmp(conf->backups[0].kind, "memory") == 0))
         complain(self, &(struct spot){ &spot, "backend", 0 },
-            "a worker has the place itself: 'local' or 'memory'");
+            "a worker has its place in a directory: 'local'");
     if (conf->backup_count > 0 && conf->backups[0].kind && strcmp(conf->backups[0].kind, "s3") == 0)
         complain(self, &(struct spot){ &spot, "backend", 0 },
             "a worker cannot have a bucket: configure the bucket at the server, as an 's3' backup "

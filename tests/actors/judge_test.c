@@ -62,10 +62,6 @@ static const struct {
     { B, OTHER, THEIRS, "b", "1@11", false, IS_AWAY, "/x belongs to the workspace at db1:/data" },
     { "", OTHER, THEIRS, "", "1@11", false, IS_AWAY, "/x belongs to the workspace at db1:/data" },
     { "", OTHER, "", "", "", false, IS_AWAY, "/x belongs to the workspace at another server" },
-    { "", "fleeting-2", "", "", "", false, IS_NEW, "" },
-    { "fleeting-2", "fleeting-2", "", "", "", false, IS_OURS, "" },
-    { "fleeting-1", "fleeting-2", "", "", "", false, IS_NEW, "" },
-    { B, "fleeting-2", "", "", "", false, IS_AWAY, "was on a disk" },
 };
 
 static void

@@ -35,34 +35,33 @@ a_change_goes_where_policies_let_it(void)
     static const struct {
         const char *why;
         struct subject subject;
-        uint64_t targets, compared;
+        uint64_t targets;
     } rows[] = {
-        { "an ordinary file", { PUT, "/a.txt", NULL, 1, false }, RECEIVERS, 0 },
-        { "an excluded extension", { PUT, "/a.ZIP", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
-        { "an excluded size", { PUT, "/a.txt", NULL, MIB + 1, false }, ALL | NO_ZIP, NO_LARGE },
-        { "both", { PUT, "/a.zip", NULL, MIB + 1, false }, ALL, NO_ZIP | NO_LARGE },
-        { "just not too large", { PUT, "/a.txt", NULL, MIB, false }, RECEIVERS, 0 },
-        { "a directory", { MKDIR, "/a.zip", NULL, 0, false }, RECEIVERS, 0 },
-        { "a tree that goes", { REMOVE_TREE, "/a.zip", NULL, 0, true }, RECEIVERS, 0 },
-        { "the mode of a directory", { CHMOD, "/a.zip", NULL, 0, true }, RECEIVERS, 0 },
-        { "the mode of a file", { CHMOD, "/a.zip", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
-        { "a file that goes", { REMOVE, "/a.zip", NULL, 1, false }, ALL | NO_LARGE, NO_ZIP },
-        { "a directory gets a name", { RENAME, "/a", "/a.zip", 0, true }, RECEIVERS, 0 },
-        { "a file stays outside", { RENAME, "/a.txt", "/b.txt", 1, false }, RECEIVERS, 0 },
-        { "a file goes in", { RENAME, "/a.txt", "/b.zip", 1, false }, ALL | NO_LARGE, NO_ZIP },
-        { "a file comes out", { RENAME, "/a.zip", "/b.txt", 1, false }, RECEIVERS, NO_ZIP },
-        { "a file stays inside", { RENAME, "/a.zip", "/b.zip", 1, false }, ALL | NO_LARGE, NO_ZIP },
-        { "a large file", { RENAME, "/a", "/b", MIB + 1, false }, ALL | NO_ZIP, NO_LARGE },
+        { "an ordinary file", { PUT, "/a.txt", NULL, 1, false }, RECEIVERS },
+        { "an excluded extension", { PUT, "/a.ZIP", NULL, 1, false }, ALL | NO_LARGE },
+        { "an excluded size", { PUT, "/a.txt", NULL, MIB + 1, false }, ALL | NO_ZIP },
+        { "both", { PUT, "/a.zip", NULL, MIB + 1, false }, ALL },
+        { "just not too large", { PUT, "/a.txt", NULL, MIB, false }, RECEIVERS },
+        { "a directory", { MKDIR, "/a.zip", NULL, 0, false }, RECEIVERS },
+        { "a tree that goes", { REMOVE_TREE, "/a.zip", NULL, 0, true }, RECEIVERS },
+        { "the mode of a directory", { CHMOD, "/a.zip", NULL, 0, true }, RECEIVERS },
+        { "the mode of a file", { CHMOD, "/a.zip", NULL, 1, false }, ALL | NO_LARGE },
+        { "a file that goes", { REMOVE, "/a.zip", NULL, 1, false }, ALL | NO_LARGE },
+        { "a directory gets a name", { RENAME, "/a", "/a.zip", 0, true }, RECEIVERS },
+        { "a file stays outside", { RENAME, "/a.txt", "/b.txt", 1, false }, RECEIVERS },
+        { "a file goes in", { RENAME, "/a.txt", "/b.zip", 1, false }, ALL | NO_LARGE },
+        { "a file comes out", { RENAME, "/a.zip", "/b.txt", 1, false }, RECEIVERS },
+        { "a file stays inside", { RENAME, "/a.zip", "/b.zip", 1, false }, ALL | NO_LARGE },
+        { "a large file", { RENAME, "/a", "/b", MIB + 1, false }, ALL | NO_ZIP },
     };
 
     make_rules();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct plan plan = plan_change(&conf, RECEIVERS, &rows[i].subject);
+        const uint64_t targets = plan_targets(&conf, RECEIVERS, &rows[i].subject);
 
-        if (plan.targets != rows[i].targets || plan.compared != rows[i].compared)
+        if (targets != rows[i].targets)
             fprintf(stderr, "%s\n", rows[i].why);
-        check(plan.targets == rows[i].targets);
-        check(plan.compared == rows[i].compared);
+        check(targets == rows[i].targets);
     }
     forget_rules();
 }
@@ -88,19 +87,14 @@ a_redirected_file_is_for_its_targets_only(void)
     const struct subject away = { RENAME, "/a.txt", "/a.zip", 1, false };
     const struct subject within = { RENAME, "/b.zip", "/a.zip", 1, false };
     const struct subject back = { RENAME, "/a.zip", "/a.txt", 1, false };
-    struct plan plan;
 
     policies_begin(&redirecting.redirects, 0, memory_print("zip goes"));
     policies_add_extensions(redirecting.redirects, &(struct extensions){ (char *[]){ "zip" }, 1 });
     redirecting.redirect_targets = &targets;
-    plan = plan_change(&redirecting, RECEIVERS, &zip);
-    check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
-    plan = plan_change(&redirecting, RECEIVERS, &away);
-    check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
-    plan = plan_change(&redirecting, RECEIVERS, &within);
-    check(plan.targets == (ALL | NO_LARGE) && plan.compared == NO_ZIP);
-    plan = plan_change(&redirecting, RECEIVERS, &back);
-    check(plan.targets == RECEIVERS && plan.compared == NO_ZIP);
+    check(plan_targets(&redirecting, RECEIVERS, &zip) == (ALL | NO_LARGE));
+    check(plan_targets(&redirecting, RECEIVERS, &away) == (ALL | NO_LARGE));
+    check(plan_targets(&redirecting, RECEIVERS, &within) == (ALL | NO_LARGE));
+    check(plan_targets(&redirecting, RECEIVERS, &back) == RECEIVERS);
     check(strcmp(plan_rule(&redirecting, 1, "/a.zip", 1), "zip goes") == 0);
     check(!plan_rule(&redirecting, 2, "/a.zip", 1) && !plan_rule(&redirecting, 1, "/a.txt", 1));
     check(plan_redirect(&redirecting, "/a.zip", 1, &found) && found == &targets);

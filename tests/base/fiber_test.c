@@ -123,7 +123,38 @@ a_job_continues_in_another_thread(void)
     fibers_cancel(&fibers);
 }
 
+static void
+a_job_that_is_woken_later_continues_once_in_the_next_resume(void)
+{
+    struct fibers fibers;
+
+    start(&fibers, 3, 3);
+    for (size_t i = 0; i < 6; i++) {
+        errands[i % 3].may_end = true;
+        fiber_wake_later(errands[i % 3].fiber);
+    }
+    check(!errands[0].has_returned);
+    fiber_wake(errands[1].fiber); /* ends before its turn */
+    check(errands[1].has_ended && !errands[2].has_returned);
+    check(!fibers_resume(&fibers) && errands[0].has_ended && errands[2].has_ended);
+    fibers_cancel(&fibers);
+}
+
+static void
+a_cancelled_job_is_not_woken_later(void)
+{
+    struct fibers fibers;
+
+    start(&fibers, 1, 1);
+    fiber_wake_later(errands[0].fiber);
+    fibers_cancel(&fibers);
+    check(!fibers_resume(&fibers) && errands[0].has_returned && !errands[0].has_ended);
+}
+
 static const struct test tests[] = {
+    { "a job that is woken later continues once, in the next resume",
+        a_job_that_is_woken_later_continues_once_in_the_next_resume },
+    { "a cancelled job is not woken later", a_cancelled_job_is_not_woken_later },
     { "jobs wait side by side", jobs_wait_side_by_side },
     { "jobs above the limit begin in order", jobs_above_the_limit_begin_in_order },
     { "without a limit, a job runs at once", without_a_limit_a_job_runs_at_once },

@@ -32,14 +32,14 @@ byte_at(uint64_t offset)
 }
 
 /* `size` test bytes, in portions that fit no chunk. */
-struct bytes {
+struct test_bytes {
     uint64_t at, size, fail_at;
 };
 
 static ssize_t
 more(void *context, void *into, size_t room)
 {
-    struct bytes *self = context;
+    struct test_bytes *self = context;
     size_t length = room < 9973 ? room : 9973;
 
     if (self->fail_at > 0 && self->at >= self->fail_at)
@@ -119,7 +119,7 @@ receive(struct fake *fake, const struct message *message, struct view body)
 
 /* Write `size` bytes to a fake server. `seen` has the server's initial state. */
 static struct knarr_result
-put_bytes(struct seen *seen, struct bytes *bytes, uint64_t size)
+put_bytes(struct seen *seen, struct test_bytes *bytes, uint64_t size)
 {
     struct fake fake = {
         .hear = receive,
@@ -148,7 +148,7 @@ small_files(void)
 
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         struct seen seen = { .frames = 0 };
-        struct bytes bytes = { .size = sizes[i] };
+        struct test_bytes bytes = { .size = sizes[i] };
         struct knarr_result result = put_bytes(&seen, &bytes, sizes[i]);
 
         check(result.outcome == KNARR_DONE);
@@ -162,7 +162,7 @@ static void
 small_stream(void)
 {
     struct seen seen = { .frames = 0 };
-    struct bytes bytes = { .size = 1000 };
+    struct test_bytes bytes = { .size = 1000 };
     struct knarr_result result = put_bytes(&seen, &bytes, KNARR_SIZE_UNKNOWN);
 
     check(result.outcome == KNARR_DONE);
@@ -185,7 +185,7 @@ big_files(void)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct seen seen = { .grant = rows[i].grant };
-        struct bytes bytes = { .size = rows[i].size };
+        struct test_bytes bytes = { .size = rows[i].size };
         struct knarr_result result = put_bytes(&seen, &bytes, rows[i].announced);
 
         check(result.outcome == KNARR_DONE);
@@ -200,7 +200,7 @@ static void
 early_refusal(void)
 {
     struct seen seen = { .refuses_early = true, .stop_after = 500000 };
-    struct bytes bytes = { .size = BIG_BYTES };
+    struct test_bytes bytes = { .size = BIG_BYTES };
     struct knarr_result result = put_bytes(&seen, &bytes, BIG_BYTES);
 
     check(result.outcome == KNARR_REFUSED);
@@ -214,7 +214,7 @@ static void
 early_done(void)
 {
     struct seen seen = { .answers_early = true, .stop_after = 500000 };
-    struct bytes bytes = { .size = BIG_BYTES };
+    struct test_bytes bytes = { .size = BIG_BYTES };
     struct knarr_result result = put_bytes(&seen, &bytes, BIG_BYTES);
 
     check(result.outcome == KNARR_REFUSED);
@@ -225,7 +225,7 @@ static void
 gives_up(void)
 {
     struct seen seen = { .awaits_cancel = true };
-    struct bytes bytes = { .size = BIG_BYTES, .fail_at = 1000000 };
+    struct test_bytes bytes = { .size = BIG_BYTES, .fail_at = 1000000 };
     struct knarr_result result = put_bytes(&seen, &bytes, BIG_BYTES);
 
     check(result.outcome == KNARR_REFUSED);
@@ -237,7 +237,7 @@ static void
 gives_up_at_once(void)
 {
     struct seen seen = { .frames = 0 };
-    struct bytes bytes = { .size = BIG_BYTES, .fail_at = 1 };
+    struct test_bytes bytes = { .size = BIG_BYTES, .fail_at = 1 };
     struct knarr_result result = put_bytes(&seen, &bytes, 20000);
 
     check(result.outcome == KNARR_REFUSED);
@@ -248,7 +248,7 @@ static void
 comes_short(void)
 {
     struct seen seen = { .awaits_cancel = true };
-    struct bytes bytes = { .size = BIG_BYTES - 1 };
+    struct test_bytes bytes = { .size = BIG_BYTES - 1 };
     struct knarr_result result = put_bytes(&seen, &bytes, BIG_BYTES);
 
     check(result.outcome == KNARR_REFUSED);
@@ -261,7 +261,7 @@ static void
 grows_meanwhile(void)
 {
     struct seen seen = { .frames = 0 };
-    struct bytes bytes = { .size = BIG_BYTES + 12345 };
+    struct test_bytes bytes = { .size = BIG_BYTES + 12345 };
     struct knarr_result result = put_bytes(&seen, &bytes, BIG_BYTES);
 
     check(result.outcome == KNARR_DONE);
@@ -331,7 +331,7 @@ in_steps(void)
 }
 
 struct hashing {
-    struct bytes bytes;
+    struct test_bytes bytes;
     struct knarr_wish wish;
 };
 

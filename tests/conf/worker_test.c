@@ -47,7 +47,9 @@ what_is_wrong_is_said(void)
         { "{" SERVER ", \"key\": \"a\",\n\"backup\": {\"name\": \"a\", " PLACE "}}",
             "1: server_key: missing" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"remote\"}}",
-            "2: backup.backend: a worker has the place itself" },
+            "2: backup.backend: a worker has its place in a directory" },
+        { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"memory\"}}",
+            "2: backup.backend: a worker has its place in a directory" },
         { "{" SERVER ",\n\"backup\": {\"name\": \"a\", \"backend\": \"s3\", \"s3\": {"
           "\"bucket\": \"knarr\", \"region\": \"r\", \"access_key\": \"k\", \"secret_key\": "
           "\"s\"}}}",

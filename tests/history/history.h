@@ -52,7 +52,7 @@ extern const char *const op_names[OP_KINDS]; /* "put" */
 enum fate { FATE_UNKNOWN, FATE_APPLIED, FATE_NOT_APPLIED };
 
 /* The result of observations for an operation of unknown fate. */
-enum proof { PROOF_NONE, PROOF_APPLIED, PROOF_NOT_APPLIED };
+enum evidence { PROOF_NONE, PROOF_APPLIED, PROOF_NOT_APPLIED };
 
 struct value;
 
@@ -71,7 +71,7 @@ struct op {
     uint64_t seq;
     uint64_t required, acked;
 
-    enum proof proof;
+    enum evidence proof;
     const char *proof_path;
     struct value *written; /* the written file, for a put */
 };

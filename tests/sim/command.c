@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void __wrap_remote_reach(const char *hub);
+void __wrap_proxy_reach(const char *hub);
 
 /* The command shares its memory with the server, which opens handles meanwhile. */
 void
-__wrap_remote_reach(const char *hub)
+__wrap_proxy_reach(const char *hub)
 {
     (void) hub;
 }

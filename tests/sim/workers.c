@@ -4,6 +4,7 @@
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/host.h"
 #include "tests/sim/runtime/network.h"
 #include "tests/sim/runtime/sockets.h"
 #include "tests/sim/world.h"
@@ -51,7 +52,6 @@ serve_once(unsigned site)
         .backup = workers[site].name,
         .kind = backend_kind_find("local"),
         .backend = { .name = workers[site].name, .place = workers[site].place },
-        .packs = world->settings.packs,
         .rate = world->settings.far_rate,
         .stop = -1,
     };
@@ -180,6 +180,7 @@ workers_change(void)
         return;
     sim_trace("b%u: %s", site, workers[site].is_cut ? "POWER CUT" : "KILL");
     sim_site_end(site);
+    sim_hosts_end(site);
     sim_far_end(site, !workers[site].is_cut);
     workers[site].stop = NULL;
     sim_disk_release(site);

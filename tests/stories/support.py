@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 
 # How long one step may take.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
@@ -367,7 +368,10 @@ def tell(programs, sentence, story):
         return True
     except Exception as failure:  # the others are told all the same
         print("NOT SO", sentence, flush=True)
-        print("   ", type(failure).__name__, str(failure).replace("\n", "\n    "), flush=True)
+        lines = [str(frame.lineno) for frame in traceback.extract_tb(failure.__traceback__)
+                 if frame.filename.endswith("_story.py")]
+        print("    line", ", ".join(lines), end=":")
+        print("", type(failure).__name__, str(failure).replace("\n", "\n    "), flush=True)
         for server in place.servers:
             if server.poll() is not None:
                 print("    the server ended with status", server.poll(), flush=True)

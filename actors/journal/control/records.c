@@ -25,17 +25,6 @@ struct page {
     char next[PATH_BYTES_MAX + 1];
 };
 
-/* For queue_is_pending(), a held file is always pending. No attempt has the number 0. */
-static bool
-is_pending(struct journal *self, unsigned backup, const char *path)
-{
-    struct staleness stale;
-
-    return catalog_is_held(self->catalog, self->ids[backup], path)
-        ? queue_will_change(self->queues, backup, 0, path)
-        : queue_is_pending(self->queues, backup, path, &stale);
-}
-
 static void
 add_backups(struct journal *self, const struct catalog_row *version, struct message_record *record)
 {
@@ -44,11 +33,11 @@ add_backups(struct journal *self, const struct catalog_row *version, struct mess
 
         if (!self->backups[b].receives)
             continue;
-        if (is_pending(self, b, version->path))
+        if (feed_is_pending(self, b, version->path))
             record->pending |= backup;
         if (plan_rule(self->conf, b, version->path, version->size))
             record->excluded |= backup;
-        else if (!older_has(self, b, version))
+        else if (version->seq >= self->feeds[b].standing.older_seq)
             record->wanted |= backup;
     }
 }
@@ -150,18 +139,8 @@ on_find_records(void *arg, struct envelope *envelope)
     bytes_free(&page.paths);
 }
 
-static void
-enqueue(struct journal *self, unsigned backup, const char *path, const struct message_enqueue *m)
-{
-    LOG(INFO, "repairing", "backup=%s path=%s", self->backups[backup].name, log_quote(path));
-    if (m->compares)
-        queue_compare_file(self->queues, backup, path, journal_done_seq(self), m->size);
-    else
-        journal_enqueue(self, backup, PUT, path, m->size);
-}
-
 /*
- * The backup gets the file that the primary has at that time, so a later write does no harm. A
+ * The backup compares its copy with the row of that time, so a later write does no harm. A
  * pending change of the path stays as it is.
  */
 void
@@ -169,15 +148,14 @@ on_enqueue(void *arg, struct envelope *envelope)
 {
     const struct message_enqueue *m = &envelope_message(envelope)->enqueue;
     struct journal *self = arg;
-    struct staleness stale;
     unsigned backup;
     char *path;
 
     if (!journal_find_receiver(self, m->request, m->backup, &backup))
         return;
     path = view_dup(m->path);
-    if (!journal_is_changing(self, path) && !queue_is_pending(self->queues, backup, path, &stale))
-        enqueue(self, backup, path, m);
+    LOG(INFO, "repairing", "backup=%s path=%s", self->backups[backup].name, log_quote(path));
+    feed_suspect(self, backup, path);
     free(path);
     journal_answer(self, m->request, DONE, &(struct report){ CAUSE_NONE, "" });
 }

@@ -22,13 +22,10 @@ void
 garbage_clean(struct journal *self, unsigned backup, uint64_t content_id)
 {
     char path[KEPT_PATH_BYTES];
-    struct offload_task *task;
 
     kept_path(path, content_id);
-    task = offload_task_send(self, CLEANING, backup + 1, path,
-        &(struct message_apply){ .kind = REMOVE, .inlined = true }, NULL);
-    task->backup = backup;
-    task->content_id = content_id;
+    offload_task_order(self, CLEANING, backup, TASK_REMOVE, &(struct catalog_row){ .path = path },
+        content_id);
 }
 
 struct sweep {
@@ -49,7 +46,7 @@ find_garbage(void *context, uint64_t content_id, struct view keepers)
 void
 garbage_tidy(struct journal *self, const char *path, uint64_t content_id)
 {
-    offload_task_send(self, TIDYING, 0, path,
+    offload_task_send(self, TIDYING, path,
         &(struct message_apply){ .kind = REMOVE, .content_id = content_id, .inlined = true }, NULL)
         ->content_id = content_id;
 }
@@ -151,24 +148,30 @@ add_wanted(void *context, const struct catalog_redirected *redirected)
     wanted->ids[wanted->count++] = redirected->content_id;
 }
 
+/* The list includes garbage, which is removed later. A message has room for a range of ids. */
 static void
 sweep(struct journal *self, unsigned backup)
 {
-    struct wanted wanted = { .journal = self, .backup = backup };
-    struct body body;
+    enum { IDS_MAX = 100000 };
+    const struct catalog_row limits = { .path = KEPT_DIRECTORY,
+        .seq = self->next_seq - 1,
+        .mtime_ns = content_id_now() };
+    struct wanted wanted = { .journal = self, .backup = backup, .ids = memory_new(1) };
+    struct message_task task = { .kind = TASK_SWEEP };
 
-    catalog_kept(self->catalog, add_wanted, &wanted); /* includes garbage, which is removed later */
-    body_init(&body);
-    if (wanted.count > 0)
-        body_wrap(&body, wanted.ids, wanted.count * sizeof *wanted.ids);
+    catalog_kept(self->catalog, add_wanted, &wanted);
     self->offload.swept |= UINT64_C(1) << backup;
-    offload_task_send(self, SWEEPING, backup + 1, "/",
-        &(struct message_apply){ .kind = APPLY_SWEEP,
-            .size = self->next_seq - 1,
-            .mtime_ns = content_id_now(),
-            .inlined = true,
-            .barrier = true },
-        &body);
+    for (size_t at = 0; task.last_id != UINT64_MAX; at += IDS_MAX) {
+        const size_t count = wanted.count - at < IDS_MAX ? wanted.count - at : IDS_MAX;
+        struct body body;
+
+        task.after_id = task.last_id;
+        task.last_id = count < IDS_MAX ? UINT64_MAX : wanted.ids[at + count - 1];
+        body_copy(&body,
+            (struct view){ (const char *) (wanted.ids + at), count * sizeof *wanted.ids });
+        offload_task_post(self, SWEEPING, backup, task, limits, &body);
+    }
+    free(wanted.ids);
 }
 
 /* True if all files in doubt are closed or changed. */

@@ -51,8 +51,7 @@ void
 map_changes(struct journal *self, const char *path)
 {
     map_of(self, path_parent(view_of(path)));
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms(); /* a target may keep a file long after the last change */
+    journal_touch(self); /* a target may keep a file long after the last change */
 }
 
 void

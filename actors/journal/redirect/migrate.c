@@ -12,14 +12,9 @@
  *     on the primary            kept by backups           recall the content
  *     encrypted, or not         the opposite, or with     write the file again
  *                                 a retired key or layout
- *     also on a backup          missing or different      enqueue the path, unless the backup is
- *                                                           a cache that may omit the file
- *     a directory               not on a backup           the same
- *     not on a backup           on that backup            compare the path, as if the primary
- *                                                           had no file
  *
- * A backup's store checks its files by size, time and encryption. A finding becomes a pending path
- * or an open redirect, and survives a crash like the result of any change. The request to migrate
+ * First each row gets a new position. So every backup gets all rows again, under the
+ * current rules and keys, and makes its place equal to them. The request to migrate
  * (the "wish") is durable, too, until a pass finds nothing wrong. Recalled content is not in the
  * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
  *
@@ -42,6 +37,7 @@
 
 enum {
     CHECKS_MAX = TASKS_MAX / 2, /* for one page of the tree */
+    RENEWED_BYTES = 16 << 10,   /* of paths, in one turn */
     RECALLS_MAX = 64,           /* in progress; more recalls delay the next page */
     BACKOFF_MIN_MS = 100,       /* delay before the next pass; grows each time */
     BACKOFF_MAX_MS = 10 * 60 * 1000,
@@ -79,8 +75,7 @@ begin(struct journal *self, uint64_t request)
     self->migration = first_time(self);
     self->migration.request = request;
     catalog_set_number(self->catalog, WISH, 1, &report);
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms(); /* a client waits, so a checkpoint is due */
+    journal_touch(self); /* a client waits, so a checkpoint is due */
 }
 
 bool
@@ -149,7 +144,7 @@ on_migrate(void *arg, struct envelope *envelope)
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
         self->migration.is_right = false;
-        self->migration.backoff_ms = 0;
+        self->migration.renewed = self->migration.backoff_ms = 0;
         self->migration.due_ms = 0;
     }
     send_answer(self, m->request);
@@ -186,8 +181,7 @@ note_wrong(struct journal *self)
 {
     self->migration.is_right = false;
     self->migration.moved += self->migration.backoff_ms == 0;
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    journal_touch(self);
 }
 
 static void
@@ -293,8 +287,7 @@ release_former_keepers(struct journal *self, const struct offload_task *task)
         (struct view){ ids, copy_wanted(self, redirected.keepers, targets->set, ids) };
     put(self, &redirected);
     map_changes(self, task->path);
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    journal_touch(self);
 }
 
 /* The proof of a keeper that stays, or of a primary's file with another size or time. */
@@ -303,11 +296,11 @@ migrate_proved(struct journal *self, const struct offload_task *task,
     const struct message_applied *m)
 {
     self->migration.checks--;
-    if (m->store > 0 && m->outcome == DONE)
+    if (task->store > 0 && m->outcome == DONE)
         release_former_keepers(self, task);
-    if (m->cause == CAUSE_DAMAGED || (m->store > 0 && cause_is_absent(m->cause)))
+    if (m->cause == CAUSE_DAMAGED || (task->store > 0 && cause_is_absent(m->cause)))
         journal_mend_primary(self, task->path);
-    if (m->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
+    if (task->store > 0 || m->outcome != REFUSED || cause_is_absent(m->cause)) {
         self->migration.is_right = false;
         return;
     }
@@ -315,105 +308,45 @@ migrate_proved(struct journal *self, const struct offload_task *task,
     LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(task->path));
 }
 
-/* ---- one file: backups ------------------------------------------------------------------- */
+/* ---- one file: encryption ---------------------------------------------------------------- */
 
-/* The id of the file's kept content, if the content may have an old form; otherwise 0. */
-static uint64_t
-id_with_old_form(const struct journal *self, const char *path)
-{
-    struct catalog_redirected redirected;
-
-    if (!has_old_forms(self) || !catalog_redirected_get(self->catalog, path, &redirected) ||
-        !redirected.is_stub)
-        return 0;
-    return redirected.content_id;
-}
-
-/* `store` as in APPLIED: 0 is the primary. */
+/* Kept content has no row of its own, so its keepers are asked. */
 static void
-ask_store(struct journal *self, uint64_t store, const char *path, const struct message_place *place)
+check_keepers(struct journal *self, const struct catalog_redirected *redirected)
 {
-    struct offload_task *task = offload_task_send(self, CHECKING, store, path,
-        &(struct message_apply){ .kind = APPLY_KEEP,
-            .size = place->size,
-            .mtime_ns = place->mtime_ns,
-            .inlined = true,
-            .content_id = store > 0 ? id_with_old_form(self, path) : 0 },
-        NULL);
+    const uint64_t keepers = journal_targets(self, redirected->keepers);
+    struct catalog_row row;
 
-    task->store = store;
-    task->size = place->size;
-    task->is_directory = place->is_directory;
-    self->migration.checks++;
-}
-
-static void
-ask_backup(struct journal *self, unsigned backup, const char *path,
-    const struct message_place *place)
-{
-    struct target pending;
-    struct staleness stale;
-
-    if (!self->backups[backup].receives)
-        return;
-    if (queue_target(self->queues, backup, path, &pending)) { /* already pending */
-        if (has_old_forms(self) && pending.is_sent && pending.seq <= self->migration.since)
-            self->migration.is_right = false; /* but maybe in the old form */
-        return;
+    catalog_row_get(self->catalog, redirected->path, &row);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!(keepers >> b & 1) || !self->backups[b].receives)
+            continue;
+        if (!offload_task_may_start(self, b) || content_hash_view(row.hash).length == 0) {
+            self->migration.is_right = false;
+            continue;
+        }
+        offload_task_order(self, CHECKING, b, TASK_CHECK_FORM, &row, redirected->content_id);
+        self->migration.checks++;
     }
-    /* A pending parent may stand for that directory alone, without this path. */
-    if (!queue_is_pending(self->queues, backup, path, &stale) &&
-        offload_task_may_start(self, backup))
-        ask_store(self, backup + 1, path, place);
-    else
-        self->migration.is_right = false; /* the state is unknown */
 }
 
-/* A full cache evicts files, and a lazy cache gets only newly written files. */
-static bool
-may_lack(const struct journal *self, unsigned backup)
+static void
+renew_key(struct journal *self, const char *path)
 {
-    const struct conf_backend *conf = &self->conf->backups[backup];
-
-    return conf->max_bytes > 0 || conf->refill == REFILL_LAZY;
+    offload_task_send(self, CHECKING, path,
+        &(struct message_apply){ .kind = APPLY_RENEW, .inlined = true }, NULL);
+    self->migration.checks++;
 }
 
 void
 migrate_checked(struct journal *self, const struct offload_task *task,
     const struct message_applied *m)
 {
-    const unsigned backup = (unsigned) task->store - 1;
-    const bool has_directory = m->cause == CAUSE_IS_A_DIRECTORY;
-    const bool is_there = m->outcome == DONE || m->cause == CAUSE_CONFLICT || has_directory;
-    bool is_wanted;
-
     self->migration.checks--;
-    if (m->outcome == RETRY) {
+    if (m->outcome == RETRY)
         self->migration.is_right = false;
-        return;
-    }
-    if (task->store == 0) {
-        if (m->outcome != DONE)
-            write_again(self, task->path);
-        return;
-    }
-    if (task->is_directory) {
-        if (!has_directory) /* no further pass: some object stores have no directories */
-            journal_enqueue(self, backup, PUT, task->path, 0);
-        return;
-    }
-    is_wanted = !plan_rule(self->conf, backup, task->path, task->size);
-    if (is_wanted ? m->outcome == DONE || (!is_there && may_lack(self, backup)) : !is_there)
-        return;
-    if (is_wanted && is_there && id_with_old_form(self, task->path)) {
-        write_again(self, task->path); /* a new copy would have the old form, too */
-        return;
-    }
-    note_wrong(self);
-    if (is_wanted && is_there)
-        journal_compare_file(self, backup, task->path, task->size);
-    else
-        journal_enqueue(self, backup, PUT, task->path, task->size);
+    else if (m->outcome == REFUSED && (task->store == 0 || m->cause == CAUSE_CONFLICT))
+        write_again(self, task->path);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
@@ -428,6 +361,8 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
 
     if (is_stub && has_old_forms(self))
         map_changes(self, path); /* rewrite the map, so it needs no retired key */
+    if (is_stub && is_redirected && self->conf->keys)
+        check_keepers(self, &redirected);
     if (is_stub && is_redirected)
         change_keepers(self, &redirected, targets->set);
     else if (is_stub)
@@ -435,7 +370,7 @@ look_at_file(struct journal *self, const char *path, const struct message_place 
     else if (is_redirected)
         redirect(self, path, place);
     else if (place->odd)
-        ask_store(self, 0, path, place);
+        renew_key(self, path);
 }
 
 /* True if the file is not the recorded version. Copies of the recorded version must stay. */
@@ -465,8 +400,6 @@ look_at(struct journal *self, const struct message_place *place)
 
     if (!place->is_directory && !stays)
         look_at_file(self, path, place);
-    for (unsigned b = 0; b < self->backup_count && !stays; b++)
-        ask_backup(self, b, path, place);
     free(path);
 }
 
@@ -486,8 +419,11 @@ note_closed(struct journal *self, const struct message_unlisted *closed)
 }
 
 void
-migrate_walked(struct journal *self, const struct message_walked *m, struct view places)
+on_walked(void *arg, struct envelope *envelope)
 {
+    const struct message_walked *m = &envelope_message(envelope)->walked;
+    struct view places = body_view(envelope_body(envelope));
+    struct journal *self = arg;
     struct migration *migration = &self->migration;
     struct message message;
 
@@ -521,8 +457,7 @@ conclude(struct journal *self)
 
     if (migration->is_right && !garbage_lies(self)) {
         migration->is_over = true;
-        if (self->dirty_ms == 0)
-            self->dirty_ms = clock_ms();
+        journal_touch(self);
         return;
     }
     migration->is_through = migration->is_over = false;
@@ -535,6 +470,76 @@ conclude(struct journal *self)
     migration->due_ms = clock_ms() + migration->backoff_ms;
 }
 
+struct renewal {
+    struct bytes paths; /* each with a NUL */
+    uint64_t last, until;
+};
+
+static bool
+add_path(void *context, const struct catalog_row *row)
+{
+    struct renewal *renewal = context;
+
+    if (row->position > renewal->until)
+        return false;
+    bytes_add(&renewal->paths, (struct view){ row->path, strlen(row->path) + 1 });
+    renewal->last = row->position;
+    return renewal->paths.length < RENEWED_BYTES;
+}
+
+/* A crash undoes the new positions, but not the wish. False: all rows have a new position. */
+static bool
+renew_rows(struct journal *self)
+{
+    struct migration *migration = &self->migration;
+    struct renewal renewal = { .last = migration->renewed, .until = migration->position };
+    struct catalog_row row;
+
+    if (migration->renewed == UINT64_MAX)
+        return false;
+    if (migration->renewed == 0) {
+        renewal.last = self->lost_position;
+        renewal.until = migration->position = catalog_head(self->catalog);
+    }
+    catalog_outline_after(self->catalog, renewal.last, add_path, &renewal);
+    for (size_t at = 0; at < renewal.paths.length; at += strlen(renewal.paths.at + at) + 1)
+        if (catalog_row_get(self->catalog, renewal.paths.at + at, &row)) {
+            row.position = 0;
+            catalog_row_put(self->catalog, &row);
+        }
+    migration->renewed = renewal.paths.length > 0 ? renewal.last : UINT64_MAX;
+    if (renewal.paths.length == 0)
+        migration->position = catalog_head(self->catalog);
+    bytes_free(&renewal.paths);
+    journal_touch(self);
+    return true;
+}
+
+static bool
+note_transient(void *context, const struct catalog_failed *failed)
+{
+    *(bool *) context = !failed->is_refused && !failed->is_quarantined && failed->failures > 0;
+    return !*(bool *) context;
+}
+
+/* Only during the migration does a row take away the copy of an excluded file. */
+static bool
+awaits_backups(struct journal *self)
+{
+    bool awaits = false;
+
+    for (unsigned b = 0; b < self->backup_count && !awaits; b++) {
+        const struct standing *standing = &self->feeds[b].standing;
+
+        awaits = self->backups[b].receives &&
+            (standing->saved < self->migration.position ||
+                standing->complete < self->migration.position);
+        if (!awaits && self->feeds[b].failed > 0)
+            catalog_failed_each(self->catalog, self->ids[b], "/", note_transient, &awaits);
+    }
+    return awaits;
+}
+
 uint64_t
 migrate_work(struct journal *self)
 {
@@ -543,6 +548,12 @@ migrate_work(struct journal *self)
     if (!migration->is_on || migration->is_asked || migration->checks > 0 ||
         self->offload.recalls >= RECALLS_MAX || self->redo || self->is_broken ||
         self->is_finishing || self->offload.later)
+        return UINT64_MAX;
+    if (migration->request > 0)
+        return UINT64_MAX; /* the wish must be durable first */
+    if (renew_rows(self))
+        return clock_ms();
+    if (migration->is_through && migration->is_right && awaits_backups(self))
         return UINT64_MAX;
     if (migration->is_through && self->is_checkpointing)
         return UINT64_MAX; /* only a new checkpoint covers the whole pass */

@@ -36,9 +36,8 @@
 enum {
     BACKOFF_MIN_MS = 20, /* wait before the next check of open rows, if no event occurs */
     BACKOFF_MAX_MS = 5000,
-    FAILED_BACKOFF_MS = 500,   /* backoff of a backup after a failed task */
-    UNFIT_BACKOFF_MS = 300000, /* for a backup without KEEP support; its place may be replaced */
-    ASK_AGAIN_MS = 10000,      /* repeat OFFLOAD, because the router need not answer */
+    FAILED_BACKOFF_MS = 500, /* backoff of a backup after a failed task */
+    ASK_AGAIN_MS = 10000,    /* repeat OFFLOAD, because the router need not answer */
     TIDY_AGAIN_MS = 5000,
 };
 
@@ -53,7 +52,7 @@ void
 offload_note(struct journal *self, const char *path, const struct message_apply *apply,
     struct body *take_body)
 {
-    offload_task_send(self, NOTING, 0, path, apply, take_body);
+    offload_task_send(self, NOTING, path, apply, take_body);
 }
 
 static void
@@ -89,20 +88,12 @@ static void
 ask_to_keep(struct journal *self, unsigned backup, const struct catalog_redirected *redirected)
 {
     const struct fingerprint wanted = redirected_wanted(self, redirected);
-    char stored[KEPT_PATH_BYTES];
-    struct offload_task *task;
+    struct catalog_row row = { .path = redirected->path,
+        .size = redirected->size,
+        .mtime_ns = redirected->mtime_ns };
 
-    kept_path(stored, redirected->content_id);
-    task = offload_task_send(self, KEEPING, backup + 1, redirected->path,
-        &(struct message_apply){ .kind = APPLY_KEEP,
-            .to = view_of(stored),
-            .size = redirected->size,
-            .mtime_ns = redirected->mtime_ns,
-            .inlined = true,
-            .wanted = fingerprint_view(&wanted) },
-        NULL);
-    task->backup = backup;
-    task->content_id = redirected->content_id;
+    memcpy(row.hash, wanted.hash, sizeof row.hash);
+    offload_task_order(self, KEEPING, backup, TASK_KEEP, &row, redirected->content_id);
 }
 
 /* The position of a backup in the configured list of targets. Other backups come last. */
@@ -179,15 +170,13 @@ keeping_ended(struct journal *self, const struct offload_task *task,
         note_keeper(self, task);
         return;
     }
-    if (m->outcome == REFUSED && m->cause == CAUSE_UNSUPPORTED)
-        self->offload.unfit_until_ms[task->backup] = clock_ms() + UNFIT_BACKOFF_MS;
     if (m->outcome == RETRY && task->content_id > self->offload.doubted)
         self->offload.doubted = task->content_id;
     if ((m->cause != CAUSE_CONFLICT && m->cause != CAUSE_NOT_FOUND) ||
         !catalog_redirected_get(self->catalog, task->path, &redirected) ||
         redirected.content_id != task->content_id || is_taken_over(&redirected))
         return;
-    journal_compare_file(self, task->backup, task->path, redirected.size);
+    feed_suspect(self, task->backup, task->path);
     release(self, &redirected); /* or the primary has a different version */
 }
 
@@ -221,24 +210,15 @@ forget_row(struct journal *self, const struct catalog_redirected *redirected)
     catalog_redirected_forget(self->catalog, redirected->path);
 }
 
-static bool
-may_keep(const struct journal *self, unsigned backup)
-{
-    return self->backups[backup].receives && offload_task_may_start(self, backup) &&
-        clock_ms() >= self->offload.unfit_until_ms[backup];
-}
-
 /* Send KEEP to the missing targets that are able to keep the content. */
 static void
 ask_missing(struct journal *self, const struct catalog_redirected *redirected, uint64_t missing)
 {
-    struct staleness stale;
 
     for (unsigned b = 0; b < self->backup_count; b++)
-        if ((missing >> b & 1) && may_keep(self, b) &&
+        if ((missing >> b & 1) && offload_task_may_start(self, b) &&
             !offload_task_is_under_way(self, KEEPING, b, redirected->content_id) &&
-            (is_taken_over(redirected) ||
-                !queue_is_pending(self->queues, b, redirected->path, &stale)))
+            (is_taken_over(redirected) || !feed_is_pending(self, b, redirected->path)))
             ask_to_keep(self, b, redirected);
 }
 
@@ -329,27 +309,15 @@ consider_some(struct journal *self)
     return count == BATCH;
 }
 
-/* Replace the keeper id from the old name of the place. True if the row had this id. */
-static bool
-rename_keeper(struct journal *self, struct row *row, uint32_t from, unsigned backup)
-{
-    bool is_found = false;
-
-    for (size_t i = 0; i + 4 <= row->redirected.keepers.length; i += 4)
-        if (catalog_is_keeper((struct view){ row->keepers + i, 4 }, from)) {
-            journal_ids(self, UINT64_C(1) << backup, row->keepers + i);
-            is_found = true;
-        }
-    return is_found;
-}
-
+/* The maps name the backup, and this disk may lack content that the other disk keeps. */
 void
-offload_inherit(struct journal *self, uint32_t from, unsigned backup)
+offload_change_disk(struct journal *self, unsigned backup)
 {
     struct report report;
     uint64_t after = 0;
     size_t count;
 
+    self->offload.swept &= ~(UINT64_C(1) << backup);
     do {
         struct row *rows = NULL, **end = &rows;
 
@@ -359,11 +327,11 @@ offload_inherit(struct journal *self, uint32_t from, unsigned backup)
 
             rows = row->next;
             after = row->redirected.content_id;
-            if (rename_keeper(self, row, from, backup)) {
-                catalog_redirected_put(self->catalog, &row->redirected, &report);
-                if (row->redirected.is_stub)
-                    map_changes(self, row->path);
-            }
+            row->redirected.is_open = true;
+            catalog_redirected_put(self->catalog, &row->redirected, &report);
+            if (row->redirected.is_stub &&
+                catalog_is_keeper(row->redirected.keepers, self->ids[backup]))
+                map_changes(self, row->path);
             free(row);
         }
     } while (count == BATCH);
@@ -395,7 +363,7 @@ send_recall(struct journal *self, const char *path, bool is_stub, bool is_damage
 
     catalog_row_get(self->catalog, path, &row);
     wanted = row_fingerprint(&row);
-    return offload_task_send(self, RECALLING, 0, path,
+    return offload_task_send(self, RECALLING, path,
         &(struct message_apply){ .kind = is_stub ? PUT : APPLY_MEND,
             .compares = !is_stub && is_damaged,
             .wanted_seq = row.seq,
@@ -418,7 +386,7 @@ offload_recall(struct journal *self, const struct op *op)
         return;
     }
     for (unsigned b = 0; b < self->backup_count && is_stub && op->is_damaged; b++)
-        if (catalog_is_keeper(redirected.keepers, self->ids[b]))
+        if (catalog_is_keeper(redirected.keepers, self->ids[b]) && self->feeds[b].session.is_open)
             offload_task_prove(self, SETTING_ASIDE, b + 1, op->path, redirected.content_id);
     task = send_recall(self, op->path, is_stub, op->is_damaged);
     self->offload.recalls++;
@@ -457,8 +425,7 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
     if (!task)
         return;
     self->offload.recalls--;
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms(); /* the next checkpoint makes the row durable */
+    journal_touch(self); /* the next checkpoint makes the row durable */
     if (m->outcome == DONE && catalog_redirected_get(self->catalog, task->path, &redirected) &&
         redirected.content_id == task->content_id) {
         redirected.is_stub = false;
@@ -469,12 +436,12 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
             migrate_redirect(self, task->path, redirected.size, redirected.mtime_ns,
                 redirected.mode);
         for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
-            if (self->backups[b].receives) /* a copy may have the old encryption */
-                journal_compare_file(self, b, task->path, redirected.size);
+            feed_suspect(self, b, task->path); /* a copy may have the old encryption */
     }
     for (unsigned b = 0; b < self->backup_count && task->is_mend && m->outcome == DONE; b++) {
         catalog_held_delete(self->catalog, self->ids[b], task->path); /* no longer missing */
-        queue_retry(self->queues, b, task->path);
+        feed_post(self, b,
+            (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(task->path) }, NULL);
     }
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
     offload_task_end(self, task);
@@ -487,23 +454,23 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
 static void
 task_failed(struct journal *self, const struct offload_task *task, const struct message_applied *m)
 {
-    unsigned backup = (unsigned) m->store - 1;
+    unsigned backup = (unsigned) task->store - 1;
 
     if (m->outcome == RETRY)
         self->offload.backoff_until_ms[backup] = clock_ms() + FAILED_BACKOFF_MS;
     if (m->outcome == RETRY || task->kind != CHECKING) /* for a check, REFUSED is normal */
-        journal_log_failure(self, backup, m);
+        feed_log_failure(self, backup, m->outcome, m->reason);
 }
 
 bool
-offload_applied(struct journal *self, const struct message_applied *m)
+offload_answered(struct journal *self, uint64_t store, const struct message_applied *m)
 {
     struct offload_task *task =
         m->attempt & OWN_ATTEMPT ? offload_task_find(self, m->attempt) : NULL;
 
-    if (!task)
-        return m->store > 0 && (m->attempt & OWN_ATTEMPT);
-    if (m->store > 0 && m->outcome != DONE)
+    if (!task || task->store != store)
+        return false;
+    if (task->store > 0 && m->outcome != DONE)
         task_failed(self, task, m);
     switch (task->kind) {
     case KEEPING: keeping_ended(self, task, m); break;
@@ -514,7 +481,7 @@ offload_applied(struct journal *self, const struct message_applied *m)
         break;
     case SWEEPING:
         if (m->outcome != DONE)
-            self->offload.swept &= ~(UINT64_C(1) << (m->store - 1));
+            self->offload.swept &= ~(UINT64_C(1) << (task->store - 1));
         break;
     case CHECKING: migrate_checked(self, task, m); break;
     case NOTING: map_noted(self, task->path, m->outcome); break;
@@ -532,7 +499,7 @@ offload_applied(struct journal *self, const struct message_applied *m)
         break;
     case PRUNING:
         if (m->outcome == DONE)
-            extras_pruned(self, m->store, task->path);
+            extras_pruned(self, task->store, task->path);
         break;
     case SETTING_ASIDE:
     case ASKED: break;

@@ -2,7 +2,7 @@
 #define ACTORS_JOURNAL_REDIRECT_OFFLOAD_INTERNAL_H
 
 /*
- * Tasks: the journal's unanswered requests to stores for redirected files. offload.c describes the
+ * Tasks: the journal's unanswered requests to places for redirected files. offload.c describes the
  * steps.
  *
  *     tasks.c    the table of tasks
@@ -27,7 +27,7 @@ enum offload_task_kind {
     NOTING,
     ASKED,
     CHECKING,
-    PRUNING,       /* a file that was set aside */
+    PRUNING,       /* a file that is held or set aside */
     RELEASING,     /* the proof of the primary's file, before its content leaves */
     SETTING_ASIDE, /* the proof of kept content, before a mend replaces the content */
     PROVING,       /* the proofs of a migration: see migrate_proved() */
@@ -43,9 +43,7 @@ struct offload_task {
     bool rewrites;     /* from the RECALL: replace the content that backups keep */
     bool is_mend;      /* from the RECALL: the file is damaged */
     uint64_t until_ms; /* ASKED, or a failed TIDYING: when to repeat the request */
-    uint64_t store;    /* CHECKING: the store that is asked; 0 is the primary */
-    uint64_t size;     /* CHECKING: the size of the file */
-    bool is_directory; /* CHECKING: a directory is expected */
+    uint64_t store;    /* 0: the primary; else 1 + the index of the backup */
     char path[];
 };
 
@@ -55,10 +53,15 @@ struct offload_task *offload_task_new(struct journal *, enum offload_task_kind, 
 struct offload_task *offload_task_find(struct journal *, uint64_t number); /* or NULL */
 void offload_task_end(struct journal *, struct offload_task *);
 void offload_tasks_expire(struct journal *); /* tasks that have reached until_ms */
-/* Send an internal change of the journal to a store. Store 0 is the primary's store. */
-struct offload_task *offload_task_send(struct journal *, enum offload_task_kind, uint64_t store,
-    const char *path, const struct message_apply *, struct body *take_body);
-/* Send an APPLY_PROVE: of the primary's file, or of the content that a backup keeps. */
+/* Send an APPLY to the primary's store. The APPLY may have a path of its own. */
+struct offload_task *offload_task_send(struct journal *, enum offload_task_kind, const char *path,
+    const struct message_apply *, struct body *take_body);
+/* Send a TASK to a backup whose place is open. */
+void offload_task_order(struct journal *, enum offload_task_kind, unsigned backup, enum task_kind,
+    const struct catalog_row *, uint64_t content_id);
+void offload_task_post(struct journal *, enum offload_task_kind, unsigned backup,
+    struct message_task, struct catalog_row, struct body *take_body);
+/* Ask for a proof: of the primary's file, or of the content that a backup keeps. */
 void offload_task_prove(struct journal *, enum offload_task_kind, uint64_t store, const char *path,
     uint64_t content_id);
 bool offload_task_may_start(const struct journal *,

@@ -425,7 +425,7 @@ order_keepers(struct journal *self, struct view keepers, uint64_t order[BACKUPS_
             uint64_t set = journal_targets(self, (struct view){ keepers.at + i, 4 });
             unsigned b = set ? (unsigned) __builtin_ctzll(set) : 0;
 
-            if (set && queue_is_down(self->queues, b) == down && count < BACKUPS_MAX)
+            if (set && self->feeds[b].session.is_open != down && count < BACKUPS_MAX)
                 order[count++] = self->conf->backups[b].serial;
         }
     return count;
@@ -477,7 +477,7 @@ on_locate(void *arg, struct envelope *envelope)
     if (m->content_id == 0)
         wanted = rows_wanted(self, path);
     if (m->damaged) {
-        count = routes_for_damage(self, path, fingerprint_is_known(&wanted), order);
+        count = reads_for_damage(self, path, fingerprint_is_known(&wanted), order);
     } else if (m->content_id &&
         catalog_redirected_find(self->catalog, m->content_id, &redirected)) {
         redirected.path = path;

@@ -58,20 +58,18 @@ offload_forget_backups(struct journal *self)
 
     HASH_ITER(hh, self->offload.tasks, task, next)
     {
-        if (task->kind == KEEPING || task->kind == CLEANING || task->kind == SWEEPING ||
-            task->kind == CHECKING || task->kind == SETTING_ASIDE || task->kind == PROVING)
+        if (task->store > 0 || task->kind == CHECKING || task->kind == PROVING)
             offload_task_end(self, task);
     }
     self->offload.swept = 0;
     memset(self->offload.backoff_until_ms, 0, sizeof self->offload.backoff_until_ms);
-    memset(self->offload.unfit_until_ms, 0, sizeof self->offload.unfit_until_ms);
 }
 
 bool
 offload_task_may_start(const struct journal *self, unsigned backup)
 {
-    return HASH_COUNT(self->offload.tasks) < TASKS_MAX && !queue_is_down(self->queues, backup) &&
-        !gate_is_paused(self, backup) && clock_ms() >= self->offload.backoff_until_ms[backup];
+    return HASH_COUNT(self->offload.tasks) < TASKS_MAX && self->feeds[backup].session.is_open &&
+        !limits_is_paused(self, backup) && clock_ms() >= self->offload.backoff_until_ms[backup];
 }
 
 bool
@@ -85,37 +83,89 @@ offload_task_is_under_way(const struct journal *self, enum offload_task_kind kin
 }
 
 struct offload_task *
-offload_task_send(struct journal *self, enum offload_task_kind kind, uint64_t store,
-    const char *path, const struct message_apply *apply, struct body *take_body)
+offload_task_send(struct journal *self, enum offload_task_kind kind, const char *path,
+    const struct message_apply *apply, struct body *take_body)
 {
     struct message message = { .tag = APPLY, .apply = *apply };
     struct offload_task *task = offload_task_new(self, kind, OWN_ATTEMPT | self->next_own++, path);
 
     message.apply.attempt = task->number;
-    message.apply.path = view_of(task->path);
-    journal_post(self, store, &message, take_body);
+    if (apply->path.length == 0)
+        message.apply.path = view_of(task->path);
+    host_post(self->host, "store/0", &message, take_body);
     return task;
 }
 
-/* After a mend, the removal of the old content must not overtake the proof. */
+void
+offload_task_post(struct journal *self, enum offload_task_kind kind, unsigned backup,
+    struct message_task m, struct catalog_row row, struct body *take_body)
+{
+    struct offload_task *task =
+        offload_task_new(self, kind, OWN_ATTEMPT | self->next_own++, row.path);
+    struct bytes item = { NULL, 0, 0 };
+
+    task->store = 1 + backup;
+    task->backup = backup;
+    task->content_id = m.content_id;
+    row.position = task->number;
+    feed_pack_item(self, backup, &row, &item);
+    m.session = self->feeds[backup].session.number;
+    m.item = bytes_view(&item);
+    self->feeds[backup].session.has_batch = true;
+    feed_post(self, backup, (struct message){ .tag = TASK, .task = m }, take_body);
+    bytes_free(&item);
+}
+
+void
+offload_task_order(struct journal *self, enum offload_task_kind kind, unsigned backup,
+    enum task_kind order, const struct catalog_row *row, uint64_t content_id)
+{
+    offload_task_post(self, kind, backup,
+        (struct message_task){ .kind = order, .content_id = content_id }, *row, NULL);
+}
+
+void
+offload_lose_backup(struct journal *self, unsigned backup)
+{
+    struct offload_task *task, *next;
+
+    HASH_ITER(hh, self->offload.tasks, task, next)
+    {
+        if (task->store == 1 + backup)
+            offload_answered(self, task->store,
+                &(struct message_applied){ task->number, RETRY, CAUSE_BUSY,
+                    view_of("the place was closed") });
+    }
+}
+
+bool
+offload_is_pruning(const struct journal *self, unsigned backup)
+{
+    for (const struct offload_task *task = self->offload.tasks; task; task = task->hh.next)
+        if (task->kind == PRUNING && task->store == 1 + backup)
+            return true;
+    return false;
+}
+
 void
 offload_task_prove(struct journal *self, enum offload_task_kind kind, uint64_t store,
     const char *path, uint64_t content_id)
 {
-    struct message_apply apply = { .kind = APPLY_PROVE,
-        .inlined = true,
-        .barrier = kind == SETTING_ASIDE };
-    char stored[KEPT_PATH_BYTES];
     struct fingerprint wanted;
     struct catalog_row row;
 
     catalog_row_get(self->catalog, path, &row);
     wanted = row_fingerprint(&row);
-    kept_path(stored, content_id);
-    apply.to = view_of(store > 0 ? stored : "");
-    apply.wanted = fingerprint_view(&wanted);
-    apply.wanted_seq = row.seq;
-    offload_task_send(self, kind, store, path, &apply, NULL)->content_id = content_id;
+    if (store > 0)
+        offload_task_order(self, kind, (unsigned) store - 1, TASK_PROVE, &row, content_id);
+    else
+        offload_task_send(self, kind, path,
+            &(struct message_apply){ .kind = APPLY_PROVE,
+                .inlined = true,
+                .wanted = fingerprint_view(&wanted),
+                .wanted_seq = row.seq },
+            NULL)
+            ->content_id = content_id;
 }
 
 void

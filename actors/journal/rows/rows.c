@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
@@ -58,6 +59,8 @@ static void
 put(struct journal *self, const struct op *op, struct catalog_row row)
 {
     row.seq = op->seq;
+    row.position = 0;
+    row.is_append = op->is_tail;
     row.changed_ns = clock_wall_ns();
     catalog_row_put(self->catalog, &row);
 }
@@ -70,21 +73,31 @@ find_new_parent(struct journal *self, char *path, struct catalog_row *row)
     return path[1] && !(catalog_row_get(self->catalog, path, row) && row->kind == MKDIR);
 }
 
+/* A parent comes first, so a backup has the directory before the file. */
 static void
 put_with_parents(struct journal *self, const struct op *op, struct catalog_row row)
 {
     char path[PATH_BYTES_MAX + 1];
+    struct attributes attributes; /* the next read replaces the catalog's copy */
     struct catalog_row old;
 
-    put(self, op, row);
-    if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
-        settle_soon(self);
+    attributes_fill(&attributes, row.attributes);
+    row.attributes = attributes_view(&attributes);
     for (strcpy(path, row.path); find_new_parent(self, path, &old);)
+        ;
+    for (const char *end = strchr(row.path + strlen(path) + (path[1] != '\0'), '/'); end;
+         end = strchr(end + 1, '/')) {
+        snprintf(path, sizeof path, "%.*s", (int) (end - row.path), row.path);
+        catalog_row_get(self->catalog, path, &old);
         put(self, op,
             (struct catalog_row){ .path = path,
                 .kind = MKDIR,
                 .mode = PARENT_MODE,
                 .is_doubted = old.is_doubted });
+    }
+    put(self, op, row);
+    if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
+        settle_soon(self);
 }
 
 /* The row of op->path after the change. Another program may have put a file without a row there. */
@@ -141,13 +154,13 @@ rows_note(struct journal *self, const struct op *op)
         row.path = op->to ? op->to : op->path;
         put_with_parents(self, op, row);
     }
-    if (op->kind == RENAME)
-        catalog_rename_put(self->catalog, op->path, op->to, op->seq);
     if (takes_tree(op))
         catalog_tree_remove(self->catalog,
             &(struct catalog_tree){ op->path, op->to, op->seq, clock_wall_ns() });
     if (removes || op->kind == RENAME)
         put(self, op, (struct catalog_row){ .path = op->path, .kind = REMOVE });
+    if (op->kind == RENAME)
+        catalog_rename_put(self->catalog, op->path, op->to, op->seq);
 }
 
 /* `touch`, or a copy of the workspace, changes times and no content. */
@@ -161,10 +174,10 @@ on_touched(void *arg, struct envelope *envelope)
 
     if (catalog_row_get(self->catalog, path, &row) && row.seq == m->seq) {
         row.mtime_ns = m->mtime_ns;
+        row.position = self->migration.is_on && self->migration.request == 0 ? 0 : row.position;
         catalog_row_put(self->catalog, &row);
     }
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    journal_touch(self);
     free(path);
 }
 
@@ -203,15 +216,4 @@ rows_doubt(struct journal *self, const struct op *op)
             rows_doubt_path(self, *path);
     if (!is_atomic && takes_tree(op))
         catalog_tree_doubt(self->catalog, &(struct catalog_tree){ .path = op->path, .to = op->to });
-}
-
-/* A newer change of a pending path hides the older changes, so a backup at rest has passed none. */
-void
-rows_forget_passed(struct journal *self)
-{
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (!queue_is_idle(self->queues, b) &&
-            (self->redo || queue_down_by(self->queues, b) || gate_is_paused(self, b)))
-            return;
-    catalog_forget_passed(self->catalog, self->pending_seq);
 }

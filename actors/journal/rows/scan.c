@@ -12,6 +12,7 @@
 
 #include "actors/journal/recovery_internal.h"
 
+#include "actors/openviking/state.h"
 #include "actors/place/walk.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -20,6 +21,8 @@
 
 #define SCAN "scan" /* a number in the catalog: the enum scan for the next start */
 
+#define LOST "lost" /* the last position before the last scan that replaces rows */
+
 enum { PROGRESS_MS = 2000 };
 
 enum outcome
@@ -27,6 +30,12 @@ journal_expect_scan(struct catalog *catalog, enum scan scan, struct report *repo
 {
     return catalog_number(catalog, SCAN) >= scan ? DONE
                                                  : catalog_set_number(catalog, SCAN, scan, report);
+}
+
+bool
+scan_is_incomplete(struct catalog *catalog)
+{
+    return catalog_number(catalog, SCAN) != SCAN_NONE;
 }
 
 /* The listing of a bucket has only the time of the upload. */
@@ -64,6 +73,7 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
     if (!entry->is_directory)
         row.mtime_ns = entry->mtime_ns;
     row.mode = entry->mode;
+    row.position = 0;
     catalog_row_put(self->catalog, &row);
 }
 
@@ -76,7 +86,9 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
 
     for (step = walk_next(walk); step == WALK_ENTRY || step == WALK_CLOSED;
          step = walk_next(walk)) {
-        if (step == WALK_ENTRY)
+        if (step == WALK_ENTRY && openviking_is_leftover(walk->path))
+            walk_prune(walk); /* takeover.c removes the path */
+        else if (step == WALK_ENTRY)
             note_entry(self, walk, scan);
         paths += step == WALK_ENTRY;
         closed += step == WALK_CLOSED;
@@ -101,6 +113,11 @@ scan_primary(struct journal *self, struct report *report)
     enum outcome outcome;
     struct walk walk;
 
+    if (scan == SCAN_REPLACES) {
+        catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
+        feeds_compare_all(self->catalog);
+    }
+    self->lost_position = catalog_number(self->catalog, LOST);
     if (scan == SCAN_NONE)
         return DONE;
     args.is_reader = true;

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -66,6 +67,7 @@ end_pass(struct settling *self)
         self->backoff_ms = BACKOFF_MAX_MS;
     self->due_ms = self->after[0] ? clock_ms() + self->backoff_ms : UINT64_MAX;
     self->after[0] = '\0';
+    self->tried_position = self->begun_position;
     self->hashed = 0;
 }
 
@@ -80,6 +82,8 @@ settle_work(struct journal *self)
         return UINT64_MAX;
     if (clock_ms() < settling->due_ms)
         return settling->due_ms;
+    if (!settling->after[0])
+        settling->begun_position = catalog_head(self->catalog);
     if (catalog_rows_unsettled(self->catalog, settling->after, BATCH_ROWS, add_row, &batch) == 0) {
         end_pass(settling);
         return settling->due_ms;
@@ -114,8 +118,11 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
 
     if (!row->is_doubted && found->kind != PUT)
         return;
-    if (row->is_doubted && (is_other || row->mode != found->mode)) {
+    if (row->is_doubted &&
+        (is_other || row->mode != found->mode ||
+            (found->kind == PUT && !mtime_is_near(version.mtime_ns, row->mtime_ns)))) {
         row->seq = self->settling.asked_seq;
+        row->position = 0;
         row->changed_ns = clock_wall_ns();
         row->kind = (enum change_kind) found->kind;
     }
@@ -128,8 +135,7 @@ settle_row(struct journal *self, struct catalog_row *row, const struct message_r
     row->attributes = found->attributes;
     memcpy(row->hash, version.hash, sizeof row->hash);
     catalog_row_put(self->catalog, row);
-    if (self->dirty_ms == 0)
-        self->dirty_ms = clock_ms();
+    journal_touch(self);
 }
 
 void
@@ -152,6 +158,8 @@ on_inspected(void *arg, struct envelope *envelope)
             settle_row(self, &row, &message.row);
         free(path);
     }
+    for (unsigned b = 0; b < self->backup_count; b++)
+        waits_review(self, b);
     if (self->offload.are_used)
         offload_soon(self);
 }

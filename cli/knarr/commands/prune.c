@@ -48,25 +48,9 @@ remove_extras(struct call *call, const char *name)
     return call_end(&result);
 }
 
-/* Builds the arguments for the server's program again, because popt has removed the options. */
-static enum exit_code
-prune_without_server(const struct call *call)
-{
-    const char *words[3] = { call->arguments[0] };
-    struct call again = { .command = call->command, .arguments = words, .count = 1 };
-
-    if (options.yes)
-        words[again.count++] = "--yes";
-    if (options.json)
-        words[again.count++] = "--json";
-    return become_server(&again);
-}
-
 static enum exit_code
 run_prune(struct call *call)
 {
-    if (!call_is_served() && strcmp(call->arguments[0], "primary") != 0)
-        return prune_without_server(call);
     if (!call_connect(call))
         return call->status;
     return options.yes ? remove_extras(call, call->arguments[0])

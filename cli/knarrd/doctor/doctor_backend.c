@@ -6,9 +6,9 @@
 
 #include "actors/openviking/metafile.h"
 #include "actors/openviking/redirectmap.h"
+#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
-#include "actors/worker/remote.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"
@@ -263,7 +263,7 @@ find_known(const struct patient *self, const char *name)
     return best;
 }
 
-/* Judges the place like the backup's store. */
+/* Judges the place like the backup's actor. */
 static enum verdict
 judge(const struct tested *self, struct report *report)
 {

@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"
@@ -35,7 +35,7 @@ label_place(const struct conf *conf, size_t number, char label[CHECK_LABEL_BYTES
 static bool
 is_remote(const struct conf *conf, size_t number)
 {
-    return number > 0 && place_kind(conf->backups[number - 1].kind) == &remote_kind;
+    return number > 0 && place_kind(conf->backups[number - 1].kind) == &proxy_kind;
 }
 
 /* ---- in a child ------------------------------------------------------------------------- */

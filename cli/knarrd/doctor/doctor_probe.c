@@ -9,12 +9,13 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
+#include "actors/place/place.h"
+
 #include <stdio.h>
 #include <unistd.h>
 
-#define PROBE_DIRECTORY "/.knarr-doctor"
-#define PROBE_FILE PROBE_DIRECTORY "/probe"
-#define PROBE_RENAMED PROBE_DIRECTORY "/renamed"
+#define PROBE_FILE PLACE_PROBE "/probe"
+#define PROBE_RENAMED PLACE_PROBE "/renamed"
 
 struct probe {
     const struct backend_kind *kind;
@@ -54,7 +55,7 @@ read_back(struct probe *self, const char *path, const char *content)
 static enum outcome
 do_clear(struct probe *self)
 {
-    return change(self, REMOVE_TREE, PROBE_DIRECTORY, NULL, NULL);
+    return change(self, REMOVE_TREE, PLACE_PROBE, NULL, NULL);
 }
 
 static bool
@@ -71,7 +72,7 @@ static enum outcome
 do_list(struct probe *self)
 {
     const enum outcome outcome =
-        backend_each(self->kind, self->backend, PROBE_DIRECTORY, on_found, self, self->report);
+        backend_each(self->kind, self->backend, PLACE_PROBE, on_found, self, self->report);
 
     if (outcome == DONE && !self->has_found)
         return report_set(self->report, REFUSED, CAUSE_DAMAGED, "the file is not listed");
@@ -86,8 +87,8 @@ static const struct step {
     enum change_kind kind;
     const char *path, *to, *content;
 } steps[] = {
-    { "removing what an earlier probe left", DO_CHANGE, REMOVE_TREE, .path = PROBE_DIRECTORY },
-    { "making a directory", DO_CHANGE, MKDIR, .path = PROBE_DIRECTORY },
+    { "removing what an earlier probe left", DO_CHANGE, REMOVE_TREE, .path = PLACE_PROBE },
+    { "making a directory", DO_CHANGE, MKDIR, .path = PLACE_PROBE },
     { "writing a file", DO_CHANGE, PUT, PROBE_FILE, .content = "a probe of doctor" },
     { "reading it back", DO_READ, .path = PROBE_FILE, .content = "a probe of doctor" },
     { "overwriting it", DO_CHANGE, PUT, PROBE_FILE, .content = "another one" },
@@ -96,7 +97,7 @@ static const struct step {
     { "renaming it", DO_READ, .path = PROBE_RENAMED, .content = "another one" },
     { "listing it", .act = DO_LIST },
     { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_RENAMED },
-    { "deleting it", DO_CHANGE, REMOVE, .path = PROBE_DIRECTORY },
+    { "deleting it", DO_CHANGE, REMOVE, .path = PLACE_PROBE },
     { "flushing", .act = DO_FLUSH },
 };
 

@@ -7,9 +7,9 @@
 
 #include "cli/knarrd/keys/keyring.h"
 
+#include "actors/place/aside.h"
+#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
-#include "actors/store/store.h"
-#include "actors/worker/remote.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"

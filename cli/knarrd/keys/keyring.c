@@ -1,6 +1,6 @@
 #include "cli/knarrd/keys/keyring.h"
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
@@ -111,7 +111,7 @@ make_first(const struct conf *conf, bool reaches_workers, struct report *report)
         bool is_encrypted;
         enum outcome outcome;
 
-        if (!reaches_workers && place_kind(backend->kind) == &remote_kind)
+        if (!reaches_workers && place_kind(backend->kind) == &proxy_kind)
             continue;
         outcome = look_for_encryption(conf, backend,
             i == 0 ? PRIMARY_PATIENCE_MS : BACKUP_PATIENCE_MS, &is_encrypted, report);

@@ -1,6 +1,6 @@
 #include "cli/knarrd/places/bucket_lease.h"
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"

@@ -2,7 +2,7 @@
 
 #include "actors/journal/journal.h"
 #include "actors/openviking/redirectmap.h"
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -207,19 +207,6 @@ check_sole(struct catalog *catalog, const struct catalog_backup *row, struct rep
         row->name, sole.count, log_quote(sole.path));
 }
 
-static enum outcome
-retire(struct catalog *catalog, struct catalog_backup *row, struct report *report)
-{
-    char retired[sizeof row->name];
-
-    snprintf(retired, sizeof retired, "%.100s retired as %u", row->name, row->id);
-    catalog_pending_delete_all(catalog, row->id);
-    memcpy(row->name, retired, sizeof row->name);
-    row->retired = true;
-    row->place_id[0] = '\0';
-    return catalog_backup_update(catalog, row, report);
-}
-
 /* Refuses the place of another backup, and of the primary. */
 static enum outcome
 check_free(const struct known_places *places, const struct conf_backend *backend,
@@ -276,7 +263,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
         outcome = check_free(places, backend, &place.marker, report);
     if (outcome != DONE)
         return outcome;
-    if (is_in_use(self, &places->primary, &place.marker)) { /* the store has the lock there */
+    if (is_in_use(self, &places->primary, &place.marker)) { /* the backup has the lock there */
         memcpy(self->place_id, place.marker.id, sizeof self->place_id);
         return DONE;
     }
@@ -311,7 +298,7 @@ acceptance_note(const struct acceptance *self, struct catalog *catalog, struct r
     if (is_known && !self->is_forced)
         outcome = check_sole(catalog, &row, report);
     if (outcome == DONE && is_known)
-        outcome = retire(catalog, &row, report);
+        outcome = journal_retire_disk(catalog, &row, report);
     memcpy(accepted.name, self->name, sizeof accepted.name);
     memcpy(accepted.place_id, self->place_id, sizeof accepted.place_id);
     return outcome == DONE ? catalog_backup_add(catalog, &accepted, report) : outcome;

@@ -1,6 +1,6 @@
 #include "cli/knarrd/places/workers.h"
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -28,7 +28,7 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
         return DONE;
     self->address = memory_print("ipc://%s/.knarr/hub.sock", conf->workspace);
     if (is_served) {
-        remote_reach(self->address);
+        proxy_reach(self->address);
         return DONE;
     }
     self->hub = hub_open(&(struct hub_args){ .endpoint = conf->worker_endpoint,
@@ -43,7 +43,7 @@ workers_reach(struct workers *self, const struct conf *conf, bool is_served, str
 static bool
 answers(const struct conf_backend *backup)
 {
-    const struct backend_kind *kind = &remote_kind;
+    const struct backend_kind *kind = &proxy_kind;
     const struct backend_args args = { .name = backup->name, .is_reader = true };
     struct backend *backend;
     struct report report;
@@ -62,7 +62,7 @@ workers_visit(struct workers *self, const struct conf *conf, bool is_served, str
     const enum outcome outcome = workers_reach(self, conf, is_served, report);
 
     for (size_t i = 0; self->hub && i < conf->backup_count; i++)
-        while (place_kind(conf->backups[i].kind) == &remote_kind && !answers(&conf->backups[i]) &&
+        while (place_kind(conf->backups[i].kind) == &proxy_kind && !answers(&conf->backups[i]) &&
             clock_ms() < until_ms)
             poll(NULL, 0, AGAIN_MS);
     return outcome;

@@ -1,6 +1,7 @@
 #include "cli/knarrd/restore/restore_internal.h"
 
-#include "actors/worker/remote.h"
+#include "actors/journal/journal.h"
+#include "actors/place/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -69,13 +70,11 @@ static bool
 is_changed_here(const struct restore *self, const char *path)
 {
     struct catalog_row version;
-    struct catalog_pending pending_row;
 
     if (!self->catalog || !catalog_row_get(self->catalog, path, &version))
         return false;
     return version.seq > self->common_seq ||
-        (restore_find_pending(self, self->backup, path, &pending_row) &&
-            pending_row.kind == SYNC_PATH && !pending_row.compares);
+        journal_is_pending(self->catalog, self->backup->name, path, &version);
 }
 
 /*

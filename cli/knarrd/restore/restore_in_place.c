@@ -9,7 +9,7 @@
  * Afterwards, the workspace has one backup less.
  */
 
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/restore/restore_internal.h"

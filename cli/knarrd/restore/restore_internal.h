@@ -95,9 +95,6 @@ void restore_weigh_pending(struct restore *);
 void restore_from_others(struct restore *);
 /* --in-place copies nothing: names the backups that may have more files. */
 void restore_name_better_others(struct restore *);
-/* The nearest change in the catalog that is pending for the path at this backup. */
-bool restore_find_pending(const struct restore *, const struct conf_backend *, const char *path,
-    struct catalog_pending *);
 /* A client removed the file, and the removal has not reached the backup yet. */
 bool restore_is_removed(const struct restore *, const struct conf_backend *, const char *path);
 

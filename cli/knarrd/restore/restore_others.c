@@ -21,6 +21,7 @@
  * time than the marker.  For such a file, neither backup covers the other.
  */
 
+#include "actors/journal/journal.h"
 #include "actors/policy/plan.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -97,8 +98,6 @@ look_at(struct restore *self, const struct conf_backend *backup)
     struct report report;
     enum outcome outcome = restore_look(self->conf, backup, &place, &report);
 
-    if (outcome == DONE && place_is_fleeting(place.marker.id))
-        return;
     if (outcome == DONE)
         outcome = check_history(self, backup, &place.marker, &report);
     if (outcome != DONE) {
@@ -138,44 +137,23 @@ restore_name_better_others(struct restore *self)
 /* ---- the catalog and the configuration ------------------------------------------------------- */
 
 bool
-restore_find_pending(const struct restore *self, const struct conf_backend *backup,
-    const char *path, struct catalog_pending *pending_row)
-{
-    char at[PATH_BYTES_MAX + 1];
-    struct catalog_backup row;
-
-    if (!self->catalog || !catalog_backup_find(self->catalog, backup->name, &row))
-        return false;
-    snprintf(at, sizeof at, "%s", path);
-    if (catalog_pending_get(self->catalog, row.id, at, pending_row))
-        return true;
-    while (at[1]) { /* a change of a whole tree above */
-        at[path_parent(view_of(at)).length] = '\0';
-        if (catalog_pending_get(self->catalog, row.id, at, pending_row) &&
-            pending_row->kind != SYNC_PATH)
-            return true;
-    }
-    return false;
-}
-
-bool
 restore_is_removed(const struct restore *self, const struct conf_backend *backup, const char *path)
 {
-    struct catalog_pending pending_row;
+    struct catalog_row row;
 
-    return self->trusts_removals && restore_find_pending(self, backup, path, &pending_row) &&
-        pending_row.removes;
+    return self->trusts_removals && self->catalog &&
+        journal_is_pending(self->catalog, backup->name, path, &row) && row.kind == REMOVE;
 }
 
 /* True if the backup had every change at the catalog's last checkpoint. */
 static bool
 was_current(const struct restore *self, const struct restore_source *source)
 {
-    uint64_t rows = 1, bytes;
+    uint64_t rows = 1;
     struct catalog_backup row;
 
     if (catalog_backup_find(self->catalog, source->backup->name, &row))
-        catalog_pending_sum(self->catalog, row.id, &rows, &bytes);
+        rows = journal_count_pending(self->catalog, row.id);
     return rows == 0 || source->complete >= catalog_checkpoint_seq(self->catalog);
 }
 
@@ -228,9 +206,9 @@ is_excluded(const struct restore *self, const struct conf_backend *backup, const
 static bool
 is_pending(const struct restore *self, const struct conf_backend *backup, const char *path)
 {
-    struct catalog_pending pending_row;
+    struct catalog_row row;
 
-    return restore_find_pending(self, backup, path, &pending_row);
+    return self->catalog && journal_is_pending(self->catalog, backup->name, path, &row);
 }
 
 /* ---- one file -------------------------------------------------------------------------------- */

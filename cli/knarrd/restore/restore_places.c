@@ -5,9 +5,9 @@
 
 #include "cli/knarrd/restore/restore_internal.h"
 
+#include "actors/backup/intake.h"
 #include "actors/journal/journal.h"
-#include "actors/store/intake.h"
-#include "actors/worker/remote.h"
+#include "actors/place/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"
@@ -80,7 +80,7 @@ restore_check_backup(struct restore *self, struct report *report)
 enum outcome
 restore_settle(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
-    const struct backend_kind *kind = backend_kind_of(conf, backup);
+    const struct backend_kind *kind = place_kind(backup->kind);
     struct backend_args args;
     struct backend *backend;
     enum outcome outcome;
@@ -294,11 +294,12 @@ forget_pending(const struct restore *self)
 {
     struct catalog_backup row;
 
-    for (size_t i = 0;
-         i < self->conf->backup_count && (!self->trusts_removals || self->warnings > 0); i++)
-        if (self->conf->backups[i].has_history &&
-            catalog_backup_find(self->catalog, self->conf->backups[i].name, &row))
-            catalog_pending_delete_all(self->catalog, row.id);
+    if (self->trusts_removals && self->warnings == 0)
+        return;
+    for (size_t i = 0; i < self->conf->backup_count; i++)
+        if (catalog_backup_find(self->catalog, self->conf->backups[i].name, &row))
+            catalog_failed_keep(self->catalog, row.id, 0);
+    catalog_forget_passed(self->catalog, catalog_head(self->catalog));
 }
 
 enum outcome

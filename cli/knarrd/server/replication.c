@@ -1,16 +1,16 @@
 /*
- * replication - the journal, and a store and a replica for each backup.
+ * replication - the journal, the prover, and an actor for each backup without a worker.
  *
- * The actors of a backup live in a slot, which is part of the backup's serial number (conf/conf.h).
+ * The actor of a backup lives in a slot, which is part of the backup's serial number (conf/conf.h).
  * A reload stops and starts the actors of those serial numbers that end or begin.  New actors have
  * new mailboxes, so they need not wait for an old actor that hangs.  The old actor is left behind,
  * with the lock of its place.
  */
 
+#include "actors/backup/backup.h"
+#include "actors/encryption/prover.h"
 #include "actors/journal/journal.h"
-#include "actors/reader/replica.h"
 #include "actors/runtime/mailbox.h"
-#include "actors/store/store.h"
 #include "backends/tiered/tiered.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -19,36 +19,57 @@
 
 #include <inttypes.h>
 
+#define PLAIN_INDEXES "/index"
+#define KEYED_INDEXES "/index-keyed"
+
 enum { HANG_MS = 1500 }; /* for the stop of all backups of a reload together */
 
-/* The replica starts first, because the store tells the replica when the place is open. */
-static enum outcome
-start_backup(struct server *s, size_t b, struct report *report)
+/* The index of a plain backup has plain hashes, which an encrypted workspace must not show. */
+static char *
+indexes_of(const struct server *s, const struct conf_backend *backup)
 {
-    const struct conf_backend *backend = &s->conf->backups[b];
-    const size_t slot = backend->serial % BACKUPS_MAX;
-    struct store_args args = {
-        .number = 1 + backend->serial,
-        .kind = backend_kind_of(s->conf, backend),
-        .places = backend->receives ? &s->places : NULL, /* no check without writes */
-        .primary_kind = tiered_kind(s->primary.wraps),
-        .primary = s->primary,
-        .conf = s->conf,
-        .has_replica = true,
-    };
-    char name[MAILBOX_NAME_BYTES];
+    if (!is_encrypting(&s->primary.encrypted))
+        return memory_print("%s" PLAIN_INDEXES, s->workspace.directory);
+    if (backup->is_encrypted)
+        return memory_print("%s" KEYED_INDEXES, s->workspace.directory);
+    return strcmp(backup->kind, "local") == 0 ? memory_print("%s" INDEX_DIRECTORY, backup->place)
+                                              : memory_new(1);
+}
 
-    store_args_set_flush(&args);
+/* These are from the time before the encryption. */
+static enum outcome
+remove_plain_indexes(const struct server *s, struct report *report)
+{
+    const struct backend_args args = { .name = "workspace",
+        .place = s->workspace.directory,
+        .is_trial = true };
+    const struct backend_kind *kind = backend_kind_find("local");
+    struct backend *directory;
+    enum outcome outcome = kind->open(&directory, &args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = backend_do(kind, directory,
+        &(struct change){ .kind = REMOVE_TREE, .path = PLAIN_INDEXES, .seq = 1 }, NULL, report);
+    kind->close(&directory);
+    return outcome;
+}
+
+static enum outcome
+start_backup(struct server *s, const struct conf_backend *backend, struct report *report)
+{
+    char name[MAILBOX_NAME_BYTES], *indexes = indexes_of(s, backend);
+    struct backup_args args = { .kind = backend_kind_find(backend->kind),
+        .indexes = indexes,
+        .piece_bytes = SIZE_MAX };
+    struct actor **actor = &s->backups[backend->serial % BACKUPS_MAX];
+
     backend_args_of(s->conf, backend, &args.backend);
+    args.backend.encrypted = (struct encrypted_args){ .keys = NULL };
     args.backend.keep_days = backend->keep_days;
-    replica_name(name, backend->serial);
-    s->replicas[slot] = actor_start(&replica_actor, name,
-        &(struct replica_args){ backend->serial, args.kind, args.backend, s->places.backups[b].id },
-        report);
-    store_name(name, args.number);
-    if (s->replicas[slot])
-        s->stores[1 + slot] = actor_start(&store_actor, name, &args, report);
-    return s->stores[1 + slot] ? DONE : REFUSED;
+    *actor = actor_start(&backup_actor, backup_mailbox(backend, name), &args, report);
+    free(indexes);
+    return *actor ? DONE : REFUSED;
 }
 
 /* Fills the empty slots. */
@@ -58,8 +79,9 @@ start_backups(struct server *s, struct report *report)
     enum outcome outcome = DONE;
 
     for (size_t b = 0; b < s->conf->backup_count && outcome == DONE; b++)
-        if (!s->replicas[s->conf->backups[b].serial % BACKUPS_MAX])
-            outcome = start_backup(s, b, report);
+        if (!s->backups[s->conf->backups[b].serial % BACKUPS_MAX] &&
+            !backup_has_worker(&s->conf->backups[b]))
+            outcome = start_backup(s, &s->conf->backups[b], report);
     return outcome;
 }
 
@@ -110,7 +132,7 @@ start_journal(struct server *s, struct report *report)
     args->directory = s->workspace.directory;
     args->primary_kind = tiered_kind(s->primary.wraps);
     args->primary = s->primary;
-    args->is_marked = s->places.primary.id[0];
+    args->marker = &s->places.primary;
     args->backup_count = (unsigned) s->conf->backup_count;
     args->takes_over = s->primary.wraps->traits & KEEPS_OVER_RESTART;
     args->since = s->since;
@@ -149,8 +171,12 @@ await_recovery(struct server *s, struct report *report)
 enum outcome
 replication_start(struct server *s, struct report *report)
 {
-    enum outcome outcome = start_backups(s, report);
+    enum outcome outcome;
 
+    if (is_encrypting(&s->primary.encrypted) && remove_plain_indexes(s, report) != DONE)
+        return REFUSED;
+    s->prover = actor_start(&prover_actor, "prover", s->conf, report);
+    outcome = s->prover ? start_backups(s, report) : REFUSED;
     if (outcome == DONE)
         outcome = start_journal(s, report);
     return outcome == DONE ? await_recovery(s, report) : outcome;
@@ -163,22 +189,11 @@ stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_m
 {
     if (actor_stop_by(actor, by_ms))
         return;
-    LOG(WARN, "left_behind", "actor=%s reason=%s", name,
+    LOG(WARN, "left_behind", "backup=%s reason=%s", name,
         log_quote("its place does not answer; it ends when that does"));
     s->late = memory_resize(s->late, (s->late_count + 1) * sizeof *s->late);
     s->late[s->late_count++] = *actor;
     *actor = NULL;
-}
-
-static void
-stop_backup(struct server *s, uint64_t serial, uint64_t by_ms)
-{
-    char name[MAILBOX_NAME_BYTES];
-
-    store_name(name, 1 + serial);
-    stop_one(s, &s->stores[1 + serial % BACKUPS_MAX], name, by_ms);
-    replica_name(name, serial);
-    stop_one(s, &s->replicas[serial % BACKUPS_MAX], name, by_ms);
 }
 
 enum outcome
@@ -186,18 +201,16 @@ replication_follow(struct server *s, struct report *report)
 {
     const struct conf *old = s->conf, *next = old->next;
     const uint64_t by_ms = clock_ms() + HANG_MS;
-    uint64_t ending[BACKUPS_MAX];
+    const struct conf_backend *ending[BACKUPS_MAX];
     size_t count = 0;
 
     for (size_t b = 0; b < old->backup_count; b++)
         if (conf_index_of(next, old->backups[b].serial) == next->backup_count)
-            ending[count++] = old->backups[b].serial;
-    for (size_t i = 0; i < count; i++) { /* stop all actors before the first wait */
-        actor_stop_by(&s->stores[1 + ending[i] % BACKUPS_MAX], 0);
-        actor_stop_by(&s->replicas[ending[i] % BACKUPS_MAX], 0);
-    }
+            ending[count++] = &old->backups[b];
+    for (size_t i = 0; i < count; i++) /* stop all actors before the first wait */
+        actor_stop_by(&s->backups[ending[i]->serial % BACKUPS_MAX], 0);
     for (size_t i = 0; i < count; i++)
-        stop_backup(s, ending[i], by_ms);
+        stop_one(s, &s->backups[ending[i]->serial % BACKUPS_MAX], ending[i]->name, by_ms);
     replication_await_late(s, 0);
     conf_follow(&s->conf);
     return start_backups(s, report);

@@ -44,12 +44,10 @@ start_primary_store(struct server *s, struct report *report)
     struct store_args args = {
         .kind = tiered_kind(s->primary.wraps),
         .backend = s->primary,
-        .conf = s->conf,
     };
 
-    store_args_set_flush(&args);
-    s->stores[0] = actor_start_in(s->team, &store_actor, "store/0", &args, report);
-    return s->stores[0] ? DONE : REFUSED;
+    s->store = actor_start_in(s->team, &store_actor, "store/0", &args, report);
+    return s->store ? DONE : REFUSED;
 }
 
 /* A write passes these actors one after the other, so one thread can take all their turns. */
@@ -65,7 +63,9 @@ start_team(struct server *s, struct report *report)
 static enum outcome
 start_reader(struct server *s, struct report *report)
 {
-    struct reader_args args = { .kind = tiered_kind(s->primary.wraps), .backend = s->primary };
+    struct reader_args args = { .kind = tiered_kind(s->primary.wraps),
+        .backend = s->primary,
+        .conf = s->conf };
 
     args.backend.is_reader = true;
     s->reader = actor_start(&reader_actor, "reader", &args, report);
@@ -323,10 +323,12 @@ stop(struct server *s)
         await_finish(s);
     actor_stop(&s->journal);
     actor_stop(&s->reader);
-    for (size_t i = 1 + BACKUPS_MAX; i-- > 0;)
-        actor_stop(&s->stores[i]);
-    for (size_t i = BACKUPS_MAX; i-- > 0;)
-        actor_stop(&s->replicas[i]);
+    actor_stop(&s->prover);
+    for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
+        actor_stop_by(&s->backups[i], 0);
+    actor_stop(&s->store);
+    for (size_t i = 0; i < BACKUPS_MAX; i++)
+        actor_stop(&s->backups[i]);
     actor_stop(&s->renewer);
     team_free(&s->team);
     bucket_lease_free(&s->lease);

@@ -5,7 +5,7 @@
  * server - the running actors, and the order of their start.
  *
  *     serve.c         the primary's store, the reader, replication, the router
- *     replication.c   the journal, and a store and a replica for each backup
+ *     replication.c   the journal, the prover, and an actor for each backup
  *     reload.c        the change to the next configuration
  *
  * Only the supervisor uses this structure, in the program's first thread.
@@ -39,10 +39,9 @@ struct server {
     bool is_stopping;  /* after a signal */
     bool wants_reload; /* after SIGHUP */
 
-    struct team *team;                     /* the actors on the way of a write */
-    struct actor *stores[1 + BACKUPS_MAX]; /* the primary's store, then by slot */
-    struct actor *replicas[BACKUPS_MAX];   /* by slot; serve reads from backups */
-    struct actor *reader, *journal, *router;
+    struct team *team;                  /* the actors on the way of a write */
+    struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
+    struct actor *store, *reader, *prover, *journal, *router;
     struct actor *encryption;       /* NULL: the primary is not encrypted */
     struct router_args router_args; /* the router reads them again after a reload */
 

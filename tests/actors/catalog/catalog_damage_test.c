@@ -39,21 +39,21 @@ a_crash_goes_back_to_the_checkpoint(void)
     child = fork();
     if (child == 0) {
         check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
-        put_lag(1, "/before", 1, 8);
+        put_failed(1, "/before", 1, 8);
         check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
         for (int i = 0; i < 50000; i++) { /* more than the cache holds */
             char path[64];
 
             snprintf(path, sizeof path, "/after/%d", i);
-            put_lag(1, path, 2, 8);
+            put_failed(1, path, 2, 8);
         }
-        catalog_pending_delete(catalog, 1, "/before");
+        catalog_failed_delete(catalog, 1, "/before");
         _exit(0);
     }
     check(waitpid(child, &status, 0) == child && status == 0);
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
     check(catalog_checkpoint_seq(catalog) == 1);
-    check(lacks(1, "/before") && !lacks(1, "/after/0") && sums_to(1, 1, 8));
+    check(lacks(1, "/before") && !lacks(1, "/after/0") && count_failed(1) == 1);
     end_catalog();
 }
 
@@ -86,7 +86,7 @@ static void
 a_page_that_is_damaged_is_never_taken_for_no_rows(void)
 {
     char junk[4096];
-    struct catalog_pending pending_row;
+    struct catalog_failed failed;
 
     memset(junk, 0xff, sizeof junk);
     begin_catalog();
@@ -94,7 +94,7 @@ a_page_that_is_damaged_is_never_taken_for_no_rows(void)
         char path[64];
 
         snprintf(path, sizeof path, "/some/directory/or/other/%d", i);
-        put_lag(1, path, (uint64_t) i + 1, 1);
+        put_failed(1, path, (uint64_t) i + 1, 1);
         check(i % 1000 || catalog_checkpoint(catalog, (uint64_t) i, &catalog_report) == DONE);
     }
     check(catalog_checkpoint(catalog, 5000, &catalog_report) == DONE);
@@ -106,7 +106,7 @@ a_page_that_is_damaged_is_never_taken_for_no_rows(void)
             char path[64];
 
             snprintf(path, sizeof path, "/some/directory/or/other/%d", i);
-            catalog_pending_get(catalog, 1, path, &pending_row);
+            catalog_failed_get(catalog, 1, path, &failed);
         }
         check(catalog_checkpoint(catalog, 9999, &catalog_report) == REFUSED);
     }
@@ -181,32 +181,30 @@ a_failure_that_ends_the_transaction_is_final(void)
     pid_t child;
 
     begin_catalog();
-    put_lag(1, "/kept", 1, 1);
+    put_failed(1, "/kept", 1, 1);
     check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
     catalog_close(&catalog);
     child = fork();
     if (child == 0) {
         const struct rlimit little = { 100000, 100000 };
-        enum outcome outcome = DONE;
 
         check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
         signal(SIGXFSZ, SIG_IGN);
         check(setrlimit(RLIMIT_FSIZE, &little) == 0);
-        for (int i = 0; i < 200000 && outcome == DONE; i++) {
+        for (int i = 0; i < 200000 && !catalog_is_broken(catalog, &catalog_report); i++) {
             char path[64];
-            struct catalog_pending pending_row = { .backup = 1, .path = path, .seq = 2 };
 
             snprintf(path, sizeof path, "/refused/%d", i);
-            outcome = catalog_pending_put(catalog, &pending_row, &catalog_report);
+            put_failed(1, path, 2, 0);
         }
-        check(outcome == RETRY);
+        check(catalog_is_broken(catalog, &catalog_report));
         check(catalog_checkpoint(catalog, 2, &catalog_report) == RETRY);
         check(catalog_checkpoint_seq(catalog) == 1);
         _exit(0);
     }
     check(waitpid(child, &status, 0) == child && status == 0);
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == DONE);
-    check(catalog_checkpoint_seq(catalog) == 1 && sums_to(1, 1, 1) && lacks(1, "/kept"));
+    check(catalog_checkpoint_seq(catalog) == 1 && count_failed(1) == 1 && lacks(1, "/kept"));
     end_catalog();
 }
 

@@ -7,11 +7,12 @@
 
 static char gathered[4096];
 
-static void
-gather_lag(void *context, const struct catalog_pending *pending_row)
+static bool
+gather_failed(void *context, const struct catalog_failed *failed)
 {
     (void) context;
-    strcat(strcat(gathered, pending_row->path), " ");
+    strcat(strcat(gathered, failed->path), " ");
+    return true;
 }
 
 static void
@@ -22,52 +23,14 @@ gather_version(void *context, const struct catalog_row *version)
 }
 
 static bool
-by_path(const char *path, const char *after, size_t limit, const char *expected)
+by_path(const char *path, const char *expected)
 {
     gathered[0] = '\0';
-    catalog_pending_by_path(catalog, 1, path, after, limit, gather_lag, NULL);
-    return strcmp(gathered, expected) == 0;
-}
-
-static bool
-by_seq(uint64_t after, const char *after_path, size_t limit, const char *expected)
-{
-    gathered[0] = '\0';
-    catalog_pending_by_seq(catalog, 1, after, after_path, limit, gather_lag, NULL);
+    catalog_failed_each(catalog, 1, path, gather_failed, NULL);
     return strcmp(gathered, expected) == 0;
 }
 
 /* ---- rows ----------------------------------------------------------------------- */
-
-static void
-a_lag_comes_back_as_it_was(void)
-{
-    struct catalog_pending got,
-        given = { .backup = 7,
-            .path = "/a",
-            .seq = 12,
-            .kind = SYNC_TREE,
-            .mode = 0640,
-            .size = UINT64_MAX,
-            .since_ms = 1764000000000,
-            .failures = 3,
-            .backoff_until_ms = 1764000009999,
-            .is_dead = true,
-            .reason = "no route to it" };
-
-    begin_catalog();
-    check(catalog_pending_put(catalog, &given, &catalog_report) == DONE);
-    check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
-    reopen_catalog();
-    check(!catalog_pending_get(catalog, 6, "/a", &got));
-    check(catalog_pending_get(catalog, 7, "/a", &got));
-    check(got.backup == 7 && strcmp(got.path, "/a") == 0 && got.seq == 12);
-    check(got.kind == SYNC_TREE && got.mode == 0640 && got.size == UINT64_MAX);
-    check(got.since_ms == given.since_ms && got.failures == 3 && got.is_dead);
-    check(got.backoff_until_ms == given.backoff_until_ms && strcmp(got.reason, given.reason) == 0);
-    check(sums_to(7, 1, UINT64_MAX));
-    end_catalog();
-}
 
 static void
 a_version_comes_back_as_it_was(void)
@@ -142,47 +105,17 @@ a_subtree_is_neither_more_nor_less(void)
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         struct catalog_row version = { .path = paths[i], .seq = i };
 
-        put_lag(1, paths[i], i + 1, 1);
-        put_lag(2, paths[i], i + 1, 1);
+        put_failed(1, paths[i], i + 1, 1);
+        put_failed(2, paths[i], i + 1, 1);
         catalog_row_put(catalog, &version);
     }
-    check(by_path("/a", "", 100, "/a /a/b /a/b/c /a/c "));
-    check(by_path("/a", "", 2, "/a /a/b "));
-    check(by_path("/a", "/a/b", 100, "/a/b/c /a/c "));
-    check(by_path("/a", "/a/b", 0, ""));
-    check(by_path("/a/c", "", 100, "/a/c "));
-    check(by_path("/x", "", 100, ""));
-    check(by_path("/", "", 100, "/ /a /a! /a-b /a/b /a/b/c /a/c /a0 /ab /b "));
-    check(by_path("/", "/a/c", 2, "/a0 /ab "));
+    check(by_path("/a", "/a /a/b /a/b/c /a/c "));
+    check(by_path("/a/c", "/a/c "));
+    check(by_path("/x", ""));
+    check(by_path("/", "/ /a /a! /a-b /a/b /a/b/c /a/c /a0 /ab /b "));
     gathered[0] = '\0';
     check(catalog_rows(catalog, "/a", "/a", 2, gather_version, NULL) == 2);
     check(strcmp(gathered, "/a/b /a/b/c ") == 0);
-
-    catalog_pending_delete_below(catalog, 1, "/a");
-    check(by_path("/", "", 100, "/ /a /a! /a-b /a0 /ab /b "));
-    check(sums_to(1, 7, 7) && sums_to(2, 10, 10));
-    catalog_pending_delete_below(catalog, 1, "/");
-    check(by_path("/", "", 100, "/ "));
-    catalog_pending_delete_all(catalog, 2);
-    check(sums_to(1, 1, 1) && sums_to(2, 0, 0));
-    end_catalog();
-}
-
-static void
-rows_of_one_seq_are_paged_by_path(void)
-{
-    begin_catalog();
-    put_lag(1, "/new", 5, 1); /* a rename makes two paths pending */
-    put_lag(1, "/old", 5, 1);
-    put_lag(1, "/x", 4, 1);
-    put_lag(1, "/y", 9, 1);
-    put_lag(2, "/z", 1, 1);
-    check(by_seq(0, "", 1, "/x "));
-    check(by_seq(0, "", 2, "/x /new "));
-    check(by_seq(4, "/x", 1, "/new "));
-    check(by_seq(5, "/new", 1, "/old "));
-    check(by_seq(5, "/old", 10, "/y "));
-    check(by_seq(9, "/y", 10, ""));
     end_catalog();
 }
 
@@ -196,9 +129,9 @@ any_bytes_make_a_path(void)
     for (int i = 0; i < PATH_BYTES_MAX; i++)
         longest[i] = i % 200 ? 'p' : '/';
     begin_catalog();
-    put_lag(1, path, 1, 10);
-    put_lag(1, longest, 2, 20);
-    put_lag(1, "/it's; DROP TABLE lag --", 3, 30);
+    put_failed(1, path, 1, 10);
+    put_failed(1, longest, 2, 20);
+    put_failed(1, "/it's; DROP TABLE lag --", 3, 30);
     check(catalog_checkpoint(catalog, 3, &catalog_report) == DONE);
     reopen_catalog();
     check(lacks(1, path) && lacks(1, longest) && lacks(1, "/it's; DROP TABLE lag --"));
@@ -206,28 +139,8 @@ any_bytes_make_a_path(void)
     check(!lacks(1, longest));
     longest[3999] = 'p';
     gathered[0] = '\0';
-    check(catalog_pending_by_path(catalog, 1, longest, "", 9, gather_lag, NULL) == 1);
+    catalog_failed_each(catalog, 1, longest, gather_failed, NULL);
     check(strlen(gathered) == PATH_BYTES_MAX + 1);
-    end_catalog();
-}
-
-static void
-the_sums_follow_every_change(void)
-{
-    begin_catalog();
-    check(sums_to(1, 0, 0));
-    put_lag(1, "/a", 1, 100);
-    put_lag(1, "/b", 2, 10);
-    put_lag(2, "/a", 1, 5);
-    check(sums_to(1, 2, 110) && sums_to(2, 1, 5));
-    put_lag(1, "/a", 3, 1);
-    check(sums_to(1, 2, 11));
-    catalog_pending_delete(catalog, 1, "/b");
-    catalog_pending_delete(catalog, 1, "/b");
-    check(sums_to(1, 1, 1));
-    check(catalog_checkpoint(catalog, 3, &catalog_report) == DONE);
-    reopen_catalog();
-    check(sums_to(1, 1, 1) && sums_to(2, 1, 5) && sums_to(3, 0, 0));
     end_catalog();
 }
 
@@ -310,7 +223,7 @@ put_rows(unsigned count, uint64_t first_seq)
 
     for (unsigned i = 0; i < count; i++) {
         snprintf(path, sizeof path, "/default/resources/%08x.txt", i * 2654435761u);
-        put_lag(1, path, first_seq + i, 1024);
+        put_failed(1, path, first_seq + i, 1024);
         if (i % BATCH < BATCH - 1)
             continue;
         best = clock_ns() - start < best ? clock_ns() - start : best;
@@ -333,21 +246,118 @@ a_hundred_thousand_rows_are_put_quickly(void)
     start = clock_ns();
     reopen_catalog();
     opened_ns = clock_ns() - start;
-    check(sums_to(1, ROWS, ROWS * 1024));
-    printf("# lag_put %" PRIu64 " ns, again %" PRIu64 " ns, close and open %" PRIu64 " us\n",
-        put_ns, again_ns, opened_ns / 1000);
+    check(count_failed(1) == ROWS);
+    printf("# put %" PRIu64 " ns, again %" PRIu64 " ns, close and open %" PRIu64 " us\n", put_ns,
+        again_ns, opened_ns / 1000);
     check(put_ns < 50000); /* an fsync per row would take far longer */
     end_catalog();
 }
 
+/* ---- positions and failed paths ------------------------------------------------------------- */
+
+static bool
+gather_in_order(void *context, const struct catalog_row *row)
+{
+    uint64_t *last = context;
+
+    check(row->position > *last && row->position <= catalog_head(catalog));
+    *last = row->position;
+    strcat(gathered, row->kind == REMOVE ? "-" : "");
+    gather_version(NULL, row);
+    return true;
+}
+
+/* A minus marks a tombstone. */
+static bool
+rows_after_are(uint64_t position, const char *expected)
+{
+    gathered[0] = '\0';
+    catalog_rows_after(catalog, position, gather_in_order, &position);
+    return strcmp(gathered, expected) == 0;
+}
+
+static void
+a_moved_tree_has_its_new_rows_first_and_then_its_tombstones_deepest_first(void)
+{
+    uint64_t before;
+
+    begin_catalog();
+    put_version("/a/b/c", 1);
+    put_version("/a/b", 2);
+    put_version("/a/b/c", 3);
+    check(rows_after_are(0, "/a/b /a/b/c "));
+    before = catalog_head(catalog);
+    catalog_tree_remove(catalog, &(struct catalog_tree){ "/a", "/to", 4, 0 });
+    put_version("/later", 5);
+    check(rows_after_are(before, "/to/b /to/b/c -/a/b/c -/a/b /later "));
+    end_catalog();
+}
+
+static void
+positions_are_higher_after_each_rollback(void)
+{
+    begin_catalog();
+    put_version("/kept", 1);
+    check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
+    for (int i = 0; i < 3; i++) {
+        uint64_t seen;
+
+        put_version("/lost", 2);
+        seen = catalog_head(catalog);
+        reopen_catalog();
+        check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE); /* as every start does */
+        put_version("/new", 2);
+        check(rows_after_are(seen, "/new ") && rows_after_are(0, "/kept /new "));
+    }
+    end_catalog();
+}
+
+static void
+a_failed_path_keeps_its_tombstone(void)
+{
+    begin_catalog();
+    put_version("/d/failed", 1);
+    put_version("/d/passed", 2);
+    catalog_tree_remove(catalog, &(struct catalog_tree){ "/d", NULL, 3, 0 });
+    put_failed(1, "/d/failed", catalog_head(catalog), 0);
+    catalog_forget_passed(catalog, catalog_head(catalog));
+    check(rows_after_are(0, "-/d/failed "));
+    check(catalog_failed_delete(catalog, 1, "/d/failed"));
+    catalog_forget_passed(catalog, catalog_head(catalog));
+    check(rows_after_are(0, "") && catalog_forgotten(catalog) == catalog_head(catalog));
+    end_catalog();
+}
+
+static void
+a_failed_path_comes_back_as_it_was_until_another_session_begins(void)
+{
+    struct catalog_failed got;
+
+    begin_catalog();
+    catalog_failed_put(catalog,
+        &(struct catalog_failed){ "/a", 7, 1, 2, UINT64_MAX, 4, 5, 6, true, false, CAUSE_IO,
+            "why" });
+    check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
+    reopen_catalog();
+    check(!lacks(6, "/a") && catalog_failed_get(catalog, 7, "/a", &got));
+    check(got.position == 2 && got.size == UINT64_MAX && got.since_ns == 4 && got.since_seq == 5);
+    check(got.failures == 6 && got.is_quarantined && !got.is_refused && got.cause == CAUSE_IO);
+    check(strcmp(got.reason, "why") == 0);
+    check(catalog_failed_keep(catalog, 7, 1) == 1 && catalog_failed_keep(catalog, 7, 2) == 0);
+    end_catalog();
+}
+
 static const struct test tests[] = {
-    { "a lag comes back as it was", a_lag_comes_back_as_it_was },
+    { "a moved tree has its new rows first, and then its tombstones deepest first",
+        a_moved_tree_has_its_new_rows_first_and_then_its_tombstones_deepest_first },
+    { "positions are higher after each rollback", positions_are_higher_after_each_rollback },
+    { "a failed path keeps its tombstone", a_failed_path_keeps_its_tombstone },
+    { "a failed path comes back as it was, until another session begins",
+        a_failed_path_comes_back_as_it_was_until_another_session_begins },
     { "a version comes back as it was", a_version_comes_back_as_it_was },
     { "versions move with a directory", versions_move_with_a_directory },
     { "a subtree is neither more nor less", a_subtree_is_neither_more_nor_less },
-    { "rows of one seq are paged by path", rows_of_one_seq_are_paged_by_path },
     { "any bytes make a path", any_bytes_make_a_path },
-    { "the sums follow every change", the_sums_follow_every_change },
     { "a backup keeps its id and no other ever gets it",
         a_backup_keeps_its_id_and_no_other_ever_gets_it },
     { "a backup may take a free name only", a_backup_may_take_a_free_name_only },

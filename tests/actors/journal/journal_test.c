@@ -85,23 +85,22 @@ a_rename_that_waits_holds_up_no_checkpoint(void)
 }
 
 static uint64_t
-attempt_at(uint64_t store)
+next_attempt(void)
 {
-    check(journal_receive(store == 0 ? to_primary : to_backup)->tag == APPLY);
+    check(journal_receive(to_primary)->tag == APPLY);
     return envelope_message(journal_heard)->apply.attempt;
 }
 
 static void
-say_applied(uint64_t store, uint64_t attempt)
+say_applied(uint64_t attempt)
 {
-    journal_send(
-        (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
+    journal_send((struct message){ .tag = APPLIED, .applied = { .attempt = attempt } });
 }
 
 static void
-applied(uint64_t store)
+applied(void)
 {
-    say_applied(store, attempt_at(store));
+    say_applied(next_attempt());
 }
 
 static bool
@@ -123,7 +122,7 @@ who_gives_up_is_waited_for_no_longer(void)
             .path = view_of("/d"),
             .targets = 1,
             .acks = UINT64_MAX } });
-    applied(0);
+    applied();
     check(journal_receive(to_router)->tag == COMMITTED &&
         !envelope_message(journal_heard)->committed.is_final);
     for (uint64_t request = 2; request < 4; request++)
@@ -133,7 +132,7 @@ who_gives_up_is_waited_for_no_longer(void)
     journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
     check(router_hears_the_end_of(3, CAUSE_QUORUM));
     journal_send((struct message){ .tag = GIVE_UP, .give_up = { 3 } });
-    applied(1);
+    backup_catch_up(to_backup);
     check(router_hears_the_end_of(2, CAUSE_NONE));
     journal_end();
 }
@@ -149,12 +148,12 @@ a_last_checkpoint_covers_all(void)
     check(journal_receive(to_supervisor)->tag == FINISHED &&
         envelope_message(journal_heard)->finished.seq == 0);
     commit_mkdirs(1);
-    applied(0);
+    applied();
     journal_send((struct message){ .tag = FINISH });
     check(journal_receive(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
-    applied(0);
+    applied();
     journal_flushed(ticket);
     check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(ticket);
@@ -174,7 +173,7 @@ one_checkpoint_ends_before_the_next_begins(void)
     check(journal_receive(to_primary)->tag == FLUSH);
     ticket = envelope_message(journal_heard)->flush.ticket;
     commit_mkdirs(1);
-    applied(0);
+    applied();
     journal_send((struct message){ .tag = FINISH });
     check(!inbox_wait(to_primary, -1, SOON_MS));
     journal_flushed(ticket);
@@ -191,7 +190,7 @@ a_checkpoint_whose_flush_failed_is_none(void)
 {
     journal_begin();
     commit_mkdirs(1);
-    applied(0);
+    applied();
     journal_send((struct message){ .tag = FINISH });
     check(journal_receive(to_primary)->tag == FLUSH);
     journal_send((struct message){ .tag = FLUSHED,
@@ -200,66 +199,6 @@ a_checkpoint_whose_flush_failed_is_none(void)
             .cause = CAUSE_IO,
             .reason = view_of("as the test wants") } });
     check(journal_receive(to_supervisor)->tag == FATAL);
-    journal_end();
-}
-
-static void
-no_more_than_write_concurrency_is_under_way(void)
-{
-    uint64_t attempts[PUTS];
-
-    journal_begin();
-    for (unsigned i = 0; i < PUTS; i++) {
-        char path[32];
-
-        snprintf(path, sizeof path, "/d%u", i);
-        journal_send((struct message){ .tag = COMMIT,
-            .commit = { .request = i + 1, .kind = MKDIR, .path = view_of(path), .targets = 1 } });
-        applied(0);
-        check(journal_receive(to_router)->tag == COMMITTED);
-    }
-    for (unsigned i = 0; i < PUTS; i++) {
-        check(journal_receive(to_backup)->tag == APPLY);
-        attempts[i] = envelope_message(journal_heard)->apply.attempt;
-        if (i + 1 < JOURNAL_CONCURRENCY)
-            continue;
-        envelope_close(&journal_heard);
-        journal_heard = inbox_wait(to_backup, -1, 1);
-        check(!journal_heard);
-        journal_send((struct message){ .tag = APPLIED,
-            .applied = { .store = 1, .attempt = attempts[i + 1 - JOURNAL_CONCURRENCY] } });
-    }
-    journal_end();
-}
-
-static bool
-backup_is_to_copy(const char *path)
-{
-    return journal_receive(to_backup)->tag == APPLY &&
-        view_is(envelope_message(journal_heard)->apply.path, path);
-}
-
-/*
- * After a power cut, a torn copy may have the right size and time. No comparison would detect the
- * damage.
- */
-static void
-what_was_found_wrong_is_pending_for_sure_before_it_is_copied(void)
-{
-    journal_begin();
-    journal_send((struct message){ .tag = MEND, .mend = { .path = view_of("/a") } });
-    check(journal_receive(to_backup)->apply.compares);
-    journal_send((struct message){ .tag = APPLIED,
-        .applied = { .store = 1,
-            .attempt = envelope_message(journal_heard)->apply.attempt,
-            .outcome = RETRY,
-            .cause = CAUSE_CONFLICT } });
-    check(backup_is_to_copy("/a"));
-    journal_run("cp -a \"$PWD\" \"$PWD-cut\""); /* the state after a crash right now */
-    journal_stop();
-    journal_run("rm -r \"$PWD\" && mv \"$PWD-cut\" \"$PWD\"");
-    journal_start();
-    check(backup_is_to_copy("/a"));
     journal_end();
 }
 
@@ -280,22 +219,28 @@ is_down(void)
 }
 
 static void
-report_place(uint64_t store, const char *reason)
+report_place(uint64_t backup, uint64_t session, const char *reason)
 {
-    journal_send((struct message){ .tag = REACHED, .reached = { store, view_of(reason) } });
+    journal_send((struct message){ .tag = PROGRESS,
+        .progress = { backup, session, .reason = view_of(reason) } });
 }
 
-/* A hung store may remain after a reload, although its backup was removed or has a new place. */
+/* A hung actor may remain after a reload, although its backup was removed or has a new place. */
 static void
 a_backup_is_down_by_its_own_place_only(void)
 {
+    uint64_t session;
+
     journal_begin();
-    report_place(2, "not mounted");
-    report_place(1 + BACKUPS_MAX, "not mounted");
+    check(journal_receive(to_backup)->tag == ASSIGN);
+    session = envelope_message(journal_heard)->assign.session;
+    report_place(0, 1, "an earlier assignment");
+    report_place(1, session, "not mounted");
+    report_place(BACKUPS_MAX, session, "not mounted");
     check(!is_down());
-    report_place(1, "not mounted");
+    report_place(0, session, "not mounted");
     check(is_down());
-    report_place(1, "");
+    report_place(0, session, "");
     check(!is_down());
     journal_end();
 }
@@ -321,7 +266,7 @@ static void
 done_on_the_primary(enum change_kind kind, const char *path, const char *to)
 {
     commit_file(kind, path, to, 0);
-    applied(0);
+    applied();
     check(router_hears_the_end_of(1, CAUSE_NONE));
 }
 
@@ -334,9 +279,8 @@ begin_with_redirected_file(void)
     journal_begin();
     journal_redirects = "";
     done_on_the_primary(PUT, "/default/resources/a.bin", "");
-    for (unsigned i = 0; i < 3; i++)
-        applied(1); /* the backup sweeps, gets the file, and keeps the content */
-    applied(0);     /* the primary proves its file */
+    backup_answer(backup_await_keep(to_backup), DONE, CAUSE_NONE);
+    applied(); /* the primary proves its file */
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
 }
@@ -388,10 +332,10 @@ a_number_is_never_used_twice(void)
     journal_stop(); /* without a checkpoint */
     journal_open();
     for (unsigned i = 0; i < CHANGES; i++)
-        say_applied(0, journal_receive(to_primary)->apply.attempt);
+        say_applied(journal_receive(to_primary)->apply.attempt);
     check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    say_applied(0, journal_receive(to_primary)->apply.attempt); /* stages are removed */
+    say_applied(journal_receive(to_primary)->apply.attempt); /* stages are removed */
     check(journal_receive(to_supervisor)->tag == SERVING);
     check(last >= CHANGES && envelope_message(journal_heard)->serving.seq >= last);
     journal_end();
@@ -405,10 +349,10 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
 
     begin_with_redirected_file();
     commit_file(STUB, "/default/resources/a.bin", "", 1);
-    attempt = attempt_at(0);
+    attempt = next_attempt();
     journal_send((struct message){ .tag = FINISH });
     check(journal_receive(to_primary)->tag == FLUSH);
-    say_applied(0, attempt);
+    say_applied(attempt);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
     check(journal_receive(to_primary)->tag == APPLY);
     check(
@@ -435,7 +379,18 @@ what_cannot_be_read_is_not_all_right(void)
     journal_end();
 }
 
+static void
+a_backup_gets_write_concurrency_as_its_limit(void)
+{
+    journal_begin();
+    check(journal_receive(to_backup)->tag == ASSIGN && journal_receive(to_backup)->tag == TUNE);
+    check(envelope_message(journal_heard)->tune.concurrency == JOURNAL_CONCURRENCY);
+    journal_end();
+}
+
 static const struct test tests[] = {
+    { "a backup gets write_concurrency as its limit",
+        a_backup_gets_write_concurrency_as_its_limit },
     { "a number is never used twice", a_number_is_never_used_twice },
     { "what cannot be read is not taken for all right", what_cannot_be_read_is_not_all_right },
     { "a checkpoint has the maps of all its changes",
@@ -444,10 +399,6 @@ static const struct test tests[] = {
         a_file_that_was_away_and_came_back_stays },
     { "a file stays that is no longer redirected", a_file_stays_that_is_no_longer_redirected },
     { "a backup is down by its own place only", a_backup_is_down_by_its_own_place_only },
-    { "no more than write_concurrency is under way to a backup",
-        no_more_than_write_concurrency_is_under_way },
-    { "what was found wrong is pending for sure before it is copied",
-        what_was_found_wrong_is_pending_for_sure_before_it_is_copied },
     { "a last checkpoint covers all", a_last_checkpoint_covers_all },
     { "one checkpoint ends before the next begins", one_checkpoint_ends_before_the_next_begins },
     { "a checkpoint whose flush failed is none", a_checkpoint_whose_flush_failed_is_none },

@@ -4,8 +4,6 @@
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
-enum { SOON_MS = 1000 };
-
 static struct inbox *to_other;
 
 static void
@@ -20,7 +18,7 @@ begin_with_two_targets(void)
 
     both[1].name = "b2";
     both[1].args.place = "there";
-    to_other = inbox_open("store/2");
+    to_other = inbox_open("backup/1");
     journal_redirects = "{\"type\": \"FileExtensionPolicy\", \"extensions\": [\"bin\"], "
                         "\"target\": [\"b1\", \"b2\"]}";
     journal_begin_with(both, 2, JOURNAL_CONCURRENCY);
@@ -44,58 +42,26 @@ write_redirected(void)
     check(journal_receive(to_router)->tag == COMMITTED);
 }
 
-/* Answer orders until the order to keep the file. That order gets `outcome` and `cause`. */
 static void
-answer(struct inbox *inbox, uint64_t store, enum outcome outcome, enum cause cause)
-{
-    bool is_to_keep;
-
-    do {
-        const struct message *m = journal_receive(inbox);
-
-        check(m->tag == APPLY);
-        is_to_keep = m->apply.kind == APPLY_KEEP;
-        journal_send((struct message){ .tag = APPLIED,
-            .applied = { .store = store,
-                .attempt = m->apply.attempt,
-                .outcome = is_to_keep ? outcome : DONE,
-                .cause = is_to_keep ? cause : CAUSE_NONE,
-                .reason = view_of("as the test wants") } });
-    } while (!is_to_keep);
-}
-
-static bool
-gets_only_probes(struct inbox *inbox)
-{
-    do {
-        envelope_close(&journal_heard);
-        journal_heard = inbox_wait(inbox, -1, SOON_MS);
-    } while (journal_heard && envelope_message(journal_heard)->tag == REACH);
-    return !journal_heard;
-}
-
-/* Like a worker with its files in memory. */
-static void
-a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other(void)
+a_target_that_can_keep_nothing_holds_up_no_other(void)
 {
     begin_with_two_targets();
     write_redirected();
-    answer(to_backup, 1, REFUSED, CAUSE_UNSUPPORTED);
-    answer(to_other, 2, DONE, CAUSE_NONE);
+    backup_answer(backup_await_keep(to_backup), REFUSED, CAUSE_UNSUPPORTED);
+    backup_answer(backup_await_keep(to_other), DONE, CAUSE_NONE);
     check(!journal_receive_soon(to_router)); /* until the primary's file is proved */
     check(journal_receive(to_primary)->apply.kind == APPLY_PROVE);
     journal_send((struct message){ .tag = APPLIED,
         .applied = { .attempt = envelope_message(journal_heard)->apply.attempt } });
     check(journal_receive(to_router)->tag == OFFLOAD &&
         envelope_message(journal_heard)->offload.content_id == 1);
-    check(gets_only_probes(to_backup));
     journal_end();
     inbox_close(&to_other);
 }
 
 static const struct test tests[] = {
-    { "a target that can keep nothing is not asked again, and holds up no other",
-        a_target_that_can_keep_nothing_is_not_asked_again_and_holds_up_no_other },
+    { "a target that can keep nothing holds up no other",
+        a_target_that_can_keep_nothing_holds_up_no_other },
 };
 
 TEST_MAIN(tests)

@@ -1,6 +1,6 @@
 /* The journal changes its configuration while changes and waiting clients are under way. */
 
-#include "actors/store/store.h"
+#include "conf/conf.h"
 #include "tests/actors/support/journal_place.h"
 #include "tests/check.h"
 
@@ -14,24 +14,6 @@ backup(const char *name, const char *place)
         .receives = true };
 }
 
-static void
-say_applied(uint64_t store, uint64_t attempt)
-{
-    journal_send(
-        (struct message){ .tag = APPLIED, .applied = { .store = store, .attempt = attempt } });
-}
-
-/* The next APPLY of this path. */
-static uint64_t
-attempt_at(struct inbox *store, const char *path)
-{
-    const struct message *m = journal_receive(store);
-
-    while (m->tag != APPLY || !view_is(m->apply.path, path))
-        m = journal_receive(store);
-    return m->apply.attempt;
-}
-
 /* For the first backup of the router's configuration. */
 static uint64_t
 commit(uint64_t request, const char *path)
@@ -41,15 +23,17 @@ commit(uint64_t request, const char *path)
             .kind = PUT,
             .path = view_of(path),
             .mode = 0644,
+            .hash = view_of("the 32 bytes of the file's hash."),
             .targets = 1,
             .acks = 1 } });
-    return attempt_at(to_primary, path);
+    check(journal_receive(to_primary)->tag == APPLY);
+    return envelope_message(journal_heard)->apply.attempt;
 }
 
 static void
 begin_wait(uint64_t attempt)
 {
-    say_applied(0, attempt);
+    journal_send((struct message){ .tag = APPLIED, .applied = { .attempt = attempt } });
     check(journal_receive(to_router)->tag == COMMITTED &&
         !envelope_message(journal_heard)->committed.is_final);
 }
@@ -64,12 +48,12 @@ ends(uint64_t request, uint64_t acked)
 }
 
 static struct inbox *
-open_store(uint64_t serial)
+open_backup(uint64_t serial)
 {
-    char name[STORE_NAME_BYTES];
+    char name[MAILBOX_NAME_BYTES], kind[] = "local";
 
-    store_name(name, 1 + serial);
-    return inbox_open(name);
+    return inbox_open(
+        backup_mailbox(&(struct conf_backend){ .kind = kind, .serial = serial }, name));
 }
 
 static void
@@ -80,7 +64,7 @@ begin(void)
     journal_begin_with(&one, 1, JOURNAL_CONCURRENCY);
 }
 
-/* The second write has replaced the first write's queue entry, and the stored version. */
+/* The second write has replaced the first write's row. */
 static void
 a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be(void)
 {
@@ -103,46 +87,48 @@ changes_follow_their_backup_to_another_index_and_reach_a_new_backup(void)
 {
     const struct journal_backup next[] = { backup("new", "there"), backup("b1", "here") };
     static const char *const paths[] = { "/sent", "/logged", "/planned" };
-    uint64_t sent, logged;
+    struct backup_work sent;
+    uint64_t logged;
     struct inbox *to_new;
 
     begin();
     begin_wait(commit(1, paths[0]));
-    sent = attempt_at(to_backup, paths[0]);
+    sent = backup_await_offer(to_backup, paths[0]);
     logged = commit(2, paths[1]);
-    to_new = open_store(journal_reload(next, 2));
-    check(journal_receive(to_backup)->tag == RECONFIGURE);
-    say_applied(1, sent);
+    to_new = open_backup(journal_reload(next, 2));
+    backup_answer(sent, DONE, CAUSE_NONE);
     check(ends(1, 1));
     for (uint64_t i = 1; i < 3; i++) {
         begin_wait(i == 1 ? logged : commit(3, paths[i]));
-        attempt_at(to_new, paths[i]);
-        say_applied(1, attempt_at(to_backup, paths[i]));
+        backup_answer(backup_await_offer(to_backup, paths[i]), DONE, CAUSE_NONE);
         check(ends(1 + i, 1));
     }
     journal_reloaded();
+    for (size_t i = 1; i < 3; i++)
+        backup_await_offer(to_new, paths[i]);
     inbox_close(&to_new);
     journal_end();
 }
 
 /* The backup also has another index. */
 static void
-only_the_new_store_acknowledges(void)
+only_the_new_actor_acknowledges(void)
 {
     const struct journal_backup next[] = { backup("new", "far"), backup("b1", "there") };
-    uint64_t serial, attempt, again;
+    struct backup_work attempt, again;
+    uint64_t serial;
     struct inbox *to_new;
 
     begin();
     begin_wait(commit(1, "/f"));
-    attempt = attempt_at(to_backup, "/f");
+    attempt = backup_await_offer(to_backup, "/f");
     serial = journal_reload(next, 2) + 1; /* the next slot */
-    to_new = open_store(serial);
-    again = attempt_at(to_new, "/f");
-    say_applied(1, attempt);
-    say_applied(1, again);
+    to_new = open_backup(serial);
+    journal_reloaded();
+    again = backup_await_offer(to_new, "/f");
+    backup_answer(attempt, DONE, CAUSE_NONE);
     check(!journal_receive_soon(to_router));
-    say_applied(1 + serial, again);
+    backup_answer(again, DONE, CAUSE_NONE);
     check(ends(1, 1));
     inbox_close(&to_new);
     journal_end();
@@ -153,7 +139,7 @@ static const struct test tests[] = {
         a_file_that_was_written_again_is_waited_for_no_longer_where_it_may_not_be },
     { "changes follow their backup to another index, and reach a new backup",
         changes_follow_their_backup_to_another_index_and_reach_a_new_backup },
-    { "only the new store of a backup acknowledges", only_the_new_store_acknowledges },
+    { "only the new actor of a backup acknowledges", only_the_new_actor_acknowledges },
 };
 
 TEST_MAIN(tests)

@@ -85,21 +85,20 @@ what_cannot_be_read_is_told_as_the_backend_said_it(void)
 }
 
 static void
-a_store_fetches_into_its_own_mailbox(void)
+the_store_fetches_bytes(void)
 {
     struct message fetch = { .tag = FETCH,
-        .fetch = { .mailbox = view_of("backup-1"),
-            .attempt = 42,
+        .fetch = { .attempt = 42,
             .path = view_of("/default/resources/a.txt"),
             .offset = 4,
             .length = 100 } };
-    struct inbox *backup;
+    struct inbox *store;
     const struct message_chunk *chunk;
 
     begin_reader();
-    backup = inbox_open("backup-1");
+    store = inbox_open("store/0");
     tell_reader(&fetch);
-    check(hear(backup)->tag == CHUNK);
+    check(hear(store)->tag == CHUNK);
     chunk = &envelope_message(heard)->chunk;
     check(chunk->attempt == 42 && chunk->outcome == DONE && chunk->offset == 4);
     check(chunk->size == 8 && chunk->version != 0 && (chunk->mode & 0777) == 0640);
@@ -107,10 +106,10 @@ a_store_fetches_into_its_own_mailbox(void)
 
     fetch.fetch.path = view_of("/default/resources/gone");
     tell_reader(&fetch);
-    chunk = &hear(backup)->chunk;
+    chunk = &hear(store)->chunk;
     check(chunk->attempt == 42 && chunk->outcome == REFUSED && chunk->cause == CAUSE_NOT_FOUND);
     check(chunk->reason.length > 0);
-    inbox_close(&backup);
+    inbox_close(&store);
     end_reader();
 }
 
@@ -333,7 +332,7 @@ static const struct test tests[] = {
     { "a large file comes in chunks of one version", a_large_file_comes_in_chunks_of_one_version },
     { "what cannot be read is told as the backend said it",
         what_cannot_be_read_is_told_as_the_backend_said_it },
-    { "a store fetches into its own mailbox", a_store_fetches_into_its_own_mailbox },
+    { "the store fetches bytes", the_store_fetches_bytes },
     { "a long search keeps nobody waiting", a_long_search_keeps_nobody_waiting },
     { "a backend that ends late gives the same answers",
         a_backend_that_ends_late_gives_the_same_answers },

@@ -73,7 +73,7 @@ who_is_late_is_left_alone_until_it_has_answered(void)
     read_from_all();
     late = asked(FIRST);
     still_clock_pass_ms(LATE_MS - 1);
-    check(!inbox_wait(scene_replicas[LAST], -1, LATE_MS));
+    check(!inbox_wait(scene_prover, -1, LATE_MS));
     still_clock_pass_ms(1);
     last_answers();
     still_clock_pass_ms(10 * BACKOFF_MS);

@@ -8,7 +8,7 @@
 
 #define FILE_URI "viking://resources/a.txt"
 
-enum { PIECE = 1 << 20 /* chunk_bytes */ };
+enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */ };
 
 static const uint64_t a_ping = UINT64_C(1) << 63 | 1; /* an id in libknarr's format */
 
@@ -16,16 +16,16 @@ static const uint64_t a_ping = UINT64_C(1) << 63 | 1; /* an id in libknarr's for
 static void *
 begin_upload(uint64_t id)
 {
-    static const char bytes[PIECE];
+    static const char bytes[PIECE_BYTES];
     void *client = client_greeted();
 
     client_send_with(client,
         (struct message){ .tag = WRITE,
             .write = { .id = id,
                 .uri = view_of(FILE_URI),
-                .size = PIECE + 3,
+                .size = PIECE_BYTES + 3,
                 .acks = UINT64_MAX } },
-        bytes, PIECE);
+        bytes, PIECE_BYTES);
     check(client_asks(client, (struct message){ .tag = PING, .ping = { a_ping } })->id == a_ping);
     return client;
 }
@@ -34,8 +34,8 @@ static void
 end_upload(void *client, uint64_t id)
 {
     client_send_with(client,
-        (struct message){ .tag = DATA, .data = { .id = id, .offset = PIECE, .last = true } }, "end",
-        3);
+        (struct message){ .tag = DATA, .data = { .id = id, .offset = PIECE_BYTES, .last = true } },
+        "end", 3);
 }
 
 static void

@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-enum { PIECE = 1 << 20 /* chunk_bytes */ };
+enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */ };
 
 static const struct clock_source *clock_real;
 static _Atomic uint64_t ahead_ns;
@@ -23,7 +23,7 @@ shifted_ns(void)
 static ssize_t
 pwrite_when_it_can(int fd, const void *from, size_t length, off_t offset)
 {
-    while (is_stalled && length == PIECE)
+    while (is_stalled && length == PIECE_BYTES)
         poll(NULL, 0, 1);
     return disk_real.pwrite(fd, from, length, offset);
 }
@@ -35,7 +35,7 @@ static void
 a_client_is_not_to_blame_for_a_slow_store(void)
 {
     const struct clock_source shifted = { shifted_ns, clock_source->wall_ns };
-    static char bytes[PIECE];
+    static char bytes[PIECE_BYTES];
     struct disk slow = disk_real;
     void *client;
 
@@ -51,9 +51,9 @@ a_client_is_not_to_blame_for_a_slow_store(void)
         (struct message){ .tag = WRITE,
             .write = { .id = 1,
                 .uri = view_of("viking://resources/a.txt"),
-                .size = 2 * PIECE,
+                .size = 2 * PIECE_BYTES,
                 .acks = UINT64_MAX } },
-        bytes, PIECE);
+        bytes, PIECE_BYTES);
     for (int i = 0; i < 10; i++) {
         ahead_ns += UINT64_C(10000000000);
         check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
@@ -61,8 +61,8 @@ a_client_is_not_to_blame_for_a_slow_store(void)
     is_stalled = false;
     check(client_receive(client)->tag == GO);
     client_send_with(client,
-        (struct message){ .tag = DATA, .data = { .id = 1, .offset = PIECE, .last = true } }, bytes,
-        PIECE);
+        (struct message){ .tag = DATA, .data = { .id = 1, .offset = PIECE_BYTES, .last = true } },
+        bytes, PIECE_BYTES);
     check(client_answer(client)->outcome == DONE);
     server_end();
     disk = &disk_real;

@@ -9,9 +9,9 @@
 
 #define FILE_URI "viking://resources/a.txt"
 
-enum { PIECE = 1 << 20 /* chunk_bytes */, WRITE_ID = 1 };
+enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */, WRITE_ID = 1 };
 
-static char bytes[PIECE];
+static char bytes[PIECE_BYTES];
 
 /* The server looks up the file's mode and begins the stage. */
 static void
@@ -21,10 +21,10 @@ begin_write(void *client, uint64_t mode)
         (struct message){ .tag = WRITE,
             .write = { .id = WRITE_ID,
                 .uri = view_of(FILE_URI),
-                .size = 2 * PIECE,
+                .size = 2 * PIECE_BYTES,
                 .mode = mode,
                 .acks = UINT64_MAX } },
-        bytes, PIECE);
+        bytes, PIECE_BYTES);
     check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
 }
 
@@ -32,8 +32,9 @@ static const struct message_answer *
 end_write(void *client)
 {
     client_send_with(client,
-        (struct message){ .tag = DATA, .data = { .id = WRITE_ID, .offset = PIECE, .last = true } },
-        bytes, PIECE);
+        (struct message){ .tag = DATA,
+            .data = { .id = WRITE_ID, .offset = PIECE_BYTES, .last = true } },
+        bytes, PIECE_BYTES);
     return client_answer(client);
 }
 

@@ -12,9 +12,9 @@
 
 #define FILE_URI "viking://resources/a.txt"
 
-enum { PIECE = 1 << 20 /* chunk_bytes */ };
+enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */ };
 
-static char bytes[2 * PIECE];
+static char bytes[2 * PIECE_BYTES];
 
 static struct message
 writing(uint64_t how, uint64_t offset, uint64_t size)
@@ -86,7 +86,7 @@ what_is_wrong_with_a_write_is_told_at_once(void)
         { "a mode is permission bits", 0, 0, 010000, 0 },
         { "and no more", 0, 0, UINT64_MAX, 0 },
         { "the body is longer than the size", 0, 2, 0, 3 },
-        { "the body is longer than a chunk", 0, 2 * PIECE, 0, PIECE + 1 },
+        { "the body is longer than a chunk", 0, 2 * PIECE_BYTES, 0, PIECE_BYTES + 1 },
     };
     void *client;
 
@@ -125,7 +125,7 @@ data_must_fit(void)
         { "an overlap", 100, 2, 10, false, CAUSE_INVALID_ARGUMENT },
         { "more than announced", 100, 3, 98, false, CAUSE_INVALID_ARGUMENT },
         { "less than announced", 100, 3, 96, true, CAUSE_INVALID_ARGUMENT },
-        { "more than a chunk", 2 * PIECE, 3, PIECE + 1, false, CAUSE_INVALID_ARGUMENT },
+        { "more than a chunk", 2 * PIECE_BYTES, 3, PIECE_BYTES + 1, false, CAUSE_INVALID_ARGUMENT },
     };
     void *client;
 
@@ -199,13 +199,13 @@ bytes_follow_a_large_file(void)
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
     snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
-    check(truncate(path, 8 * PIECE) == 0);
+    check(truncate(path, 8 * PIECE_BYTES) == 0);
     client_send_with(client, writing(1, 0, UINT64_MAX), "abc", 3);
-    for (uint64_t offset = 3; offset < 2 * PIECE; offset += PIECE / 2)
-        client_send_with(client, data(offset, false), bytes, PIECE / 2);
-    client_send_with(client, data(2 * PIECE + 3, true), "def", 3);
+    for (uint64_t offset = 3; offset < 2 * PIECE_BYTES; offset += PIECE_BYTES / 2)
+        client_send_with(client, data(offset, false), bytes, PIECE_BYTES / 2);
+    client_send_with(client, data(2 * PIECE_BYTES + 3, true), "def", 3);
     answer = next_answer(client);
-    check(answer->outcome == DONE && answer->size == 10 * PIECE + 6);
+    check(answer->outcome == DONE && answer->size == 10 * PIECE_BYTES + 6);
     server_end();
 }
 
@@ -221,11 +221,11 @@ no_bytes_leave_a_large_file_as_it_is(void)
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
     snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
-    check(truncate(path, 2 * PIECE) == 0);
+    check(truncate(path, 2 * PIECE_BYTES) == 0);
     for (uint64_t how = 1; how <= 3; how += 2) {
         client_send(client, writing(how, 0, 0));
         answer = next_answer(client);
-        check(answer->outcome == DONE && answer->size == 2 * PIECE);
+        check(answer->outcome == DONE && answer->size == 2 * PIECE_BYTES);
     }
     server_end();
 }
@@ -265,10 +265,10 @@ nobody_sends_more_than_the_credit(void)
     other = client_greeted();
     client_send_with(one, writing(1, 0, 2), "1", 1);
     check(client_asks(one, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_send_with(other, writing(1, 0, 2 * PIECE), "abc", 3);
-    client_send_with(other, data(3, false), bytes, PIECE - 3);
+    client_send_with(other, writing(1, 0, 2 * PIECE_BYTES), "abc", 3);
+    client_send_with(other, data(3, false), bytes, PIECE_BYTES - 3);
     check(client_asks(other, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
-    client_send_with(other, data(PIECE, false), "x", 1);
+    client_send_with(other, data(PIECE_BYTES, false), "x", 1);
     check(ends_with(other, CAUSE_INVALID_OPERATION));
     client_send_with(one, data(1, true), "2", 1);
     check(next_answer(one)->outcome == DONE);
@@ -284,15 +284,15 @@ credit_comes_back_as_it_is_used(void)
 
     server_begin("");
     client = client_greeted();
-    client_send_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
-    while (returned < PIECE) {
+    client_send_with(client, writing(0, 0, 2 * PIECE_BYTES), bytes, PIECE_BYTES);
+    while (returned < PIECE_BYTES) {
         const struct message *message = client_receive(client);
 
         check(message->tag == GO && message->go.credit > 0);
         returned += message->go.credit;
     }
-    check(returned == PIECE);
-    client_send_with(client, data(PIECE, true), bytes, PIECE);
+    check(returned == PIECE_BYTES);
+    client_send_with(client, data(PIECE_BYTES, true), bytes, PIECE_BYTES);
     check(next_answer(client)->outcome == DONE);
     server_end();
 }
@@ -333,10 +333,10 @@ a_cancelled_upload_leaves_nothing(void)
                       (struct message){ .tag = DELETE,
                           .delete = { .id = 2, .uri = view_of(FILE_URI), .acks = UINT64_MAX } })
                       ->outcome == DONE);
-        client_send_with(client, writing(how, 0, UINT64_MAX), bytes, PIECE);
-        client_send_with(client, data(PIECE, false), bytes, PIECE);
+        client_send_with(client, writing(how, 0, UINT64_MAX), bytes, PIECE_BYTES);
+        client_send_with(client, data(PIECE_BYTES, false), bytes, PIECE_BYTES);
         client_send(client, (struct message){ .tag = CANCEL, .cancel = { 1 } });
-        client_send_with(client, data(2 * PIECE, true), bytes, PIECE);
+        client_send_with(client, data(2 * PIECE_BYTES, true), bytes, PIECE_BYTES);
         client_send(client, (struct message){ .tag = PING, .ping = { 3 } });
         check(next_answer(client)->id == 3);
         check(nothing_is_left());
@@ -368,13 +368,13 @@ what_is_refused_behind_its_stage_leaves_nothing(void)
         server_begin("");
         client = client_greeted();
         other = client_greeted();
-        client_send_with(client, writing(rows[i].how, 0, 2 * PIECE), bytes, PIECE);
+        client_send_with(client, writing(rows[i].how, 0, 2 * PIECE_BYTES), bytes, PIECE_BYTES);
         check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
         if (rows[i].makes_directory)
             check(client_asks(other, make)->outcome == DONE);
         else
             client_writes(other, FILE_URI, "other");
-        client_send_with(client, data(PIECE, true), bytes, PIECE);
+        client_send_with(client, data(PIECE_BYTES, true), bytes, PIECE_BYTES);
         check(ends_with(client, rows[i].cause));
         check(nothing_is_left());
         server_end();
@@ -460,8 +460,8 @@ a_stage_that_cannot_be_looked_at_is_not_promised(void)
     disk = &blind;
     server_begin("");
     client = client_greeted();
-    client_send_with(client, writing(0, 0, 2 * PIECE), bytes, PIECE);
-    client_send_with(client, data(PIECE, true), bytes, PIECE);
+    client_send_with(client, writing(0, 0, 2 * PIECE_BYTES), bytes, PIECE_BYTES);
+    client_send_with(client, data(PIECE_BYTES, true), bytes, PIECE_BYTES);
     check(ends_with(client, CAUSE_IO));
     check(nothing_is_left());
     server_end();

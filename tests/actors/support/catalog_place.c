@@ -35,29 +35,27 @@ end_catalog(void)
 }
 
 void
-put_lag(uint32_t backup, const char *path, uint64_t seq, uint64_t size)
+put_failed(uint32_t backup, const char *path, uint64_t position, uint64_t size)
 {
-    struct catalog_pending pending_row = { .backup = backup,
+    struct catalog_failed failed = { .backup = backup,
         .path = path,
-        .seq = seq,
+        .position = position,
+        .reason = "",
         .size = size };
 
-    check(catalog_pending_put(catalog, &pending_row, &catalog_report) == DONE);
+    catalog_failed_put(catalog, &failed);
 }
 
 bool
 lacks(uint32_t backup, const char *path)
 {
-    struct catalog_pending pending_row;
+    struct catalog_failed failed;
 
-    return catalog_pending_get(catalog, backup, path, &pending_row);
+    return catalog_failed_get(catalog, backup, path, &failed);
 }
 
-bool
-sums_to(uint32_t backup, uint64_t rows, uint64_t bytes)
+uint64_t
+count_failed(uint32_t backup)
 {
-    uint64_t has_rows, has_bytes;
-
-    catalog_pending_sum(catalog, backup, &has_rows, &has_bytes);
-    return has_rows == rows && has_bytes == bytes;
+    return catalog_failed_keep(catalog, backup, EVERY_SESSION);
 }

@@ -15,8 +15,8 @@ void begin_catalog(void);
 void reopen_catalog(void);
 void end_catalog(void);
 
-void put_lag(uint32_t backup, const char *path, uint64_t seq, uint64_t size);
+void put_failed(uint32_t backup, const char *path, uint64_t position, uint64_t size);
 bool lacks(uint32_t backup, const char *path);
-bool sums_to(uint32_t backup, uint64_t rows, uint64_t bytes);
+uint64_t count_failed(uint32_t backup);
 
 #endif

@@ -11,7 +11,7 @@
 enum { PATIENCE_MS = 20000 };
 
 char scene_place[64];
-struct inbox *scene_journal, *scene_replicas[COPIES];
+struct inbox *scene_journal, *scene_prover;
 struct envelope *scene_heard, *scene_answer;
 
 static struct conf *conf;
@@ -120,9 +120,7 @@ scene_begin(void)
     args.endpoint = conf->endpoint;
     args.primary.place = conf->primary.place;
     scene_journal = inbox_open("journal");
-    scene_replicas[LAST] = inbox_open("replica/0");
-    scene_replicas[FIRST] = inbox_open("replica/1");
-    scene_replicas[OWN] = inbox_open("replica/2");
+    scene_prover = inbox_open("prover");
     router = actor_start(&router_actor, "router", &args, &report);
     check(router);
     mouth = zsock_new_push(">inproc://knarr/router");
@@ -142,8 +140,7 @@ scene_end(void)
     zsock_destroy(&mouth);
     actor_stop(&router);
     inbox_close(&scene_journal);
-    for (int i = 0; i < COPIES; i++)
-        inbox_close(&scene_replicas[i]);
+    inbox_close(&scene_prover);
     conf_free(&conf);
     snprintf(command, sizeof command, "rm -rf '%s'", scene_place);
     check(system(command) == 0);
@@ -177,7 +174,8 @@ read_from_all(void)
 uint64_t
 asked(unsigned copy)
 {
-    check(envelope_message(scene_next(scene_replicas[copy]))->tag == READ_BACKUP);
+    check(envelope_message(scene_next(scene_prover))->tag == READ_BACKUP);
+    check(envelope_message(scene_heard)->read_backup.backup == copy);
     return envelope_message(scene_heard)->read_backup.request;
 }
 

@@ -2,7 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_COPIES_SCENE_H
 
 /*
- * copies_scene - a router with one client. The test acts as the journal and as the replicas of
+ * copies_scene - a router with one client. The test acts as the journal and as the prover for
  * three backups that serve reads. The clock stands still (still_clock.h).
  *
  *     scene_begin();
@@ -23,7 +23,7 @@ enum { HOUR_MS = 3600000 }; /* max_staleness_ms in the configuration */
 #define FILE_URI "viking://resources/a"
 
 extern char scene_place[64]; /* the workspace; the primary's file contains "primary" */
-extern struct inbox *scene_journal, *scene_replicas[COPIES];
+extern struct inbox *scene_journal, *scene_prover;
 extern struct envelope *scene_heard, *scene_answer; /* last received by the test; by the client */
 
 void scene_begin(void);

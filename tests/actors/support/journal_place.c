@@ -12,6 +12,7 @@ char journal_place[64];
 const char *journal_redirects = "", *journal_excludes = "";
 static struct conf *conf;
 struct inbox *to_supervisor, *to_router, *to_reader, *to_primary, *to_backup;
+static struct inbox *to_prover;
 static struct actor *journal;
 static zsock_t *mouth; /* sends to the journal */
 struct envelope *journal_heard;
@@ -22,9 +23,7 @@ hear(struct inbox *inbox, int patience_ms)
     do {
         envelope_close(&journal_heard);
         journal_heard = inbox_wait(inbox, -1, patience_ms);
-    } while (journal_heard &&
-        (envelope_message(journal_heard)->tag == REACH ||
-            envelope_message(journal_heard)->tag == INSPECT));
+    } while (journal_heard && envelope_message(journal_heard)->tag == INSPECT);
     return journal_heard ? envelope_message(journal_heard) : NULL;
 }
 
@@ -113,9 +112,10 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     args.conf = conf;
     to_supervisor = inbox_open("supervisor");
     to_router = inbox_open("router");
+    to_prover = inbox_open("prover");
     to_reader = inbox_open("reader");
     to_primary = inbox_open("store/0");
-    to_backup = inbox_open("store/1");
+    to_backup = inbox_open("backup/0");
     journal = actor_start(&journal_actor, "journal", &args, &report);
     check(journal);
     mouth = zsock_new_push(">inproc://knarr/journal");
@@ -159,7 +159,7 @@ journal_reload(const struct journal_backup *backups, unsigned count)
     journal_send((struct message){ .tag = RECONFIGURE });
     check(journal_receive(to_primary)->tag == FLUSH);
     journal_flushed(envelope_message(journal_heard)->flush.ticket);
-    check(journal_receive(to_router)->tag == RECONFIGURE);
+    check(journal_receive(to_prover)->tag == RECONFIGURE);
     conf_follow(&conf);
     return conf->backups[0].serial;
 }
@@ -216,6 +216,7 @@ journal_stop(void)
     zsock_destroy(&mouth);
     inbox_close(&to_supervisor);
     inbox_close(&to_router);
+    inbox_close(&to_prover);
     inbox_close(&to_reader);
     inbox_close(&to_primary);
     inbox_close(&to_backup);
@@ -227,4 +228,101 @@ journal_end(void)
 {
     journal_stop();
     journal_run("rm -r \"$PWD\"");
+}
+
+/* ---- the test as a backup ------------------------------------------------------------------- */
+
+/* Only PLACE_OPEN moves the cursor. */
+static void
+send_result(struct message_progress progress, struct message_result result)
+{
+    struct bytes results = { NULL, 0, 0 };
+    struct body body;
+
+    message_append(&(struct message){ .tag = RESULT, .result = result }, &results);
+    body_take(&body, &results);
+    journal_send_with((struct message){ .tag = PROGRESS, .progress = progress }, &body);
+}
+
+/* `*work` has a path only after an OFFER or a TASK. */
+static const struct message *
+backup_receive(struct inbox *inbox, struct backup_work *work)
+{
+    const struct message *m = journal_receive(inbox);
+    struct message item;
+
+    *work = (struct backup_work){ .is_task = m->tag == TASK };
+    if (m->tag == ASSIGN)
+        journal_send((struct message){ .tag = FOLLOW,
+            .follow = { .backup = m->assign.backup, .session = m->assign.session } });
+    if (m->tag == FEED)
+        send_result(
+            (struct message_progress){ m->feed.backup, m->feed.session, .state = PLACE_OPEN },
+            (struct message_result){ .kind = RESULT_LISTED, .path = view_of("/") });
+    if (m->tag == OFFER || m->tag == TASK) {
+        struct view packed = work->is_task ? m->task.item : m->offer.item;
+
+        check(message_next(&packed, &item));
+        work->backup = m->offer.backup; /* both messages begin with the same fields */
+        work->session = m->offer.session;
+        work->position = item.item.position;
+        snprintf(work->path, sizeof work->path, "%.*s", VIEW(item.item.path));
+    }
+    return m;
+}
+
+struct backup_work
+backup_await_offer(struct inbox *inbox, const char *path)
+{
+    struct backup_work work;
+
+    while (backup_receive(inbox, &work)->tag != OFFER || strcmp(work.path, path) != 0)
+        ;
+    return work;
+}
+
+void
+backup_answer(struct backup_work work, enum outcome outcome, enum cause cause)
+{
+    send_result((struct message_progress){ work.backup, work.session, .state = PLACE_OPENING },
+        (struct message_result){ .kind = work.is_task ? RESULT_TASK : RESULT_ROW,
+            .path = view_of(work.path),
+            .position = work.position,
+            .outcome = outcome,
+            .cause = cause,
+            .failures = outcome != DONE });
+}
+
+static struct backup_work
+work_until(struct inbox *inbox, enum message_tag last)
+{
+    for (;;) {
+        struct backup_work work;
+        const struct message *m = backup_receive(inbox, &work);
+
+        if (last == TASK && work.is_task && m->task.kind == TASK_KEEP)
+            return work;
+        if (work.path[0])
+            backup_answer(work, DONE, CAUSE_NONE);
+        if (m->tag != OFFERED || !m->offered.is_last)
+            continue;
+        journal_send((struct message){ .tag = PROGRESS,
+            .progress = { m->offered.backup, m->offered.session, .state = PLACE_OPEN,
+                .cursor = m->offered.position, .complete = m->offered.position,
+                .complete_seq = m->offered.seq, .complete_ms = m->offered.at_ms } });
+        if (last == OFFERED)
+            return work;
+    }
+}
+
+struct backup_work
+backup_await_keep(struct inbox *inbox)
+{
+    return work_until(inbox, TASK);
+}
+
+void
+backup_catch_up(struct inbox *inbox)
+{
+    work_until(inbox, OFFERED);
 }

@@ -6,6 +6,7 @@
  * peers. The test acts as these peers.
  */
 
+#include "actors/backup/backup.h"
 #include "actors/journal/journal.h"
 
 enum { JOURNAL_CONCURRENCY = 3 };
@@ -28,11 +29,25 @@ void journal_stop(void);
 void journal_end(void);                /* also removes the directory */
 void journal_run(const char *command); /* in the journal's directory */
 
-/* Skips REACH, which can arrive at any time. */
+/* Skips INSPECT, which can arrive at any time. */
 const struct message *journal_receive(struct inbox *);
 const struct message *journal_receive_soon(struct inbox *); /* NULL: no message */
 void journal_send(struct message);
 void journal_send_with(struct message, struct body *take_body);
 void journal_flushed(uint64_t ticket);
+
+/* The test as a backup. These functions also open a session when the journal asks. */
+struct backup_work {
+    uint64_t backup, session, position;
+    bool is_task;
+    char path[64];
+};
+
+/* Skip other work until the OFFER of this path. */
+struct backup_work backup_await_offer(struct inbox *, const char *path);
+void backup_answer(struct backup_work, enum outcome, enum cause);
+/* Do all work until a TASK_KEEP, and return that task. */
+struct backup_work backup_await_keep(struct inbox *);
+void backup_catch_up(struct inbox *); /* do all work until the end of the catalog */
 
 #endif

@@ -1,6 +1,7 @@
 #include "tests/actors/support/reader_place.h"
 
 #include "base/memory.h"
+#include "conf/conf.h"
 #include "tests/check.h"
 
 #include <fcntl.h>
@@ -11,6 +12,7 @@
 enum { PATIENCE_MS = 60000 };
 
 char reader_place[64];
+struct conf *reader_conf;
 struct actor *the_reader;
 struct inbox *router_inbox, *journal_inbox;
 zsock_t *reader_mouth; /* sends to the reader */
@@ -64,12 +66,31 @@ make_tree(void)
     make_text("/default/user/u.txt", "two\n");
 }
 
+static struct conf *
+configure(void)
+{
+    static const char text[] =
+        "{\"storage\": {\"workspace\": \"/nowhere/primary\", \"agfs\": {\"backend\": \"local\", "
+        "\"backups\": {\"items\": [{\"name\": \"b1\", \"backend\": \"memory\", \"excludes\": ["
+        "{\"type\": \"FileExtensionPolicy\", \"extensions\": [\"md\"]}]}, "
+        "{\"name\": \"b2\", \"backend\": \"memory\"}]}}}}";
+    struct conf_problems problems = { 0 };
+    struct conf *conf;
+
+    check(conf_parse(&conf, text, strlen(text), "ov.conf", &problems) == DONE);
+    conf_problems_free(&problems);
+    conf->keys = keys_new((uint8_t[KEY_BYTES]){ 1 }, KEY_LOCAL);
+    conf->backups[ENCRYPTED_BACKUP].is_encrypted = true;
+    return conf;
+}
+
 void
 begin_reader_with(const struct backend_kind *kind)
 {
     struct reader_args args = { .kind = kind,
         .backend = { .name = "primary", .place = reader_place } };
 
+    args.conf = reader_conf = configure();
     router_inbox = inbox_open("router");
     journal_inbox = inbox_open("journal");
     the_reader = actor_start(&reader_actor, "reader", &args, &reader_report);
@@ -92,6 +113,7 @@ end_reader(void)
 {
     envelope_close(&heard);
     actor_stop(&the_reader);
+    conf_free(&reader_conf);
     zsock_destroy(&reader_mouth);
     inbox_close(&router_inbox);
     inbox_close(&journal_inbox);

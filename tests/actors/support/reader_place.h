@@ -9,7 +9,10 @@
 
 #include <czmq.h>
 
+enum { PLAIN_BACKUP, ENCRYPTED_BACKUP }; /* the plain backup excludes "md" files */
+
 extern char reader_place[64];
+extern struct conf *reader_conf;
 extern struct actor *the_reader;
 extern struct inbox *router_inbox, *journal_inbox;
 extern zsock_t *reader_mouth; /* sends to the reader */

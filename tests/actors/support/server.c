@@ -102,8 +102,8 @@ server_begin(const char *settings)
     store =
         start(&store_actor, "store/0", &(struct store_args){ .kind = kind, .backend = primary });
     primary.is_reader = true;
-    reader =
-        start(&reader_actor, "reader", &(struct reader_args){ .kind = kind, .backend = primary });
+    reader = start(&reader_actor, "reader",
+        &(struct reader_args){ .conf = conf, .kind = kind, .backend = primary });
     start_journal();
     router_args = (struct router_args){ .conf = conf,
         .connections_max = 64,

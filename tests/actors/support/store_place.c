@@ -5,18 +5,11 @@
 #include <czmq.h>
 #include <unistd.h>
 
-enum { SOON_MS = 100 };
-
 char place[96];
 struct actor *the_store;
-struct policies *store_excludes;
-bool store_has_replica;
-const struct backend_kind *store_kind;
 struct envelope *last_heard;
 struct report store_report;
 
-static struct conf_backend backups[8];
-static struct conf conf = { .backups = backups, .backup_count = 8 };
 static char directory[64], flaky_place[256], control[96];
 static struct inbox *journal, *reader;
 static zsock_t *mouth;
@@ -49,27 +42,15 @@ set_up(void)
 }
 
 void
-start(uint64_t number, const char *kind, uint64_t flush_delay_ms, uint64_t flush_items)
+start(const char *kind)
 {
-    struct store_args args = {
-        .number = number,
-        .kind = store_kind ? store_kind : backend_kind_find(kind),
-        .backend = { .name = "b1", .place = strcmp(kind, "flaky") == 0 ? flaky_place : place },
-        .flush_delay_ms = flush_delay_ms,
-        .flush_items = flush_items,
-        .conf = &conf,
-        .has_replica = store_has_replica,
-    };
-    char name[STORE_NAME_BYTES];
+    const struct store_args args = { .kind = backend_kind_find(kind),
+        .backend = { .name = "primary",
+            .place = strcmp(kind, "flaky") == 0 ? flaky_place : place } };
 
-    for (size_t b = 0; b < conf.backup_count; b++)
-        backups[b] = (struct conf_backend){ .excludes = store_excludes, .serial = b };
-    store_name(name, number);
-    the_store = actor_start(&store_actor, name, &args, &store_report);
-    if (!the_store)
-        return;
-    mouth = zsock_new_push("");
-    check(mouth && zsock_connect(mouth, "inproc://knarr/%s", name) == 0);
+    the_store = actor_start(&store_actor, "store/0", &args, &store_report);
+    if (the_store)
+        mouth = zsock_new_push(">inproc://knarr/store/0");
 }
 
 void
@@ -123,44 +104,18 @@ put(uint64_t attempt, const char *path, const char *content)
 }
 
 void
-put_by_state(uint64_t attempt, const char *path)
+recall(uint64_t attempt, const char *path)
 {
-    apply((struct message_apply){ .attempt = attempt,
-              .kind = PUT,
-              .path = view_of(path),
-              .removes = true },
-        "");
-}
-
-void
-prune(uint64_t attempt, const char *path)
-{
-    apply((struct message_apply){ .attempt = attempt,
-              .kind = APPLY_PRUNE,
-              .path = view_of(path),
-              .removes = true },
-        "");
+    apply((struct message_apply){ .attempt = attempt, .kind = PUT, .path = view_of(path) }, "");
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-/* Skips REACHED, which can arrive at any time. */
 static void
 hear(int patience_ms)
 {
-    do {
-        envelope_close(&last_heard);
-        last_heard = inbox_wait(journal, -1, patience_ms);
-    } while (last_heard && envelope_message(last_heard)->tag == REACHED);
-}
-
-const struct message_reached *
-reached(void)
-{
     envelope_close(&last_heard);
-    last_heard = inbox_wait(journal, -1, PATIENCE_MS);
-    check(last_heard && envelope_message(last_heard)->tag == REACHED);
-    return &envelope_message(last_heard)->reached;
+    last_heard = inbox_wait(journal, -1, patience_ms);
 }
 
 const struct message_applied *
@@ -172,24 +127,6 @@ applied(uint64_t attempt)
     return &envelope_message(last_heard)->applied;
 }
 
-const struct message_passed *
-passed(uint64_t attempt)
-{
-    hear(PATIENCE_MS);
-    check(last_heard && envelope_message(last_heard)->tag == PASSED);
-    check(envelope_message(last_heard)->passed.attempt == attempt);
-    return &envelope_message(last_heard)->passed;
-}
-
-const struct message_extra *
-extra(uint64_t attempt)
-{
-    hear(PATIENCE_MS);
-    check(last_heard && envelope_message(last_heard)->tag == EXTRA);
-    check(envelope_message(last_heard)->extra.attempt == attempt);
-    return &envelope_message(last_heard)->extra;
-}
-
 const struct message_flushed *
 flushed(uint64_t ticket)
 {
@@ -197,13 +134,6 @@ flushed(uint64_t ticket)
     check(last_heard && envelope_message(last_heard)->tag == FLUSHED);
     check(envelope_message(last_heard)->flushed.ticket == ticket);
     return &envelope_message(last_heard)->flushed;
-}
-
-bool
-is_silent(void)
-{
-    hear(SOON_MS);
-    return !last_heard;
 }
 
 const struct message_fetch *

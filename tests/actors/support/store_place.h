@@ -12,34 +12,23 @@ enum { PATIENCE_MS = 60000 };
 
 extern char place[96]; /* the directory */
 extern struct actor *the_store;
-extern struct policies *store_excludes;       /* for new stores, or NULL */
-extern bool store_has_replica;                /* the next store reports to "replica/0" */
-extern const struct backend_kind *store_kind; /* replaces the named kind; or NULL */
 extern struct envelope *last_heard;
 extern struct report store_report; /* the reason for a failed start */
 
 void order(const char *lines); /* commands for the flaky backend from now on */
 void set_up(void);
-void start(uint64_t number, const char *kind, uint64_t flush_delay_ms, uint64_t flush_items);
+void start(const char *kind);
 void stop(void);
 
 void say(const struct message *, const char *content);
 void say_with(const struct message *, struct body *take_body);
 void apply(struct message_apply, const char *content);
 void put(uint64_t attempt, const char *path, const char *content);
-void put_by_state(uint64_t attempt, const char *path);
-void prune(uint64_t attempt, const char *path);
+void recall(uint64_t attempt, const char *path);
 
 /* The store's answer, which must come next. */
 const struct message_applied *applied(uint64_t attempt);
 const struct message_flushed *flushed(uint64_t ticket);
-bool is_silent(void);
-/* The report of a skipped path, which must come next. */
-const struct message_passed *passed(uint64_t attempt);
-/* The report of an extra file, which must come next. */
-const struct message_extra *extra(uint64_t attempt);
-/* The result of opening the place. This message comes first. */
-const struct message_reached *reached(void);
 
 /* The store's request to the primary for `path`, which must come next. The caller answers. */
 const struct message_fetch *fetched(uint64_t attempt, const char *path);

@@ -7,7 +7,7 @@
 
 #include <utlist.h>
 
-#define HANDLES "inproc://hub-test"
+#define PROXIES "inproc://hub-test"
 
 static struct hub hub;
 
@@ -20,7 +20,7 @@ add_worker(uint64_t instance)
     session->instance = instance;
     session->heard_ms = session->beat_ms = clock_ms();
     body_copy(&session->peer, view_of("somewhere"));
-    link_begin(&session->link, instance, false, 0);
+    link_begin(&session->link, instance, 0);
     DL_APPEND(hub.sessions, session);
 }
 
@@ -29,7 +29,7 @@ begin(void)
 {
     hub = (struct hub){ 0 };
     hub.workers = zsock_new(ZMQ_ROUTER);
-    hub.handles = zsock_new_router("@" HANDLES);
+    hub.proxies = zsock_new_router("@" PROXIES);
     hub.limit = connection_limit_open(zsock_resolve(hub.workers), 10);
     outlet_open(&hub.journal, "journal");
 }
@@ -37,12 +37,12 @@ begin(void)
 static void
 end(void)
 {
-    handles_free(&hub);
     sessions_free(&hub);
+    relay_free(&hub);
     visits_free(&hub);
     /* Without the unbind, the endpoint becomes free only some time later. */
-    check(zmq_unbind(zsock_resolve(hub.handles), HANDLES) == 0);
-    zsock_destroy(&hub.handles);
+    check(zmq_unbind(zsock_resolve(hub.proxies), PROXIES) == 0);
+    zsock_destroy(&hub.proxies);
     outlet_close(&hub.journal);
     connection_limit_close(&hub.limit);
     zsock_destroy(&hub.workers);

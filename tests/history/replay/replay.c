@@ -151,7 +151,7 @@ is_parent_only(const struct op *op, const char *path)
 }
 
 static void
-prove(struct replay *self, struct op *op, enum proof proof, const char *path)
+prove(struct replay *self, struct op *op, enum evidence proof, const char *path)
 {
     const bool is_applied = proof == PROOF_APPLIED;
 
@@ -185,7 +185,7 @@ conclude(struct replay *self, const struct node *node, const struct found *found
     for (unsigned a = 0; first && a < first->assumption_count; a++) {
         struct op *op = first->about[a];
         const bool wanted = first->applied >> a & 1;
-        const enum proof proof = wanted ? PROOF_APPLIED : PROOF_NOT_APPLIED;
+        const enum evidence proof = wanted ? PROOF_APPLIED : PROOF_NOT_APPLIED;
         bool is_sure = true, is_applied = false;
         for (size_t i = 0; i < node->now.count && is_sure; i++)
             if (value_is(node->now.at[i].value, found))

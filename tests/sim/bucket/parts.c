@@ -1,11 +1,9 @@
 /*
- * Files in worlds are small, but must still test multipart uploads and resumed transfers to
- * workers. So worlds use smaller sizes than a configuration or the link allows. The linker
- * redirects calls of conf_load() and link_resumes() to this file.
+ * Files in worlds are small, but must still test multipart uploads. So worlds use smaller sizes than
+ * a configuration allows. The linker redirects calls of conf_load() to this file.
  */
 #include "conf/conf.h"
 #include "tests/sim/world.h"
-#include "transport/link.h"
 
 enum outcome __real_conf_load(struct conf **, const char *named, struct conf_problems *);
 enum outcome __wrap_conf_load(struct conf **, const char *named, struct conf_problems *);
@@ -27,12 +25,4 @@ __wrap_conf_load(struct conf **conf, const char *named, struct conf_problems *pr
     for (size_t i = 0; outcome == DONE && i < (*conf)->backup_count; i++)
         shrink_parts((*conf)->backups[i].bucket);
     return outcome;
-}
-
-bool __wrap_link_resumes(uint64_t file_bytes);
-
-bool
-__wrap_link_resumes(uint64_t file_bytes)
-{
-    return file_bytes >= world->settings.resumed_from && file_bytes != UINT64_MAX;
 }

@@ -71,7 +71,14 @@ put_TEXT(struct line *line, const char *name, struct view text)
 static void
 put_BYTES(struct line *line, const char *name, struct view bytes)
 {
-    put(line, " %s=%zuB", name, bytes.length);
+    struct message message;
+
+    if (strcmp(name, "item") == 0 && message_next(&bytes, &message))
+        put(line, " %.*s kind=%" PRIu64 " seq=%" PRIu64 " at=%" PRIu64 "%s",
+            VIEW(message.item.path), message.item.kind, message.item.seq, message.item.position,
+            message.item.excluded ? " excluded" : "");
+    else
+        put(line, " %s=%zuB", name, bytes.length);
 }
 
 static void
@@ -104,15 +111,22 @@ put_fields(struct line *line, const struct message *message)
 /* clang-format on */
 
 void
-sim_trace_message(const char *from, const char *to, const struct envelope *envelope)
+sim_trace_message(const char *from, const char *to, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
     struct line line = { .length = 0 };
+    struct message result;
 
     if (!sim_traces)
         return;
     put_fields(&line, message);
     sim_trace("%-10s ─▶ %-10s %s%s", from, to, message_name(message->tag), line.text);
+    for (struct view rest = body_view(envelope_body(envelope));
+         message->tag == PROGRESS && message_next(&rest, &result);) {
+        line.length = 0;
+        put_fields(&line, &result);
+        sim_trace("%-10s    %-10s RESULT%s", from, to, line.text);
+    }
 }
 
 /* ---- the sum -------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@
 extern bool sim_traces;
 
 void sim_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
-void sim_trace_message(const char *from, const char *to, const struct envelope *);
+void sim_trace_message(const char *from, const char *to, struct envelope *);
 
 /* A hash of a world's messages and their times. Identical runs have the same hash. */
 void sim_sum_new(void);

@@ -18,7 +18,7 @@ choose_changeable(struct settings *s, struct random *random)
     s->serves_reads = random_chance(random, 500);
     s->body_bytes = PICK(random, 65536, 65536, 1000, 0);
     s->checkpoint_ms = PICK(random, 20, 200, 2000, 10000);
-    s->window_items = PICK(random, 16, 64, 65536);
+    s->window_bytes = PICK(random, 65536, 262144, 4194304);
     s->in_flight = PICK(random, 1, 3, 4096);
     s->flush_delay_ms = PICK(random, 0, 5, 20, 200);
     s->flush_items = PICK(random, 1, 8, 512);
@@ -206,7 +206,6 @@ choose_workers(struct settings *s, uint64_t seed, uint64_t per_mille)
     if (!random_chance(&random, per_mille))
         return;
     s->far = (unsigned) random_below(&random, 1U << SCRIPT_BACKUPS_MAX) << 1 & ~s->in_memory;
-    s->packs = random_chance(&random, 300);
     s->far_ns = PICK(&random, 100000, 20000000, 200000000);
 }
 
@@ -263,7 +262,7 @@ settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
 {
     struct random random;
 
-    s->segments_from = s->resumed_from = 8 * MIB;
+    s->segments_from = 8 * MIB;
     random_seed(&random, seed, 'L');
     if (!settings_is_in_bucket(s, 0) && random_chance(&random, per_mille)) {
         s->large_per_mille = (unsigned) PICK(&random, 20, 50, 200);
@@ -272,7 +271,6 @@ settings_choose_sizes(struct settings *s, uint64_t seed, uint64_t per_mille)
     random_seed(&random, seed, 'R');
     if (!s->far || !s->large_per_mille)
         return;
-    s->resumed_from = PICK(&random, 200000, MIB, 8 * MIB); /* a smaller file fits in one message */
     s->far_rate = PICK(&random, 0, MIB, 4 * MIB);
 }
 

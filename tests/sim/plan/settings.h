@@ -42,7 +42,6 @@ struct settings {
     unsigned plain;
     unsigned in_memory;  /* a bit for each backup in memory: empty after a start, then refilled */
     unsigned far;        /* likewise: on a worker */
-    bool packs;          /* compress the traffic to workers */
     uint64_t far_ns;     /* the approximate delay to workers */
     uint64_t far_rate;   /* bytes per second to workers; 0: unlimited */
     unsigned shared;     /* like `far`: a second worker waits to take over the directory */
@@ -57,8 +56,7 @@ struct settings {
     uint64_t cache_bytes;     /* their capacity; the least used files are evicted; 0: unlimited */
     unsigned large_per_mille; /* writes of about 1 MiB and more */
     uint64_t segments_from;   /* from this size on, a file is encrypted in segments */
-    uint64_t resumed_from;    /* from this size on, a transfer resumes after a lost worker */
-    uint64_t body_bytes, checkpoint_ms, window_items, in_flight, flush_delay_ms, flush_items,
+    uint64_t body_bytes, checkpoint_ms, window_bytes, in_flight, flush_delay_ms, flush_items,
         breaker_ms, quarantine_ms, quarantine_after, concurrency;
     uint64_t late_per_mille, late_ms, batch_max;
     int64_t drift_ppm;   /* of the wall clock */

@@ -121,7 +121,7 @@ settings_conf(const struct settings *s)
                         "\"knarr\": {\"http\": false, \"endpoint\": \"ipc:///d0/socket\", "
                         "%s%s\"journal_segment_bytes\": 262144, "
                         "\"journal_body_bytes\": %" PRIu64 ", \"checkpoint_interval_ms\": %" PRIu64
-                        ", \"backup_window_items\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
+                        ", \"transfer_window_bytes\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
                         ", \"backup_flush_delay_ms\": %" PRIu64 ", \"backup_flush_items\": %" PRIu64
                         ", \"breaker_max_ms\": %" PRIu64 ", \"quarantine_ms\": %" PRIu64 "}}}}\n",
         s->encrypts
@@ -130,7 +130,7 @@ settings_conf(const struct settings *s)
             : "",
         primary, redirects, s->is_sync ? "sync" : "async", acks, s->quarantine_after,
         s->concurrency, items, s->far ? "\"worker_endpoint\": \"" WORKERS_ENDPOINT "\", " : "",
-        sizes, s->body_bytes, s->checkpoint_ms, s->window_items, s->in_flight, s->flush_delay_ms,
+        sizes, s->body_bytes, s->checkpoint_ms, s->window_bytes, s->in_flight, s->flush_delay_ms,
         s->flush_items, s->breaker_ms, s->quarantine_ms);
     free(items);
     free(primary);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <ucontext.h>
 
-enum { STACK_BYTES = 256 << 10 };
+enum { STACK_BYTES = 512 << 10 };
 
 struct coroutine {
     ucontext_t own, caller;

@@ -34,6 +34,7 @@ struct host {
     struct sim_driven driven;
     struct sim_thread *thread; /* lets a turn wait in the middle */
     bool is_in_turn;
+    unsigned site; /* 0: the server */
 };
 
 struct actor {
@@ -262,7 +263,7 @@ begin_turn(struct host *host)
         return;
     }
     if (!host->thread)
-        host->thread = sim_thread_own(take_turns, host);
+        host->thread = sim_thread_own(take_turns, host, host->site);
     sim_thread_go(host->thread);
 }
 
@@ -297,6 +298,8 @@ wanted_ns(const struct host *host)
 
     if (host->has_ended)
         return NEVER;
+    if (sim_site_thaws_ns(host->site) > sim_clock()->now_ns)
+        return sim_site_thaws_ns(host->site);
     if (host->is_in_turn) {
         at_ns = sim_thread_due_ns(host->thread);
         return at_ns > host->busy_until_ns ? at_ns : host->busy_until_ns;
@@ -398,6 +401,7 @@ actor_start_in(struct team *team, const struct actor_kind *kind, const char *nam
 
     (void) team;
     host->kind = kind;
+    host->site = sim_site();
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
     host->wake_ms = NEVER;
@@ -425,7 +429,10 @@ actor_stop_by(struct actor **actor, uint64_t ms)
         return true;
     (*actor)->host.is_stopping = true;
     while (!(*actor)->host.has_ended && clock_ms() < ms)
-        pass_time(ms * 1000000);
+        if (sim_site() > 0)
+            poll(NULL, 0, 1);
+        else
+            pass_time(ms * 1000000);
     if (!(*actor)->host.has_ended)
         return false;
     LL_DELETE(actors, *actor);
@@ -438,7 +445,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
 void
 actor_stop(struct actor **actor)
 {
-    const uint64_t by_ms = stop_by_ms;
+    const uint64_t by_ms = sim_site() > 0 ? NEVER : stop_by_ms;
 
     while (!actor_stop_by(actor, by_ms == NEVER ? clock_ms() + FOREVER_MS : by_ms)) {
         if (by_ms == NEVER)
@@ -446,6 +453,13 @@ actor_stop(struct actor **actor)
         LOG(ERROR, "stop_late", "actor=%s", (*actor)->host.name);
         _exit(EXIT_FAILURE);
     }
+}
+
+void
+sim_hosts_end(unsigned site)
+{
+    for (struct actor *actor = actors; actor; actor = actor->next)
+        actor->host.has_ended |= actor->host.site == site;
 }
 
 void

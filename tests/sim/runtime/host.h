@@ -47,5 +47,6 @@ void sim_signal(int signal);
 uint64_t sim_turns(void);
 /* The maximum length of any mailbox so far. */
 size_t sim_mail_most(void);
+void sim_hosts_end(unsigned site); /* the actors of a killed worker */
 
 #endif

@@ -21,6 +21,7 @@ struct sim_socket {
     unsigned site;
     char endpoints[ENDPOINTS_MAX][ENDPOINT_BYTES];
     struct packet *writing, *reading;
+    struct sim_mailbox *inbox;    /* if the socket is a mailbox */
     struct wire *target;          /* of the outgoing packet */
     char mailbox[SIM_NAME_BYTES]; /* the name of the connected actor's mailbox; or "" */
 };
@@ -157,7 +158,13 @@ post_mail(const struct sim_socket *socket, struct packet *packet)
         (struct view){ zmq_msg_data(&packet->frames[0]), zmq_msg_size(&packet->frames[0]) },
         view_of(""), NULL);
 
-    sim_post(sim_mailbox(socket->mailbox), view_of("hub"), false, envelope_message(envelope), NULL);
+    struct body body;
+
+    body_init(&body);
+    if (packet->count > 1)
+        zmq_msg_move(&body.frame, &packet->frames[1]);
+    sim_post(sim_mailbox(socket->mailbox), view_of(socket->site > 0 ? "worker" : "hub"), false,
+        envelope_message(envelope), &body);
     envelope_close(&envelope);
     packet_free(packet);
 }
@@ -214,14 +221,38 @@ zmq_send(void *socket, const void *bytes, size_t length, int flags)
 uint64_t
 sim_socket_due_ns(const struct sim_socket *socket)
 {
-    return wires_due_ns(socket);
+    return socket->inbox ? sim_mail_due_ns(socket->inbox) : wires_due_ns(socket);
+}
+
+static struct packet *
+take_mail(struct sim_socket *socket)
+{
+    struct envelope *envelope = sim_mail_take(socket->inbox);
+    struct bytes packed = { NULL, 0, 0 };
+    struct packet *packet;
+    struct body header;
+
+    if (!envelope)
+        return NULL;
+    message_append(envelope_message(envelope), &packed);
+    body_take(&header, &packed);
+    packet = memory_new(sizeof *packet);
+    packet->count = body_view(envelope_body(envelope)).length > 0 ? 2 : 1;
+    for (int i = 0; i < (int) packet->count; i++) {
+        zmq_msg_init(&packet->frames[i]);
+        zmq_msg_move(&packet->frames[i], i == 0 ? &header.frame : &envelope_body(envelope)->frame);
+    }
+    envelope_close(&envelope);
+    return packet;
 }
 
 int
 zmq_msg_recv(zmq_msg_t *frame, void *from, int flags)
 {
     struct sim_socket *socket = from;
-    struct packet *packet = socket->reading ? socket->reading : wires_take(socket);
+    struct packet *packet = socket->reading ? socket->reading
+        : socket->inbox                     ? take_mail(socket)
+                                            : wires_take(socket);
     const bool is_first = packet && !socket->reading;
 
     (void) flags;
@@ -275,22 +306,6 @@ has_something(const struct sim_socket *socket)
     return sim_socket_due_ns(socket) <= sim_now_ns();
 }
 
-int
-zmq_poll(zmq_pollitem_t *items, int count, long timeout_ms)
-{
-    struct sim_wait wait = { .count = count, .until_ns = until_ns(timeout_ms) };
-    int ready = 0;
-
-    for (int i = 0; i < count; i++)
-        wait.on[i] = items[i].socket;
-    sim_wait(&wait);
-    for (int i = 0; i < count; i++) {
-        items[i].revents = has_something(items[i].socket) ? ZMQ_POLLIN : 0;
-        ready += items[i].revents != 0;
-    }
-    return ready;
-}
-
 static struct sim_socket *
 find_socket(int fd)
 {
@@ -298,6 +313,27 @@ find_socket(int fd)
 
     LL_SEARCH_SCALAR(sockets, socket, number, fd - FD_FIRST);
     return socket;
+}
+
+int
+zmq_poll(zmq_pollitem_t *items, int count, long timeout_ms)
+{
+    struct sim_wait wait = { .until_ns = until_ns(timeout_ms) };
+    int ready = 0;
+
+    for (int i = 0; i < count; i++) {
+        wait.on[wait.count] = items[i].socket ? items[i].socket : find_socket(items[i].fd);
+        wait.count += wait.on[wait.count] != NULL;
+    }
+    sim_wait(&wait);
+    for (int i = 0; i < count; i++) {
+        const struct sim_socket *socket =
+            items[i].socket ? items[i].socket : find_socket(items[i].fd);
+
+        items[i].revents = socket && has_something(socket) ? ZMQ_POLLIN : 0;
+        ready += items[i].revents != 0;
+    }
+    return ready;
 }
 
 void
@@ -396,4 +432,22 @@ void
 outlet_close(struct outlet *outlet)
 {
     zsock_destroy(&outlet->socket);
+}
+
+zsock_t *
+mailbox_open(const char *name)
+{
+    zsock_t *socket = zsock_new(ZMQ_PULL);
+
+    of(socket)->inbox = sim_mailbox(name);
+    sim_mailbox_open(of(socket)->inbox);
+    return socket;
+}
+
+void
+mailbox_close(zsock_t **socket)
+{
+    if (*socket)
+        sim_mailbox_close(of(*socket)->inbox);
+    zsock_destroy(socket);
 }

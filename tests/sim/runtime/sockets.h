@@ -5,7 +5,7 @@
  * sockets - the sockets of libzmq and libczmq in a simulated network. Only the functions for
  * connections to workers exist.
  *
- *     handle ── DEALER ──inproc──▶ ROUTER  hub  ROUTER ◀══far══ DEALER ── line ── PAIR ── worker
+ *     proxy ─── DEALER ──inproc──▶ ROUTER  hub  ROUTER ◀══far══ DEALER ── worker
  */
 
 #include "tests/sim/runtime/threads.h"

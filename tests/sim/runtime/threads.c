@@ -56,9 +56,12 @@ coroutine_new(void (*run)(void *), void *arg, size_t stack_bytes)
 }
 
 struct sim_thread *
-sim_thread_own(void (*run)(void *), void *arg)
+sim_thread_own(void (*run)(void *), void *arg, unsigned site)
 {
-    return coroutine_new(run, arg, STACK_BYTES);
+    struct sim_thread *thread = coroutine_new(run, arg, STACK_BYTES);
+
+    thread->site = site;
+    return thread;
 }
 
 struct sim_thread *
@@ -83,9 +86,8 @@ sim_thread_free(struct sim_thread *thread)
 struct sim_thread *
 sim_thread_new(void (*run)(void *), void *arg, unsigned site)
 {
-    struct sim_thread *thread = sim_thread_own(run, arg);
+    struct sim_thread *thread = sim_thread_own(run, arg, site);
 
-    thread->site = site;
     LL_APPEND(threads, thread);
     return thread;
 }
@@ -200,6 +202,12 @@ void
 sim_site_freeze(unsigned site, uint64_t until_ns)
 {
     frozen_until_ns[site] = until_ns;
+}
+
+uint64_t
+sim_site_thaws_ns(unsigned site)
+{
+    return frozen_until_ns[site];
 }
 
 void

@@ -37,7 +37,7 @@ void sim_thread_free(struct sim_thread *);
 /* The site of the running thread. */
 unsigned sim_site(void);
 /* A thread that the caller schedules. sim_thread_go runs the thread until it sleeps or yields. */
-struct sim_thread *sim_thread_own(void (*run)(void *), void *arg);
+struct sim_thread *sim_thread_own(void (*run)(void *), void *arg, unsigned site);
 void sim_thread_go(struct sim_thread *);
 void sim_thread_yield(void);
 /* When the thread wakes up; UINT64_MAX: the thread has ended. */
@@ -52,6 +52,7 @@ void sim_threads_turn(void); /* runs one due thread */
 
 /* Faults of a machine. */
 void sim_site_freeze(unsigned site, uint64_t until_ns);
+uint64_t sim_site_thaws_ns(unsigned site);
 void sim_site_end(unsigned site); /* the site's threads never continue */
 
 #endif

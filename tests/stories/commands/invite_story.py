@@ -114,7 +114,7 @@ def thief_with_a_program(place):
         socket.connect("tcp://127.0.0.1:%d" % port)
 
         def hail(name, program):
-            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", 5, program, name, 1, 0, 0])])
+            socket.send_multipart([bytes(32), msgpack.packb(["HAIL", 6, program, name, 1, 0])])
 
         def refusal():
             tag, _, session, _, reason = msgpack.unpackb(socket.recv_multipart()[1])

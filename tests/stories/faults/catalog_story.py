@@ -114,7 +114,7 @@ def tombstones(place):
     place.knarr("sync", "resume", "b2")
     place.in_sync()
     put(place, "later", b"")
-    same(after_a_stop(), [])
+    until(lambda: not after_a_stop(), "the manifests have passed the tombstones")
 
 
 def every_change(place, key=None):

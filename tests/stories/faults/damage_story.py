@@ -285,7 +285,7 @@ def emptied(place):
 
 
 def right_but_pending(place):
-    """The backup misses a new mode, and then fetches the file."""
+    """The backup misses a new mode, and its copy is still right."""
     place.configure()
     place.start()
     put(place, "a", LARGE)
@@ -297,6 +297,7 @@ def right_but_pending(place):
     same(place.stop(), 0)
     os.rename(place.path("unplugged"), place.path(FIRST))
     place.start()
+    same(place.run("cat", ROOT + "a").stdout == LARGE, True)
     until(lambda: content_of(at(place, PRIMARY, "a")) == LARGE and place.status()["state"] == "idle", "the file is mended")
     same(content_of(at(place, FIRST, "a")) == LARGE, True)
 
@@ -311,6 +312,7 @@ def renamed_and_paused(place):
     place.knarr("mv", ROOT + "old", ROOT + "new")
     same(place.stop(), 0)
     place.start()
+    same(place.run("cat", ROOT + "new/a").stdout == LARGE, True)
     place.knarr("sync", "resume", FIRST)
     until(lambda: all(content_if_there(at(place, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is mended")
 

@@ -48,10 +48,13 @@ def paused_and_down(place):
     place.stop()
     os.rename(place.path("b1"), place.path("away"))
     place.start()
+    same(place.status("b1")["state"], "paused")
+    has(place.knarr("sync", "status", "--check", code=1), "knarr sync resume b1")
+    place.knarr("sync", "resume", "b1")
     until(lambda: place.status("b1")["state"] == "down", "the state is down")
-    has(place.knarr("sync", "status", "--check", code=1), "knarr sync resume b1", "Is the disk mounted?")
+    has(place.status("b1")["reason"], "Is the disk mounted?")
     os.rename(place.path("away"), place.path("b1"))
-    until(lambda: place.status("b1")["state"] == "paused", "the state is paused again")
+    until(lambda: place.status("b1")["state"] == "idle", "the disk is found again")
 
 
 def rate_holds(place):
@@ -112,7 +115,7 @@ def mistakes(place):
 
 
 stories = [
-    ("a pause does not hide a missing disk", paused_and_down),
+    ("a paused backup needs no disk, and its end shows a missing disk", paused_and_down),
     ("a pause survives kill -9 and a reload, and waiting clients are told", paused),
     ("a rate holds for one large file and for many small files", rate_holds),
     ("a pause and a new rate act within a file", during_a_file),

@@ -434,7 +434,7 @@ def mirror(place):
     place.configure([backup("b", place.path("b"))])
     place.start()
     until(lambda: "backup_filled backup=b" in place.said(), "the log says so")
-    has(place.said(), " copied=0 held=1 missing=0")
+    has(place.said(), " sent_bytes=0 failed=0 held=1 missing=0")
     place.write(ROOT + "b", "two", "--wait")
     same(tree(place.path("b/default/resources")), {b"a": b"one", b"b": b"two", b"only": b"here"})
 
@@ -475,8 +475,8 @@ def newer_in_a_mirror(place):
     same([content_of(place.path("b/default/resources", uri[len(ROOT):])) for uri in aside], [large + b"2", b"newer"])
     has(place.said(), "version_set_aside place=b", aside[1][len(ROOT):])
     same(place.stop(), 0)
-    same(held(place, "b"), aside)
     place.start()
+    same(held(place, "b"), [older, *aside])
     has(place.knarr("prune", "b", "--yes"), "3 files are removed")
     place.in_sync()
     same(tree(place.path("b")), tree(place.path("data/viking")))
@@ -490,10 +490,7 @@ def newer_is_set_aside(place, *names):
     shutil.copytree(place.path("data"), place.path("snapshot"), ignore=shutil.ignore_patterns("*.sock"))
     place.start()
     place.write(ROOT + "a", "two", "--wait")
-    place.write(ROOT + "same", "same", "--wait")
     same(place.stop(), 0)
-    shutil.copy(place.path("data/viking/default/resources/same"), place.path("snapshot/viking/default/resources"))
-    os.utime(place.path("snapshot/viking/default/resources/same"), (10**9, 10**9))
     shutil.rmtree(place.path("data"))
     os.rename(place.path("snapshot"), place.path("data"))
     place.start()
@@ -620,7 +617,6 @@ def backup_is_set_back(place):
     same(place.stop(), 0)
     put_back(place, "copy", "b")
     place.start()
-    until(lambda: "backup_set_back backup=b" in place.said(), "the log says so")
     place.in_sync()
     same(tree(place.path("b/default/resources")), NEWER)
 
@@ -740,7 +736,7 @@ stories = [
     ("a primary that was set back leaves a newer backup alone", set_back),
     ("a snapshot of a running server is told, too", set_back_to_the_same_run),
     ("a snapshot is noticed after a crash, too", set_back_after_a_crash),
-    ("a backup that was set back is compared", backup_is_set_back),
+    ("a backup that was set back goes on from its own cursor", backup_is_set_back),
     ("a backup that another server took while open is down", marker_changes_while_it_runs),
     ("without a catalog, an empty mount point is no new backup", backup_is_away_without_a_catalog),
     ("a backup of another workspace is left alone", another_workspace),

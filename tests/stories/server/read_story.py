@@ -384,7 +384,7 @@ def at_random(place):
     control = place.say("control", "")
     place.configure([reading(backup("own", place.path("own")), 1, write=False),
                      reading(flaky("b1", place.path("b1"), control), 2),
-                     reading(memory("b2"), 3)], knarr={"backup_window_items": 16})
+                     reading(memory("b2"), 3)], knarr={"backup_in_flight": 16})
     os.makedirs(place.path("own/default/resources"))
     with open(place.path("own/default/resources/only"), "w") as file:
         file.write("the operator's")

@@ -152,7 +152,7 @@ def frozen_and_replaced(place):
     until(lambda: place.status("far")["state"] == "down", "it was given up")
     place.knarr("rm", ROOT + "a")
     Worker(place, name="other")
-    until(lambda: "a worker that was lost" in place.status("far").get("reason", ""), "it is told who is waited for")
+    until(lambda: "still writes to" in place.status("far").get("reason", ""), "it is told who is waited for")
     same(os.path.exists(place.path("far/default/resources/a")), True)
     worker.process.send_signal(signal.SIGCONT)
     place.in_sync()
@@ -173,7 +173,7 @@ def frozen_in_a_rename(place):
         for i in range(20):
             place.write(ROOT + "f%d" % i, "during %d" % end)
         until(lambda: place.said().count("fault: freeze") > frozen, "the first worker is frozen")
-        until(lambda: "a worker that was lost" in place.status("far").get("reason", ""), "the second worker waits")
+        until(lambda: "still writes to" in place.status("far").get("reason", ""), "the second worker waits")
         for i in range(20):
             place.write(ROOT + "f%d" % i, "after %d" % end)
         first.process.send_signal(end)
@@ -273,38 +273,6 @@ def not_mounted(place):
     equal(place)
 
 
-def in_memory(place):
-    """Whenever it begins it has nothing, and gets all of it again, whoever was there first. It keeps nothing alone."""
-    def is_whole():
-        return b"far: 3 files, 0 missing, 0 extra, 0 different" in place.run("verify", "--content").stdout
-
-    def is_served():
-        before = place.status("far")["reads"]["hits"]
-        same(place.knarr("read", ROOT + "a"), "1")
-        return place.status("far")["reads"]["hits"] > before
-
-    place.configure([{**FAR, "operations": [{"operation": "read", "priority": 1},
-                                            {"operation": "write", "priority": 1}]}],
-                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["far"]}]})
-    place.start()
-    worker = Worker(place, backup={"name": "far", "backend": "memory"})
-    place.write(ROOT + "a", "1", "--wait")
-    place.write(ROOT + "b.zip", "2", "--wait")
-    put(place, "d/large", 3 * MIB, "x", "--wait")
-    for server in (None, signal.SIGTERM, signal.SIGKILL):
-        until(is_whole, "it has all")
-        until(is_served, "it is read from")
-        same(worker.stop(), 0)
-        if server:
-            place.stop(server)
-        worker.start()
-        if server:
-            place.start()
-    until(is_whole, "it has all")
-    same(place.knarr("read", ROOT + "b.zip"), "2")
-    same(place.said().count("backup_began_anew"), 3)
-
-
 def failures_of(place):
     """Some may be from before its first worker came."""
     return place.status("far")["failures"]
@@ -317,7 +285,7 @@ def strangers(place):
     Worker(place)
     place.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    hail = ["HAIL", 5, "stranger", "far", 5, True, 1000]
+    hail = ["HAIL", 6, "stranger", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(place)
     before = memory_of(server)
@@ -410,7 +378,7 @@ def of_another_version(place):
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
-        same(answer, ["ADMIT", 5, 0, 2])
+        same(answer, ["ADMIT", 6, 0, 2])
         has(reason, "the worker speaks protocol %d, and the server speaks protocol 5" % version, "install the same version")
         until(lambda: reason in place.said(), "the log has the refusal")
 
@@ -454,7 +422,7 @@ class Server:
         raise AssertionError("the worker says nothing")
 
     def admit(self, peer, session):
-        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 5, session, 0, ""])])
+        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", 6, session, 0, ""])])
 
     def beat(self, peer, session):
         self.socket.send_multipart([peer, struct.pack("<4Q", session, 0, 0, 0)])
@@ -473,10 +441,9 @@ def given_up(place):
         same(peer != first, True)
         server.admit(peer, 8)
         for session in (7, 8):
-            server.order(peer, session, 1, "MOUNT", "far", 0, 0, 0, 0)
-            server.order(peer, session, 2, "FAR_CHANGE", 1, 1, "/%d" % session, "", 0, 0, 0o755, 0, 0, 0, 0, b"", b"", 0, 0)
-        until(lambda: os.path.isdir(place.path("far/8")), "the new session works")
-        same(os.path.isdir(place.path("far/7")), False)
+            server.order(peer, session, 1, "ACCESS", 0, 1, "far", 1, 1, "/.knarr-doctor%d" % session, "", 0, 0, 0, 0, 0, b"")
+        until(lambda: os.path.isdir(place.path("far/.knarr-doctor8")), "the new session works")
+        same(os.path.isdir(place.path("far/.knarr-doctor7")), False)
 
 
 def frozen_at(place, point, act):
@@ -496,18 +463,6 @@ def frozen_at(place, point, act):
 def frozen_while_it_hears(place):
     """What it took from the connection before that does not renew the session."""
     frozen_at(place, "heard when=2", lambda server, peer: server.beat(peer, 7))
-
-
-def frozen_at_work(place):
-    """Nor does it begin what it was about to."""
-    def act(server, peer):
-        server.order(peer, 7, 1, "MOUNT", "far", 0, 0, 0, 0)
-        for i in (2, 3):
-            server.order(peer, 7, i, "FAR_CHANGE", i, 1, "/%d" % i, "", 0, 0, 0o755, 0, 0, 0, 0, b"", b"", 0, 0)
-
-    frozen_at(place, "order when=3", act)
-    same(os.path.isdir(place.path("far/2")), True)
-    same(os.path.isdir(place.path("far/3")), False)
 
 
 def memory_of(process):
@@ -736,31 +691,10 @@ def outbound_only(place, net):
     same([listens(net, region) for region in ("home", "far")], [True, False])
 
 
-def compressed(place, net):
-    """And each of many small files by what those before it had in common with it."""
-    dial(place, net, compress=True, bandwidth_mbit=50)
-    place.write(ROOT + "a", "1", "--wait")
-    before = received(net)
-    text = " ".join(random.Random(1).choices([str(i * i) for i in range(1000)], k=MIB)).encode()
-    place.knarr("put", "-", ROOT + "large", "--wait", stdin=text)
-    large = received(net) - before
-    assert large < len(text) / 2, (large, len(text))
-    os.makedirs(place.path("source"))
-    for i in range(1000):
-        with open(place.path("source", str(i)), "wb") as file:
-            file.write(text[:4000] + b"%d" % i)
-    before = received(net)
-    place.knarr("put", "-r", place.path("source"), ROOT + "small")
-    place.in_sync()
-    small = received(net) - before
-    assert small < 1000 * 400, small
-    equal(place)
-
-
 def bad_link(place, net):
     """Slow, with loss, reordering and doubles; over IPv6."""
     net.link("home", "far", delay_ms=20, jitter_ms=5, loss=0.005, reorder=0.02, duplicate=0.01, rate_mbit=200)
-    dial(place, net, 6, compress=True)
+    dial(place, net, 6)
     clients = place.workload("--threads", "2")
     time.sleep(3)
     place.judge(clients, backup="far")
@@ -781,10 +715,10 @@ def narrow(place, net):
 def beside_a_large_one(place, net):
     """Of a large file no more is on a slow link than keeps it busy: what is small does not wait long behind that."""
     net.link("home", "far", delay_ms=20, rate_mbit=2)
-    dial(place, net)
+    dial(place, net, bandwidth_mbit=2)
     place.write(ROOT + "a", "1", "--wait")
     before = received(net)
-    place.knarr("put", "-", ROOT + "large", stdin=os.urandom(20 * MIB))  # 80 s
+    place.knarr("put", "-", ROOT + "large", stdin=os.urandom(4 * MIB))  # 16 s
     until(lambda: received(net) > before + MIB, "it is on its way")
     for i in range(5):
         place.write(ROOT + "b%d" % i, "small", "--wait")
@@ -839,22 +773,6 @@ def down_for_a_while(place, net):
         equal(place)
         sent = received(net) - before
         same((sent < 240 * MIB, sent > 200 * MIB), (not meanwhile, True), sent)
-
-
-def two_at_once(place, net):
-    """As a single large file, each of several goes on when the worker was down."""
-    net.link("home", "far", delay_ms=10, rate_mbit=200)
-    dial(place, net)
-    place.write(ROOT + "a", "1", "--wait")
-    before = received(net)
-    for name in ("one", "other"):
-        place.knarr("put", "-", ROOT + name, stdin=os.urandom(MIB) * 64)
-    until(lambda: received(net) > before + 40 * MIB, "some of both is there")
-    net.cut("home", "far")
-    until(lambda: place.status("far")["state"] == "down", "it is down")
-    net.heal("home", "far")
-    place.in_sync()
-    equal(place)
 
 
 def one_way(place, net):
@@ -952,14 +870,12 @@ if __name__ == "__main__":
         ("a worker needs no keys of encrypted files", sealed),
         ("a backup becomes a worker's, and another one gets it with an empty place", moved_and_replaced),
         ("a worker whose disk is not mounted gets nothing", not_mounted),
-        ("a worker that has its files in memory gets them again when it is restarted", in_memory),
         ("strangers at the workers' door harm nobody", strangers),
         ("a worker that lies is told of", lying),
         ("a worker of another version is told so", of_another_version),
         ("a worker has no more of a link than it may", of_a_narrow_link),
         ("a worker goes back to no session that it gave up", given_up),
         ("nor does one that was frozen while it heard the server", frozen_while_it_hears),
-        ("a worker that was frozen before it did something does it no more", frozen_at_work),
         ("redirected files may be kept by a worker alone", redirected),
         ("doctor looks at its place through the worker", looked_at),
         ("a worker has the backup that its key is for, and no other", known_by_its_key),
@@ -967,13 +883,11 @@ if __name__ == "__main__":
         ("of two backups with one key the first has it", one_key),
         ("a worker's key opens nothing to clients", both_have_keys),
         ("a worker's region needs no open port", apart(outbound_only)),
-        ("what goes far may go compressed", apart(compressed)),
         ("a bad link to another region loses nothing", apart(bad_link)),
         ("a link that is much too slow delays, and no more", apart(narrow)),
         ("a large file delays no small one on a slow link", apart(beside_a_large_one)),
         ("a connection that was cut goes on where it was", apart(cut_and_healed)),
         ("so does a large file when the worker was given up meanwhile", apart(down_for_a_while)),
-        ("and each of several", apart(two_at_once)),
         ("a link that is cut one way only is none", apart(one_way)),
         ("a region whose disk is full catches up when there is room", apart(full_region)),
         ("clocks in other regions may be wrong, and jump", apart(other_times)),

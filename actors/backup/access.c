@@ -1,0 +1,237 @@
+/*
+ * access - lookups, reads and listings of the stored files, for a proxy (actors/place/proxy.h).
+ *
+ * A backup that is paused or down opens its place only for the moment of a request. So a disk can
+ * be unmounted during a pause, and a read-only disk still answers.
+ *
+ * A command may also change the marker, the guard and the doctor's test files, and no other path.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/place/proxy.h"
+
+enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256 };
+
+struct access {
+    struct access *prev, *next;
+    struct envelope *envelope;
+    char *path, *after;
+    bool is_running;
+    struct message_accessed answer;
+    struct bytes found, body;
+};
+
+static void
+access_free(struct backup *self, struct access *access)
+{
+    DL_DELETE(self->accesses, access);
+    envelope_close(&access->envelope);
+    bytes_free(&access->found);
+    bytes_free(&access->body);
+    free(access->path);
+    free(access->after);
+    free(access);
+}
+
+void
+accesses_drop(struct backup *self)
+{
+    while (self->accesses)
+        access_free(self, self->accesses);
+}
+
+/* On a slow link, small parts show the server that the worker is alive. */
+static void
+answer(struct backup *self, struct access *access, enum outcome outcome,
+    const struct report *report)
+{
+    struct message message = { .tag = ACCESSED, .accessed = access->answer };
+    struct message_accessed *m = &message.accessed;
+    struct view rest = bytes_view(&access->body);
+    struct body body;
+
+    m->ticket = envelope_message(access->envelope)->access.ticket;
+    m->outcome = outcome;
+    m->found = bytes_view(&access->found);
+    if (outcome != DONE) {
+        m->cause = report->cause;
+        m->reason = view_of(report->text);
+    }
+    do {
+        const size_t length =
+            rest.length < self->args.piece_bytes ? rest.length : self->args.piece_bytes;
+
+        body_copy(&body, (struct view){ rest.at, length });
+        rest = view_after(rest, length);
+        m->continues = rest.length > 0;
+        backup_post(self, "prover", message, &body);
+    } while (m->continues);
+    access_free(self, access);
+}
+
+static enum outcome
+read_file(struct blocking place, struct access *access, const struct message_access *m,
+    struct report *report)
+{
+    struct attributes attributes = { .length = 0 };
+    struct reading reading = { .path = access->path,
+        .offset = m->offset,
+        .if_version = m->version,
+        .length = m->limit < READ_BYTES_MAX ? (size_t) m->limit : READ_BYTES_MAX,
+        .attributes = m->attributes ? &attributes : NULL,
+        .shows_damage = m->shows_damage };
+    struct lookup lookup = { .path = access->path, .attributes = reading.attributes };
+    const bool is_read = m->kind == ACCESS_READ;
+    enum outcome outcome;
+
+    reading.into = bytes_more(&access->body, reading.length + 1);
+    outcome =
+        is_read ? blocking_read(place, &reading, report) : blocking_lookup(place, &lookup, report);
+    access->body.length = outcome == DONE ? reading.got : 0;
+    found_pack("", is_read ? &reading.entry : &lookup.entry, &attributes, &access->found);
+    return outcome;
+}
+
+static enum outcome
+list(struct blocking place, struct access *access, uint64_t limit, struct report *report)
+{
+    struct names names = { 0 };
+    const enum outcome outcome = blocking_list(place,
+        &(struct listing){ .path = access->path,
+            .after = access->after,
+            .limit = limit > 0 && limit < NAMES_MAX ? (size_t) limit : NAMES_MAX },
+        &names, report);
+
+    for (size_t i = 0; i < names.count; i++)
+        found_pack(names.at[i].name, &names.at[i].entry, NULL, &access->body);
+    access->answer.more = names.has_more;
+    names_free(&names);
+    return outcome;
+}
+
+static enum outcome
+measure(struct blocking place, struct message_accessed *answer, struct report *report)
+{
+    struct space space = { 0 };
+    const enum outcome outcome = place.kind->space(place.backend, &space, report);
+
+    answer->free_bytes = space.free_bytes;
+    answer->total_bytes = space.total_bytes;
+    answer->free_files = space.free_files;
+    return outcome;
+}
+
+static bool
+may_change(struct view path)
+{
+    return view_is(path, PLACE_MARKER) || view_is(path, PLACE_GUARD) ||
+        view_begins(path, PLACE_PROBE);
+}
+
+static enum outcome
+change(struct backup *self, struct access *access, const struct message_access *m,
+    struct report *report)
+{
+    const struct backend_kind *kind = self->args.kind;
+    const struct view content = body_view(envelope_body(access->envelope));
+    const struct change change = { .kind = (enum change_kind) m->kind,
+        .path = access->path,
+        .to = m->after.length > 0 ? access->after : NULL,
+        .seq = ++self->number,
+        .size = content.length,
+        .mode = m->kind == MKDIR ? 0700 : 0600,
+        .attributes = m->written };
+    struct backend_args args = self->args.backend;
+    struct backend *backend;
+    enum outcome outcome;
+
+    if (m->kind > RENAME || !may_change(m->path) || (m->kind == RENAME && !may_change(m->after)))
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%s: only rows change the files of a worker", args.name);
+    args.is_trial = true;
+    args.is_careless = false;
+    outcome = kind->open(&backend, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = backend_do(kind, backend, &change, content.at, report);
+    if (outcome == DONE)
+        outcome = backend_flush(kind, backend, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* An unmounted disk has no directory. That must not look like a missing file. */
+static enum outcome
+open_for_now(struct backup *self, struct fiber *fiber, bool by_command, struct report *report)
+{
+    struct backend_args args = self->args.backend;
+
+    args.is_reader = true;
+    if (!self->backend && self->args.kind->open(&self->backend, &args, report) != DONE) {
+        self->backend = NULL;
+        report->cause = CAUSE_NETWORK;
+        return RETRY;
+    }
+    if (!by_command && claim_check_reader(self, fiber, report) != DONE)
+        return RETRY;
+    if (!self->claim || (self->assigned.receives && !self->claim->is_foreign))
+        backup_settle(self);
+    return DONE;
+}
+
+static enum outcome
+access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    struct access *access = arg;
+    const struct message_access *m = &envelope_message(access->envelope)->access;
+    enum outcome outcome = fiber_is_cancelled(fiber) ? RETRY : DONE;
+
+    access->found.length = access->body.length = 0;
+    if (outcome == DONE && self->phase == CLOSED)
+        outcome = open_for_now(self, fiber, m->by_command, report);
+    if (outcome == DONE && m->kind < ACCESS_LOOKUP)
+        outcome = change(self, access, m, report);
+    else if (outcome == DONE && m->kind == ACCESS_LIST)
+        outcome = list(backup_place(self, fiber), access, m->limit, report);
+    else if (outcome == DONE && m->kind == ACCESS_SPACE)
+        outcome = measure(backup_place(self, fiber), &access->answer, report);
+    else if (outcome == DONE)
+        outcome = read_file(backup_place(self, fiber), access, m, report);
+    access->is_running = false;
+    if (!fiber_is_cancelled(fiber))
+        answer(self, access, outcome, report);
+    return outcome;
+}
+
+void
+on_access(void *arg, struct envelope *envelope)
+{
+    const struct message_access *m = &envelope_message(envelope)->access;
+    struct access *access = memory_new(sizeof *access);
+    struct backup *self = arg;
+
+    access->envelope = envelope_make(envelope_message(envelope), envelope_body(envelope));
+    access->path = view_dup(m->path);
+    access->after = view_dup(m->after);
+    DL_APPEND(self->accesses, access);
+}
+
+/* While a place is being judged, the requests wait. */
+void
+accesses_work(struct backup *self)
+{
+    struct access *access, *next;
+
+    if (self->phase == CLOSING || (self->phase == OPENING && !self->backend))
+        return;
+    DL_FOREACH_SAFE(self->accesses, access, next)
+    {
+        if (access->is_running)
+            continue;
+        access->is_running = true;
+        fiber_start(&self->readers, access_job, NULL, access);
+    }
+    if (self->phase == CLOSED && !self->accesses && backup_has(self, ENDS_AT_ONCE))
+        self->args.kind->close(&self->backend);
+}

@@ -1,0 +1,416 @@
+/*
+ * A session lasts from the opening of the place to a pause or a fault.
+ *
+ *     CLOSED ──▶ OPENING ──FEED──▶ FOLLOWING ──▶ CLOSING ──▶ CLOSED
+ *               marker, log, manifest, FOLLOW
+ *
+ * The end of a session drops all rows under way. The next session begins at the cursor in the
+ * place, so a fault needs no other remedy. A failed flush or segment ends the session, and the next
+ * opening is the probe: this is the circuit breaker. Any other failure concerns only its path.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/backup/intake.h"
+#include "actors/place/upload.h"
+#include "base/clock.h"
+#include "base/disk.h"
+#include "conf/conf.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    FIBERS_MAX = 1024,
+    READERS_MAX = 256,
+    DOUBLINGS_MAX = 20,
+    JITTER_PARTS = 8,
+    AGAIN_MIN_MS = 20
+};
+
+bool
+backup_has_worker(const struct conf_backend *backup)
+{
+    return strcmp(backup->kind, "remote") == 0;
+}
+
+const char *
+backup_mailbox(const struct conf_backend *backup, char name[MAILBOX_NAME_BYTES])
+{
+    const uint64_t serial = backup->serial;
+
+    snprintf(name, MAILBOX_NAME_BYTES, "backup/%" PRIu64 "%s%.0" PRIu64, serial % BACKUPS_MAX,
+        serial >= BACKUPS_MAX ? "@" : "", serial / BACKUPS_MAX);
+    return backup_has_worker(backup) ? "hub" : name;
+}
+
+/* All these messages begin with the same field. */
+void
+backup_post(struct backup *self, const char *to, struct message message, struct body *take)
+{
+    message.progress.backup = self->assigned.backup;
+    host_post(self->host, self->args.relay ? self->args.relay : to, &message, take);
+}
+
+uint64_t
+backup_backoff_ms(const struct backup *self, uint64_t doublings, uint64_t most_ms)
+{
+    const uint64_t doubled = self->tune.backoff_ms
+        << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
+    const uint64_t ms = doubled < most_ms ? doubled : most_ms;
+
+    return AGAIN_MIN_MS + ms + clock_ns() / 1000 % (1 + ms / JITTER_PARTS);
+}
+
+/* ---- the end of a session ------------------------------------------------------------------ */
+
+void
+backup_fail(struct backup *self, const struct report *report)
+{
+    const uint64_t most_ms =
+        self->tune.probe_max_ms < REPORT_MS ? self->tune.probe_max_ms : REPORT_MS;
+
+    if (self->phase == CLOSING)
+        return;
+    self->phase = CLOSING;
+    self->down = *report;
+    self->open_ms = clock_ms() +
+        (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : AGAIN_MIN_MS);
+    self->outages++;
+}
+
+/* Unanswered reads begin again with the next handle. */
+static void
+close_handle(struct backup *self)
+{
+    for (struct job *job = self->jobs.running; job; job = job->next)
+        if (job->upload)
+            upload_cancel(job->upload);
+    intake_free(&self->intake);
+    self->args.kind->close(&self->backend);
+    fibers_cancel(&self->readers);
+}
+
+static void
+end_session(struct backup *self)
+{
+    struct report untold;
+
+    self->phase = CLOSING;
+    close_handle(self);
+    fibers_cancel(&self->rounds.fibers);
+    jobs_drop(self);
+    prefixes_forget(&self->prefixes, NULL);
+    bytes_free(&self->rounds.results);
+    self->rounds = (struct rounds){ .fibers = self->rounds.fibers };
+    free(self->retries.probed);
+    self->retries = (struct retries){ .probed = NULL };
+    self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &untold);
+    if (!self->anchor)
+        manifest_close(&self->manifest);
+    self->phase = CLOSED;
+}
+
+/* A bucket could delay the end. Its next session repeats the last rows instead. */
+static void
+end_session_cleanly(struct backup *self)
+{
+    if (self->phase == FOLLOWING && backup_has(self, ENDS_AT_ONCE))
+        rounds_finish(NULL, self, NULL, &(struct report){ CAUSE_NONE, "" });
+    end_session(self);
+}
+
+/* ---- the start of a session ---------------------------------------------------------------- */
+
+static enum outcome
+open_writer(struct backup *self, struct backend **backend, struct report *report)
+{
+    const struct backend_kind *kind = self->args.kind;
+    enum outcome outcome = kind->open(backend, &self->args.backend, report);
+
+    if (outcome != DONE)
+        *backend = NULL;
+    if (outcome == DONE)
+        outcome = place_lock(kind, *backend, &self->args.backend, report);
+    return outcome == DONE ? intake_redo(kind, *backend, &self->args.backend, report) : outcome;
+}
+
+void
+backup_settle(struct backup *self)
+{
+    struct backend *backend = NULL;
+    struct report untold;
+    struct entry log;
+
+    if (self->args.kind->directory &&
+        backend_look(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &untold) == DONE)
+        open_writer(self, &backend, &untold);
+    self->args.kind->close(&backend);
+}
+
+static void
+remove_index(const char *path)
+{
+    const int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+
+    if (directory < 0)
+        return;
+    disk->unlinkat(directory, "catalog.db-wal", 0);
+    disk->unlinkat(directory, "catalog.db", 0);
+    disk->close(directory);
+}
+
+/* A faulty index is removed. If a new index fails, too, its disk may be full: use memory. */
+static enum outcome
+open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    char *path = memory_print("%s/%s", self->args.indexes, self->claim->marker.id);
+    enum outcome outcome = DONE;
+
+    for (bool is_on_disk = true; !self->manifest.index && is_on_disk;) {
+        is_on_disk = !self->anchor && self->args.indexes[0] && self->index_faults < 2;
+        if (is_on_disk) {
+            disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
+            disk->mkdirat(AT_FDCWD, path, 0700);
+        }
+        if (self->index_faults > 0 && self->args.indexes[0])
+            remove_index(path);
+        outcome = manifest_open(&self->manifest, backup_place(self, fiber),
+            is_on_disk ? path : NULL, report);
+        self->index_faults += !self->manifest.index;
+    }
+    free(path);
+    return outcome;
+}
+
+static enum outcome
+open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    const struct message_segment *head = &self->manifest.head;
+    enum outcome outcome = claim_check(self, fiber, report);
+
+    (void) arg;
+    if (outcome == DONE)
+        outcome = open_writer(self, &self->backend, report);
+    if (outcome == DONE)
+        outcome = open_manifest(self, fiber, report);
+    if (outcome != DONE) {
+        backup_fail(self, report);
+        return outcome;
+    }
+    self->intake = intake_new(self->args.kind, self->backend, &self->args.backend);
+    backup_post(self, "journal",
+        (struct message){ .tag = FOLLOW,
+            .follow = { .session = self->session,
+                .place = view_of(self->claim->marker.id),
+                .series = head->series,
+                .since = head->since,
+                .cursor = head->cursor } },
+        NULL);
+    return DONE;
+}
+
+/* A backup that receives no changes has no session. Only its state is reported. */
+static void
+try_reader(struct backup *self)
+{
+    struct backend_args args = self->args.backend;
+    struct backend *backend;
+
+    args.is_trial = true;
+    self->open_ms = clock_ms() + REPORT_MS;
+    self->rounds.reported_ms = 0;
+    if (self->args.kind->open(&backend, &args, &self->down) != DONE)
+        return;
+    self->args.kind->close(&backend);
+    self->down.text[0] = '\0';
+}
+
+static void
+begin_session(struct backup *self)
+{
+    close_handle(self);
+    self->phase = OPENING;
+    self->session++;
+    fiber_start(&self->rounds.fibers, open_job, NULL, NULL);
+}
+
+/* ---- messages ------------------------------------------------------------------------------ */
+
+static void
+on_assign(void *arg, struct envelope *envelope)
+{
+    const struct message_assign *m = &envelope_message(envelope)->assign;
+    struct backup *self = arg;
+
+    end_session_cleanly(self);
+    claim_free(&self->claim);
+    self->assigned = *m;
+    self->session = m->session;
+    self->tune.paused = true;
+    self->open_ms = self->outages = 0;
+    self->down.text[0] = '\0';
+    self->rounds.reported_ms = clock_ms();
+    self->args.backend.is_careless = m->careless;
+    self->args.backend.encrypted = (struct encrypted_args){ .allows_other = m->mixed };
+    if (m->session > 0)
+        self->claim = claim_new(self, m, body_view(envelope_body(envelope)));
+    else
+        accesses_drop(self);
+}
+
+static void
+on_tune(void *arg, struct envelope *envelope)
+{
+    const struct message_tune *m = &envelope_message(envelope)->tune;
+    struct backup *self = arg;
+
+    if (self->tune.paused)
+        self->open_ms = 0;
+    self->tune = *m;
+    if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
+        self->tune.window_bytes = self->args.window_bytes;
+    rate_set(&self->pulls.rate, m->rate);
+    if (m->paused)
+        end_session_cleanly(self);
+}
+
+static void
+on_feed(void *arg, struct envelope *envelope)
+{
+    const struct message_feed *m = &envelope_message(envelope)->feed;
+    struct backup *self = arg;
+    struct message_segment *head = &self->manifest.head;
+
+    if (self->phase != OPENING || m->session != self->session)
+        return;
+    if (head->series != m->series) {
+        head->compares = !self->claim->was_empty || head->series != 0;
+        head->complete_seq = 0;
+    }
+    head->series = m->series;
+    head->since = m->since;
+    head->cursor = m->cursor;
+    self->phase = FOLLOWING;
+    self->rounds.list_ms = m->lists ? 0 : UINT64_MAX;
+    retries_begin(self);
+    rounds_begin(self);
+}
+
+/* ---- the actor ----------------------------------------------------------------------------- */
+
+static void
+follow(struct backup *self)
+{
+    bool has_more = fibers_resume(&self->jobs.fibers);
+
+    has_more |= jobs_start(self);
+    host_wake_at(self->host, rounds_work(self));
+    if (self->phase != FOLLOWING)
+        return;
+    host_wake_at(self->host, retries_work(self));
+    host_wake_at(self->host, pulls_work(self));
+    if (has_more || self->jobs.fibers.paused || self->jobs.fibers.woken)
+        host_wake_at(self->host, 0);
+}
+
+/* The journal takes a long silence for a place that hangs. */
+static void
+report_state(struct backup *self)
+{
+    const bool is_open = self->phase == FOLLOWING && self->rounds.flushed > 0;
+
+    if (self->rounds.reported_ms == 0 || clock_ms() >= self->rounds.reported_ms + REPORT_MS)
+        send_progress(self,
+            is_open                     ? PLACE_OPEN
+                : self->phase == CLOSED ? PLACE_CLOSED
+                                        : PLACE_OPENING,
+            &(struct bytes){ NULL, 0, 0 });
+    host_wake_at(self->host, self->rounds.reported_ms + REPORT_MS);
+}
+
+static void
+backup_settled(void *arg)
+{
+    struct backup *self = arg;
+    const bool may_open = self->claim && !self->tune.paused;
+
+    if (host_is_stopping(self->host))
+        return;
+    if (may_open && self->phase == CLOSED && clock_ms() >= self->open_ms)
+        (self->assigned.receives ? begin_session : try_reader)(self);
+    if (fibers_resume(&self->rounds.fibers))
+        host_wake_at(self->host, 0);
+    accesses_work(self);
+    if (self->phase == FOLLOWING)
+        follow(self);
+    if (self->phase == CLOSING) {
+        end_session(self);
+        accesses_work(self);
+    }
+    if (may_open && self->phase == CLOSED)
+        host_wake_at(self->host, self->open_ms);
+    if (self->claim)
+        report_state(self);
+}
+
+/* The place may hang, so only the actor's own thread touches a disk or a bucket. */
+static enum outcome
+backup_open(void *arg, struct host *host, const void *backup_args, struct report *report)
+{
+    const struct backup_args *args = backup_args;
+    struct backup *self = arg;
+
+    if (!(args->kind->traits & KEEPS_OVER_RESTART) &&
+        args->kind->open(&self->anchor, &args->backend, report) != DONE)
+        return REFUSED;
+    self->host = host;
+    self->args = *args;
+    self->args.indexes = view_dup(view_of(args->indexes));
+    backend_args_keep(&self->args.backend, &args->backend);
+    self->args.backend.keeps_flushed = true;
+    self->number = clock_wall_ns() >> 2;
+    self->jobs.locks = path_locks_new();
+    self->jobs.fibers = (struct fibers){ .owner = self, .limit = FIBERS_MAX };
+    self->rounds.fibers = (struct fibers){ .owner = self, .limit = 1 };
+    self->readers = (struct fibers){ .owner = self, .limit = READERS_MAX };
+    host_drive(host, args->kind, &self->backend);
+    return DONE;
+}
+
+static void
+backup_close(void *arg)
+{
+    struct backup *self = arg;
+
+    end_session_cleanly(self);
+    accesses_drop(self);
+    manifest_close(&self->manifest);
+    claim_free(&self->claim);
+    path_locks_free(&self->jobs.locks);
+    self->args.kind->close(&self->anchor);
+    backend_args_drop(&self->args.backend);
+    free((char *) (uintptr_t) self->args.indexes);
+}
+
+static const struct handler handlers[] = {
+    { OFFER, on_offer },
+    { OFFERED, on_offered },
+    { PIECE, on_piece },
+    { ACCESS, on_access },
+    { TASK, on_task },
+    { FEED, on_feed },
+    { RETRY_NOW, on_retry_now },
+    { TUNE, on_tune },
+    { ASSIGN, on_assign },
+};
+
+const struct actor_kind backup_actor = {
+    .name = "backup",
+    .size = sizeof(struct backup),
+    .open = backup_open,
+    .close = backup_close,
+    .settled = backup_settled,
+    HANDLERS(handlers),
+};

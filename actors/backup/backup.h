@@ -1,0 +1,101 @@
+#ifndef ACTORS_BACKUP_BACKUP_H
+#define ACTORS_BACKUP_BACKUP_H
+/*
+ * backup - the actor that makes one place equal to the catalog.
+ *
+ *     receives  ASSIGN TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
+ *               PIECE                                           from the reader and the prover
+ *               ACCESS                                          from a proxy
+ *     sends     FOLLOW PROGRESS RESEND                          to the journal
+ *               PULL                                            to the reader
+ *               PROVE ACCESSED                                  to the prover
+ *
+ *     OFFER ──▶ announced in the manifest ──▶ applied ──▶ flushed ──▶ PROGRESS: the cursor moves
+ *                                                └─ failed: the path is asked for again later
+ *
+ * There is no queue. The place has a cursor, and the journal offers the rows after that cursor.
+ * Four rules make this right:
+ *
+ *     1. Rows with overlapping paths are applied in order. Other rows may overtake.       jobs.c
+ *     2. The cursor passes a failed row only when the manifest has the failed path.       rounds.c
+ *     3. A copy in the place replaces a transfer only if the copy has the row's hash.     content.c
+ *     4. Content stays in the place while a pending row needs the content.                moved.c
+ *
+ * The actor has no key and no rule: rows and content arrive in the form that the place stores. So
+ * the same actor runs in the server and in knarr-worker.
+ */
+#include "actors/runtime/actor.h"
+#include "actors/runtime/mailbox.h"
+#include "backends/backend.h"
+#include "base/content_hash.h"
+#include "base/names/path.h"
+
+struct conf_backend;
+
+struct backup_args {
+    const struct backend_kind *kind; /* without encryption */
+    struct backend_args backend;
+    const char *indexes;   /* a directory for the index of the manifest; "": memory */
+    const char *relay;     /* a mailbox that gets all messages for the server; or NULL */
+    uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */
+    size_t piece_bytes;    /* of content in one answer */
+};
+
+#define INDEX_DIRECTORY "/" INTERNAL_PREFIX "-index" /* for an index inside the place */
+
+extern const struct actor_kind backup_actor;
+
+/* The mailbox for the messages to a backup: "backup/2", or the hub for a worker. */
+const char *backup_mailbox(const struct conf_backend *, char name[MAILBOX_NAME_BYTES]);
+bool backup_has_worker(const struct conf_backend *);
+
+/* The path at which content waits for its row; see moved.c. */
+#define MOVED_DIRECTORY "/" INTERNAL_PREFIX "-moved"
+enum { MOVED_PATH_BYTES = sizeof MOVED_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
+const char *moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES]);
+
+/* ---- values in the messages ---- */
+
+enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
+enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
+enum { NO_ROW = 3 };        /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
+
+enum known_kind { KNOWN_BACKUP, KNOWN_OLDER_BACKUP, KNOWN_DISK, KNOWN_ACCOUNT };
+
+enum place_state {
+    PLACE_CLOSED,  /* paused, or down with a reason */
+    PLACE_OPENING, /* the failed paths are being reported; the cursor is not valid yet */
+    PLACE_OPEN,
+};
+
+enum result_kind {
+    RESULT_ROW,        /* of an OFFER */
+    RESULT_SUPERSEDED, /* of an OFFER: a later row of the path stands for this row */
+    RESULT_FAILED,     /* a failed path of an earlier session */
+    RESULT_TASK,
+    RESULT_EXTRA_FILE, /* a file that no row explains */
+    RESULT_EXTRA_DIRECTORY,
+    RESULT_LISTED, /* all extra paths are reported */
+};
+
+enum task_kind {
+    TASK_KEEP,       /* prove the copy at the path, and link the copy to the kept name */
+    TASK_PROVE,      /* prove kept content, and set wrong bytes aside */
+    TASK_CHECK_FORM, /* CONFLICT: a new copy of kept content would be encrypted differently */
+    TASK_SWEEP,  /* remove kept content up to `seq` and `mtime_ns`, except the ids in the body */
+    TASK_REMOVE, /* a file without a row, and its empty parents without a row */
+    TASK_REMOVE_EMPTY /* the same for an empty directory */
+};
+
+enum pull_kind {
+    PULL_CONTENT,
+    PULL_PRESENCE, /* no bytes: the primary has a readable file at the path */
+    PULL_PROOF,    /* no bytes: the primary's file has the hash */
+    PULL_MORE,
+    PULL_CANCEL, /* the ticket 0 means all transfers */
+};
+
+/* A lower value is an enum change_kind. */
+enum access_kind { ACCESS_LOOKUP = CHANGE_KINDS, ACCESS_READ, ACCESS_LIST, ACCESS_SPACE };
+
+#endif

@@ -1,0 +1,286 @@
+#ifndef ACTORS_BACKUP_BACKUP_INTERNAL_H
+#define ACTORS_BACKUP_BACKUP_INTERNAL_H
+/*
+ * The state of a backup, shared by
+ *
+ *     backup.c    the actor: a session begins and ends
+ *     claim.c  the marker: is this place ours?
+ *     jobs.c      the rows under way, and their order
+ *     rounds.c    segment, flush, PROGRESS
+ *     apply.c     makes one path equal to its row
+ *     content.c   proves, reuses and writes files
+ *     pulls.c     content from the server, within the window and the rate
+ *     moved.c     content that another row still needs
+ *     retries.c   failed paths
+ *     tasks.c     redirected content, prunes, and the search for extra files
+ *     access.c    reads and listings for the server
+ */
+#include "actors/backup/backup.h"
+#include "actors/backup/manifest.h"
+#include "actors/place/judge.h"
+#include "actors/place/prefixes.h"
+#include "actors/place/proof.h"
+#include "base/memory.h"
+#include "base/path_locks.h"
+#include "base/rate.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+#include <utlist.h>
+
+/* How far the backup has read the catalog. */
+struct mark {
+    uint64_t position;
+    struct {
+        uint64_t position, seq, at_ms;
+    } complete; /* as in PROGRESS */
+};
+
+enum job_state {
+    JOB_OFFERED,
+    JOB_NEW,
+    JOB_ANNOUNCED,
+    JOB_LOCKING,
+    JOB_READY,
+    JOB_RUNNING,
+    JOB_ENDED,
+    JOB_SEALED
+};
+
+/* One OFFER or TASK, until the PROGRESS with its RESULT. */
+struct job {
+    struct path_lock lock; /* first: the grant hands back a pointer to it */
+    struct backup *backup;
+    enum job_state state;
+    struct job *older, *newer;  /* in jobs.all */
+    struct job *prev, *next;    /* in the list of its state */
+    UT_hash_handle hh;          /* in jobs.by_path */
+    struct item item;           /* the row; at the end also the copy */
+    struct item old;            /* of the path, when the job began */
+    struct message_offer offer; /* only the flags */
+    struct message_task task;   /* only kind and content id */
+    enum outcome (*run)(struct job *, struct report *);
+    struct body body;
+    struct mark floor; /* the cursor stays here until the job is durable */
+    uint64_t reserved; /* bytes of memory */
+    struct fiber *fiber;
+    const char *source;     /* a path that the job copies; or NULL */
+    struct upload *upload;  /* in progress; or NULL */
+    bool is_awaited_source; /* another job waits to change that path */
+    bool is_replacing;      /* the old file at the path may go at any moment */
+    bool is_woken;
+    struct message_result result;
+};
+
+struct jobs {
+    struct job *all;     /* in the order of arrival */
+    struct job *by_path; /* the newest row of each path, from its lock to its end */
+    struct job *offered, *new, *announced, *locking, *small, *large, *running, *ended, *sealed;
+    struct path_locks *locks;
+    struct fibers fibers;
+    size_t running_count, source_count;
+    uint64_t reserved;
+    struct mark read;   /* by the last OFFERED */
+    bool has_all;       /* that OFFERED has reached the end of the catalog */
+    char *clear_parent; /* a directory without a file in its way; or NULL */
+};
+
+struct rounds {
+    struct fibers fibers;       /* one at a time: the opening, or a round */
+    uint64_t sealed, flushed;   /* rounds */
+    uint64_t placed;            /* the round whose flush covers the newest file */
+    uint64_t waiting;           /* jobs that need the next round */
+    uint64_t due_ms, latest_ms; /* for these jobs; a further job moves only the first time */
+    uint64_t written_ms, reported_ms;
+    struct mark cursor;
+    uint64_t saved;       /* the cursor in the last durable segment */
+    struct bytes results; /* packed; their jobs are not sealed yet */
+    bool is_saving;       /* the index must not change */
+    bool is_quiet;        /* no job has asked for this round */
+    bool is_urgent;       /* a job waits for the next segment */
+    bool is_full;         /* the place had no room for the last segment */
+    uint64_t list_ms;     /* when the search for extra files may begin; UINT64_MAX: never */
+    uint64_t release_ms;  /* when moved.c looks for content to release */
+};
+
+struct claim {
+    struct key_holder holder; /* first: place.c hands back a pointer to it */
+    struct backup *backup;
+    struct fiber *fiber; /* of the judgement */
+    struct known_places places;
+    unsigned index;               /* of this backup in `places` */
+    struct bytes accounts, guard; /* each account with a NUL */
+    struct marker marker;         /* as last written; no id: not judged yet */
+    uint64_t highest, complete;   /* for the next marker */
+    uint64_t read_ms, written_ms; /* of the marker */
+    bool is_foreign, was_empty;   /* at the last judgement */
+};
+
+struct pulls {
+    struct pull *by_ticket, *hungry; /* all; the pulls that lack credit, in order */
+    uint64_t under_way;              /* bytes */
+    struct rate rate;
+};
+
+struct retries {
+    uint64_t due_ms, probe_ms;
+    uint64_t asked;  /* RESENDs whose rows have not ended */
+    uint64_t mended; /* causes that are gone: a bit for each */
+    unsigned probes; /* without a success */
+    char *probed;    /* the path of the last probe; or NULL */
+};
+
+enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };
+
+struct backup {
+    struct host *host;
+    struct backup_args args;        /* owns its strings */
+    struct message_assign assigned; /* only numbers and flags */
+    struct message_tune tune;
+    struct claim *claim; /* NULL: no server */
+
+    enum phase phase;
+    uint64_t session;
+    struct backend *backend; /* while CLOSED, only for reads; or NULL */
+    struct backend *anchor;  /* keeps a place in memory alive */
+    struct intake *intake;
+    struct manifest manifest;
+    unsigned index_faults; /* see open_manifest() */
+    struct report down;    /* an empty text: the place is well */
+    uint64_t open_ms;      /* the time for the next attempt */
+    unsigned outages;      /* attempts without a success */
+    uint64_t number;       /* the last ticket or number of a change */
+
+    struct jobs jobs;
+    struct rounds rounds;
+    struct pulls pulls;
+    struct retries retries;
+    struct prefixes prefixes;
+    struct fibers readers;
+    struct access *accesses; /* not answered yet */
+};
+
+static inline struct blocking
+backup_place(const struct backup *self, struct fiber *fiber)
+{
+    return (struct blocking){ self->args.kind, self->backend, fiber };
+}
+
+static inline struct blocking
+job_place(const struct job *job)
+{
+    return backup_place(job->backup, job->fiber);
+}
+
+static inline bool
+backup_has(const struct backup *self, enum backend_trait trait)
+{
+    return self->args.kind->traits & trait;
+}
+
+/* backup.c */
+void backup_post(struct backup *, const char *to, struct message,
+    struct body *take); /* sets `backup` */
+void backup_fail(struct backup *,
+    const struct report *); /* close the place soon; try again later */
+uint64_t backup_backoff_ms(const struct backup *, uint64_t doublings, uint64_t most_ms);
+/* Repeat the changes in the log of a place that is not open for changes. */
+void backup_settle(struct backup *);
+
+/* claim.c */
+struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);
+void claim_free(struct claim **);
+enum outcome claim_check(struct backup *, struct fiber *, struct report *); /* before the open */
+enum outcome claim_check_reader(struct backup *, struct fiber *,
+    struct report *); /* while CLOSED */
+bool claim_has_account(const struct claim *, const char *name);
+enum outcome claim_check_path(struct backup *, struct report *); /* leads to the open directory */
+uint64_t claim_due_ms(const struct backup *);
+fiber_job claim_tend; /* read the marker, and renew its numbers */
+
+/* jobs.c */
+void on_offer(void *, struct envelope *);
+void on_offered(void *, struct envelope *);
+void on_task(void *, struct envelope *);
+struct job *job_of_path(const struct backup *, const char *path); /* or NULL */
+void job_move(struct job *, enum job_state);
+void jobs_release(struct backup *); /* the announced jobs */
+bool jobs_start(struct backup *);   /* true: call again soon */
+/* Run the backup's own work as a job without a path and without a RESULT. */
+void job_start_own(struct backup *, enum outcome (*)(struct job *, struct report *));
+void jobs_drop(struct backup *);                                    /* after the handle is closed */
+void job_record(struct job *, enum outcome, const struct report *); /* manifest and RESULT */
+void job_free(struct job *);
+bool job_await_news(struct job *); /* until the next jobs_wake(); false: cancelled */
+void jobs_wake(struct backup *);
+bool job_await_index(struct job *); /* call before a change of the index; false: cancelled */
+enum outcome job_change(struct job *, struct change, struct report *); /* sets `seq` */
+/* Give the row up for now, without a failure. The reason is for the operator. */
+enum outcome job_defer(struct job *, const char *reason, struct report *);
+
+/* rounds.c */
+void rounds_begin(struct backup *);
+void rounds_want(struct backup *, bool at_once);
+uint64_t rounds_work(struct backup *); /* returns the next due time */
+fiber_job rounds_finish;               /* before a pause or the end */
+/* Wait until the changes so far are durable; with `in_manifest`, also their items. */
+enum outcome job_await_flush(struct job *, bool in_manifest, struct report *);
+void send_progress(struct backup *, enum place_state, struct bytes *take_results);
+void report_extra(struct backup *, enum result_kind, const char *path, uint64_t size);
+
+/* apply.c */
+enum outcome apply_row(struct job *, struct report *);
+bool apply_is_simple(struct job *); /* one change applies the row, and destroys no needed bytes */
+enum outcome apply_simply(struct job *, struct report *);
+
+/* content.c */
+/* As prove_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
+enum outcome content_prove(struct job *, struct proof *, const struct copy *recorded,
+    struct copy *found, struct report *);
+enum outcome content_set_aside(struct job *, const struct proof *, bool is_newer, struct report *);
+struct change content_change(const struct job *, uint64_t stored_size); /* the PUT for the row */
+/* Each of these sets job->item.copy. */
+enum outcome content_write_inlined(struct job *, struct report *);
+enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
+bool content_reuse(struct job *, enum outcome *,
+    struct report *); /* false: no right copy is here */
+bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
+enum outcome content_fetch(struct job *, struct report *);
+
+/* pulls.c */
+struct piece {
+    struct piece *prev, *next;
+    struct body body;
+    struct fingerprint whole; /* size and hash as in PIECE */
+};
+struct pull *pull_begin(struct job *, uint64_t offset);
+enum outcome pull_next(struct pull *, struct piece *,
+    struct report *); /* the caller clears the body */
+void pull_end(struct pull **);
+enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
+enum outcome pull_proof(struct backup *, struct fiber *, struct message_prove, bool *is_outdated,
+    struct report *);
+void on_piece(void *, struct envelope *);
+uint64_t pulls_work(struct backup *); /* returns the next due time */
+
+/* moved.c */
+enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
+void moved_release(struct backup *);
+
+/* retries.c */
+void retries_begin(struct backup *); /* reports the failed paths */
+/* Count the attempt in the item and the result. Returns the time for the next attempt. */
+uint64_t retries_note(struct job *, enum outcome, const struct report *);
+uint64_t retries_work(struct backup *); /* returns the next due time */
+void on_retry_now(void *, struct envelope *);
+
+/* tasks.c */
+enum outcome task_run(struct job *, struct report *);
+enum outcome task_list_extras(struct job *, struct report *);
+
+/* access.c */
+void on_access(void *, struct envelope *);
+void accesses_work(struct backup *);
+void accesses_drop(struct backup *);
+
+#endif

@@ -1,0 +1,369 @@
+/*
+ * claim - checks that the place belongs to this backup (actors/place/judge.h).
+ *
+ * Every opening repeats the check. A foreign place is neither read nor written. The marker of an
+ * open place is read once a minute, and soon after a change. The marker then gets the numbers by
+ * which a restore compares backups.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "base/clock.h"
+#include "base/disk.h"
+#include "base/log.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+
+enum {
+    WATCH_MS = 60000,        /* between two checks of an open place */
+    MARKING_MS = 10000,      /* between two markers that differ only in their numbers */
+    MARKING_LOCAL_MS = 1000, /* the same in a directory */
+};
+
+/* ---- the server's facts -------------------------------------------------------------------- */
+
+static enum outcome
+ask_key(struct key_holder *holder, const char *path, struct view header, bool *is_retired,
+    struct report *report)
+{
+    const struct claim *self = (struct claim *) holder;
+
+    return pull_proof(self->backup, self->fiber,
+        (struct message_prove){ .path = view_of(path), .header = header }, is_retired, report);
+}
+
+static void
+add_backup(struct claim *self, const struct message_known *m, struct view own_name)
+{
+    struct known_place *known = &self->places.backups[self->places.count];
+
+    snprintf(known->name, sizeof known->name, "%.*s", VIEW(m->name));
+    snprintf(known->id, sizeof known->id, "%.*s", VIEW(m->place));
+    known->may_be_marked = m->kind == KNOWN_OLDER_BACKUP;
+    if (view_equal(m->name, own_name))
+        self->index = self->places.count;
+    self->places.count++;
+}
+
+struct claim *
+claim_new(struct backup *backup, const struct message_assign *assign, struct view knowns)
+{
+    struct claim *self = memory_new(sizeof *self);
+    struct encrypted_args *encrypted = &backup->args.backend.encrypted;
+    struct message m;
+    size_t disks = 0;
+
+    self->backup = backup;
+    marker_parse(&self->places.primary, assign->marker);
+    bytes_add(&self->guard, assign->guard);
+    self->holder = (struct key_holder){ ask_key, bytes_view(&self->guard) };
+    encrypted->is_plain = assign->guard.length == 0;
+    encrypted->holder = !encrypted->is_plain || assign->mixed ? &self->holder : NULL;
+    while (message_next(&knowns, &m) && m.tag == KNOWN) {
+        if (m.known.kind == KNOWN_ACCOUNT) {
+            bytes_add(&self->accounts, m.known.name);
+            bytes_add(&self->accounts, (struct view){ "", 1 });
+        } else if (m.known.kind == KNOWN_DISK) {
+            snprintf(self->places.other_disks[disks++ % OTHER_DISKS_MAX], PLACE_ID_BYTES, "%.*s",
+                VIEW(m.known.place));
+        } else if (self->places.count < BACKUPS_MAX) {
+            add_backup(self, &m.known, assign->name);
+        }
+    }
+    return self;
+}
+
+void
+claim_free(struct claim **self)
+{
+    if (!*self)
+        return;
+    bytes_free(&(*self)->accounts);
+    bytes_free(&(*self)->guard);
+    free(*self);
+    *self = NULL;
+}
+
+/* ---- files without a marker ---------------------------------------------------------------- */
+
+bool
+claim_has_account(const struct claim *self, const char *name)
+{
+    for (size_t at = 0; at < self->accounts.length; at += strlen(self->accounts.at + at) + 1)
+        if (strcmp(self->accounts.at + at, name) == 0)
+            return true;
+    return false;
+}
+
+struct search {
+    const struct claim *claim;
+    bool has_others;
+};
+
+static bool
+on_found(void *context, const char *name, const struct entry *entry)
+{
+    struct search *search = context;
+
+    search->has_others = !place_is_own_name(name) &&
+        !(entry->is_directory && claim_has_account(search->claim, name));
+    return !search->has_others;
+}
+
+/* Does the place contain more than copies of the primary's accounts, as made by rclone? */
+static enum outcome
+find_others(struct backup *self, struct search *search, struct report *report)
+{
+    struct backend_args args = self->args.backend;
+    struct backend *place;
+    enum outcome outcome;
+
+    args.is_reader = true;
+    outcome = self->args.kind->open(&place, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = backend_each(self->args.kind, place, "/", on_found, search, report);
+    self->args.kind->close(&place);
+    return outcome;
+}
+
+/* ---- the judgement ------------------------------------------------------------------------- */
+
+static void
+log_name(const struct marker *found, const char *name)
+{
+    char text[2 * MARKER_NAME_BYTES + 32];
+
+    if (!found->name[0] || strcmp(found->name, name) == 0)
+        return;
+    snprintf(text, sizeof text, "backup '%s' is called '%s' now", found->name, name);
+    LOG(INFO, "backup_renamed", "reason=%s", log_quote(text));
+}
+
+/* A full disk keeps its old marker and stays usable, because files can still be removed. */
+static enum outcome
+take_place(struct backup *self, struct place *place, struct report *report)
+{
+    const struct claim *claim = self->claim;
+    struct marker wanted = claim->places.primary;
+    const struct place found = *place;
+    enum outcome outcome;
+
+    /* The check may have taken long. Then a new actor has the place, and writes the marker. */
+    if (host_is_stopping(self->host))
+        return report_set(report, RETRY, CAUSE_BUSY, "%s: this backup ends",
+            self->args.backend.name);
+    memcpy(wanted.id, found.marker.id, sizeof wanted.id);
+    memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
+    wanted.seq = found.marker.seq;
+    wanted.complete = found.marker.complete;
+    wanted.used_s = clock_wall_ns() / 1000000000;
+    log_name(&found.marker, wanted.name);
+    outcome = place_mark(self->args.kind, &self->args.backend, &wanted, place, report);
+    if (outcome != DONE && wanted.id[0] && report->cause == CAUSE_NO_SPACE) {
+        *place = found;
+        place->marker = wanted;
+        outcome = DONE;
+    }
+    return outcome == DONE ? place_check_shape(place, &self->args.backend, report) : outcome;
+}
+
+/* The disks change their roles, so the first disk may come back. */
+static void
+note_disk(struct claim *self, const char *id)
+{
+    char *known = self->places.backups[self->index].id;
+
+    for (size_t i = 0; i < OTHER_DISKS_MAX; i++)
+        if (strcmp(self->places.other_disks[i], id) == 0)
+            memcpy(self->places.other_disks[i], known, PLACE_ID_BYTES);
+    memcpy(known, id, PLACE_ID_BYTES);
+}
+
+static enum outcome
+judge(struct backup *self, struct report *report)
+{
+    struct claim *claim = self->claim;
+    struct search search = { .claim = claim };
+    struct place place;
+    enum outcome outcome = place_look(self->args.kind, &self->args.backend, &place, report);
+    enum verdict verdict;
+
+    if (outcome == DONE && !place.marker.id[0] && !place.is_empty)
+        outcome = find_others(self, &search, report);
+    if (outcome != DONE)
+        return outcome;
+    verdict = judge_backup(&claim->places, claim->index, self->args.backend.place, &place,
+        search.has_others, report);
+    claim->is_foreign = verdict == IS_AWAY;
+    outcome = verdict == IS_AWAY || verdict == IS_AHEAD ? RETRY : take_place(self, &place, report);
+    if (outcome != DONE)
+        return outcome;
+    claim->marker = place.marker;
+    claim->was_empty = place.is_empty;
+    note_disk(claim, place.marker.id);
+    return DONE;
+}
+
+/* true: no other server has written to the place since this backup judged the place. */
+static bool
+is_same(const struct marker *one, const struct marker *other)
+{
+    const struct life *last = marker_last_life(one), *other_last = marker_last_life(other);
+
+    return strcmp(one->id, other->id) == 0 && !last == !other_last &&
+        (!last || last->id == other_last->id);
+}
+
+enum outcome
+claim_check(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct claim *claim = self->claim;
+    struct marker found;
+
+    claim->fiber = fiber;
+    claim->highest = claim->complete = 0;
+    claim->read_ms = clock_ms();
+    claim->was_empty = self->anchor != NULL;
+    if (self->anchor)
+        return DONE;
+    if (!claim->marker.id[0] ||
+        place_read_marker(self->args.kind, &self->args.backend, &found, report) != DONE ||
+        !is_same(&claim->marker, &found))
+        return judge(self, report);
+    claim->marker = found;
+    claim->is_foreign = false;
+    return DONE;
+}
+
+enum outcome
+claim_check_reader(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    const struct claim *claim = self->claim;
+    struct marker found = { .seq = 0 };
+
+    if (claim && (self->anchor || !self->assigned.receives))
+        return DONE;
+    if (claim && !claim->is_foreign &&
+        blocking_read(backup_place(self, fiber), &reading, report) == DONE)
+        marker_parse(&found, (struct view){ text, reading.got });
+    if (found.id[0] &&
+        (strcmp(found.id, claim->places.backups[claim->index].id) == 0 ||
+            strcmp(found.workspace, claim->places.primary.workspace) == 0))
+        return DONE;
+    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%.300s",
+        self->args.backend.name, self->down.text[0] ? ": " : "", self->down.text);
+}
+
+/* ---- an open place ------------------------------------------------------------------------- */
+
+/*
+ * An unmounted disk (umount -l) or a replaced directory still accepts changes through the old
+ * handle. If the path cannot be opened, its target is unknown, and the handle is reopened, too.
+ */
+static bool
+leads_here(int directory, const char *path)
+{
+    const int now = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct stat opened, found;
+    bool is_same;
+
+    if (now < 0)
+        return false;
+    is_same = disk->stat(directory, &opened) != 0 || disk->stat(now, &found) != 0 ||
+        (opened.st_dev == found.st_dev && opened.st_ino == found.st_ino);
+    disk->close(now);
+    return is_same;
+}
+
+enum outcome
+claim_check_path(struct backup *self, struct report *report)
+{
+    const struct backend_args *args = &self->args.backend;
+    const int directory =
+        self->args.kind->directory ? self->args.kind->directory(self->backend) : -1;
+
+    if (directory < 0 || args->place[0] != '/' || leads_here(directory, args->place))
+        return DONE;
+    return report_set(report, RETRY, CAUSE_IO, "%s: %.200s is another directory now", args->name,
+        args->place);
+}
+
+/* With is_careless, a power cut may shorten the journal, so no number shows which side is ahead. */
+static bool
+has_news(const struct claim *self)
+{
+    return !self->backup->args.backend.is_careless &&
+        (self->highest > self->marker.seq || self->complete > self->marker.complete);
+}
+
+uint64_t
+claim_due_ms(const struct backup *self)
+{
+    const uint64_t marking_ms = backup_has(self, ENDS_AT_ONCE) ? MARKING_LOCAL_MS : MARKING_MS;
+
+    if (self->anchor)
+        return UINT64_MAX;
+    return has_news(self->claim) ? self->claim->written_ms + marking_ms
+                                 : self->claim->read_ms + WATCH_MS;
+}
+
+/* A full disk may have kept the marker of an earlier life. A lower number shows a snapshot. */
+static bool
+is_our_marker(const struct claim *self, const struct marker *found)
+{
+    const struct life *last = marker_last_life(found);
+
+    return strcmp(self->marker.id, found->id) == 0 && found->seq >= self->marker.seq &&
+        (!last || marker_find_life(&self->marker, last->id));
+}
+
+static void
+write_numbers(struct backup *backup, struct blocking place, struct marker *marker,
+    char text[MARKER_TEXT_BYTES])
+{
+    struct claim *self = backup->claim;
+    struct change put = { .kind = PUT,
+        .path = PLACE_MARKER,
+        .seq = ++backup->number,
+        .mode = 0600,
+        .mtime_ns = clock_wall_ns() }; /* the clock of the files, for a restore */
+    struct report untold;
+
+    *marker = self->marker;
+    if (self->highest > marker->seq)
+        marker->seq = self->highest;
+    if (self->complete > marker->complete)
+        marker->complete = self->complete;
+    put.size = marker_print(marker, text);
+    if (blocking_change(place, &put, text, &untold) == DONE)
+        self->marker = *marker;
+}
+
+enum outcome
+claim_tend(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    const struct backend_args *args = &self->args.backend;
+    char text[MARKER_TEXT_BYTES];
+    struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
+    enum outcome outcome = claim_check_path(self, report);
+    struct marker found;
+
+    (void) arg;
+    self->claim->read_ms = self->claim->written_ms = clock_ms();
+    if (outcome == DONE && blocking_read(backup_place(self, fiber), &reading, report) != DONE &&
+        !cause_is_absent(report->cause))
+        return RETRY; /* no verdict */
+    marker_parse(&found, (struct view){ text, reading.got });
+    if (outcome == DONE && !is_our_marker(self->claim, &found))
+        outcome = report_set(report, RETRY, CAUSE_IO,
+            "%s: the marker at %.200s is gone or replaced", args->name, args->place);
+    if (outcome != DONE)
+        backup_fail(self, report);
+    else if (has_news(self->claim))
+        write_numbers(self, backup_place(self, fiber), &found, text);
+    return outcome;
+}

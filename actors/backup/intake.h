@@ -1,0 +1,76 @@
+#ifndef ACTORS_BACKUP_INTAKE_H
+#define ACTORS_BACKUP_INTAKE_H
+
+/*
+ * intake - a log in a backup's own place, for small changes that a client waits for.
+ *
+ * To make one small file durable at its path, a journaling file system writes twice, to several
+ * locations. A record in a preallocated log needs one write to one location. So an awaited change
+ * is logged, applied, and acknowledged without a flush. The flush follows after a short idle time,
+ * or when the log is full. Then a "flushed" record says that all earlier changes are durable at
+ * their paths.
+ *
+ *     intake_add* ──▶ intake_commit ──▶ applied, acknowledged ─ ─ ▶ flush ──▶ intake_flushed
+ *                                                 │
+ *                                  a crash: intake_redo, when the place is opened next
+ *
+ * The log is the directory /.knarr-intake of the place. The first use creates the directory, and a
+ * clean stop removes it. The log has the format of base/wal/wal.h. A record is an ITEM with its content,
+ * or "flushed".
+ *
+ * A redo must never return a place to an older state. So rounds.c follows these rules:
+ *
+ *   - A change is logged before it is applied, so no visible file is newer than the log. Only the
+ *     last record of each path is redone.
+ *   - An unlogged change begins only when the log is empty or ends with "flushed".
+ *   - No change is logged while an unlogged change is not flushed. The logged change might depend
+ *     on data that a power cut loses.
+ *   - Only rows that one PUT, MKDIR or REMOVE applies are logged.
+ *
+ * A log that fails is removed after the next flush. Changes are then flushed group by group, as
+ * without a log. If the log is unreadable when the place is opened, the place stays closed, because
+ * the changes in the log were acknowledged.
+ */
+
+#include "backends/backend.h"
+#include "transport/message.h"
+
+#define INTAKE_NAME INTERNAL_PREFIX "-intake"
+
+struct intake;
+
+/*
+ * Redo the changes that a crash left in the log, flush, and remove the log. The kind must not
+ * encrypt. DONE if no log exists.
+ * After a failure, do not change the place: a later redo could overwrite newer data.
+ */
+enum outcome intake_redo(const struct backend_kind *, struct backend *, const struct backend_args *,
+    struct report *);
+
+/* NULL if this kind of place has no directory for a log, or needs no durability. */
+struct intake *intake_new(const struct backend_kind *, struct backend *,
+    const struct backend_args *);
+/* The files stay, unless the log is empty. */
+void intake_free(struct intake **);
+
+bool intake_is_empty(const struct intake *); /* every logged change is flushed */
+/* True if the log accepts more changes. False for a while after a failure. */
+bool intake_has_room(const struct intake *);
+/* The time for the flush that empties the log. UINT64_MAX: the log is empty. */
+uint64_t intake_due_ms(const struct intake *);
+
+/*
+ * `content` has at most 64 KiB and must stay valid until intake_commit. If the commit fails, the
+ * changes are flushed instead, and the log accepts no changes for a while.
+ */
+enum outcome intake_add(struct intake *, const struct message_item *, struct view content,
+    struct report *);
+enum outcome intake_commit(struct intake *, struct report *);
+
+/*
+ * Call when every applied change is durable in the place. DONE: the log has recorded the flush, or
+ * is removed. Until then, no unlogged change may be acknowledged.
+ */
+enum outcome intake_flushed(struct intake *, struct report *);
+
+#endif

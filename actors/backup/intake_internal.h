@@ -1,0 +1,21 @@
+#ifndef ACTORS_BACKUP_INTAKE_INTERNAL_H
+#define ACTORS_BACKUP_INTAKE_INTERNAL_H
+
+/*
+ * Shared by intake.c and intake_redo.c: the record types and the files.
+ */
+
+#include "actors/backup/intake.h"
+
+enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2 };
+
+/* Open the directory of the log. On failure, returns -1 and sets errno. */
+int intake_directory(int root);
+
+/*
+ * Remove the log atomically. The directory first gets a temporary name. After that, the directory
+ * is no longer a log, and a sweep removes any remains.
+ */
+enum outcome intake_remove(int root, int directory, const char *name, struct report *);
+
+#endif

@@ -1,0 +1,242 @@
+/*
+ * Redo the changes that a crash left in the log of a place.
+ *
+ * All records are read before the first redo, so an unreadable log changes nothing. Only the last
+ * record of each path is redone, in log order. So the place never returns to an older state.
+ */
+
+#include "actors/backup/intake_internal.h"
+
+#include "actors/backup/manifest.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/wal/wal.h"
+
+#include <errno.h>
+#include <uthash.h>
+
+enum { NO_EPOCH = 2, SMALL_BYTES = 8192 }; /* placeholders: a redo writes no records */
+
+/* The last record of a path. uthash keeps the insertion order. */
+struct record {
+    UT_hash_handle hh;
+    struct message_item item; /* its views point into `data` */
+    struct view content;
+    char *data;
+};
+
+struct redoing {
+    struct record *records;
+    const struct backend_kind *kind;
+    struct backend *backend;
+    char path[PATH_BYTES_MAX + 1];
+};
+
+static void
+forget(struct redoing *self, struct record *record)
+{
+    HASH_DEL(self->records, record);
+    free(record->data);
+    free(record);
+}
+
+static void
+forget_all(struct redoing *self)
+{
+    struct record *record, *next;
+
+    HASH_ITER(hh, self->records, record, next)
+    {
+        forget(self, record);
+    }
+}
+
+/* ---- reading -------------------------------------------------------------------------- */
+
+static enum outcome
+is_unknown(struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+        "it has records that this program does not know: start the newer one that wrote it");
+}
+
+static bool
+is_change(const struct message *message)
+{
+    const uint64_t kind = message->item.kind;
+
+    return message->tag == ITEM && message->item.path.length <= PATH_BYTES_MAX &&
+        (kind == PUT || kind == MKDIR || kind == REMOVE);
+}
+
+static enum outcome
+keep(struct redoing *self, struct view data, struct report *report)
+{
+    struct record *record = memory_new(sizeof *record), *before;
+    struct message message;
+
+    record->data = memory_copy(data.at, data.length);
+    record->content = (struct view){ record->data, data.length };
+    if (!message_next(&record->content, &message) || !is_change(&message)) {
+        free(record->data);
+        free(record);
+        return is_unknown(report);
+    }
+    record->item = message.item;
+    HASH_FIND(hh, self->records, message.item.path.at, message.item.path.length, before);
+    if (before)
+        forget(self, before);
+    HASH_ADD_KEYPTR(hh, self->records, record->item.path.at, record->item.path.length, record);
+    return DONE;
+}
+
+static enum outcome
+on_record(void *context, const struct wal_record *record, struct report *report)
+{
+    if (record->type == INTAKE_CHANGE)
+        return keep(context, record->data, report);
+    if (record->type != INTAKE_FLUSHED)
+        return is_unknown(report);
+    forget_all(context);
+    return DONE;
+}
+
+static enum outcome
+read_log(struct redoing *self, int directory, struct report *report)
+{
+    const struct wal_args args = {
+        .directory = directory,
+        .segment_bytes = SMALL_BYTES,
+        .epoch = NO_EPOCH,
+    };
+    struct wal_found found;
+    struct wal *wal;
+    enum outcome outcome = wal_open(&wal, &args, on_record, self, &found, report);
+
+    wal_close(&wal);
+    return outcome;
+}
+
+/* ---- redo ----------------------------------------------------------------------------- */
+
+/* Harmless refusals. A REMOVE is obsolete if later records filled or removed the directory. */
+static bool
+is_moot(uint64_t kind, enum outcome outcome, enum cause cause)
+{
+    if (outcome == REFUSED && kind == REMOVE)
+        return cause == CAUSE_DIRECTORY_NOT_EMPTY || cause == CAUSE_NOT_A_DIRECTORY;
+    return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* refused before, too */
+}
+
+static enum outcome
+redo_one(struct redoing *self, const struct record *record, struct report *report)
+{
+    const struct message_item *m = &record->item;
+    const struct change change = {
+        .kind = (enum change_kind) m->kind,
+        .path = self->path,
+        .seq = 1,
+        .size = record->content.length,
+        .mode = (uint32_t) m->mode,
+        .mtime_ns = copy_mtime_ns(m->mtime_ns),
+        .attributes = m->attributes,
+    };
+    enum outcome outcome;
+
+    memcpy(self->path, m->path.at, m->path.length);
+    self->path[m->path.length] = '\0';
+    outcome = backend_do(self->kind, self->backend, &change, record->content.at, report);
+    return outcome == DONE || is_moot(m->kind, outcome, report->cause) ? DONE : RETRY;
+}
+
+/* The manifest may lack these rows. */
+static enum outcome
+leave_rows(struct redoing *self, struct report *report)
+{
+    struct bytes rows = { NULL, 0, 0 };
+    enum outcome outcome;
+
+    for (const struct record *record = self->records; record; record = record->hh.next)
+        message_append(&(struct message){ .tag = ITEM, .item = record->item }, &rows);
+    outcome = backend_do(self->kind, self->backend,
+        &(struct change){ .kind = PUT,
+            .path = MANIFEST_REDONE,
+            .seq = 1,
+            .size = rows.length,
+            .mode = 0600 },
+        rows.at, report);
+    bytes_free(&rows);
+    return outcome;
+}
+
+static enum outcome
+redo_all(struct redoing *self, const char *name, struct report *report)
+{
+    enum outcome outcome = self->records ? leave_rows(self, report) : DONE;
+    struct record *record, *next;
+
+    HASH_ITER(hh, self->records, record, next)
+    {
+        if (outcome == DONE)
+            outcome = redo_one(self, record, report);
+    }
+    if (outcome != DONE)
+        return outcome;
+    if (self->records)
+        LOG(INFO, "intake_redone", "backup=%s changes=%u", log_quote(name),
+            HASH_COUNT(self->records));
+    return backend_flush(self->kind, self->backend, report);
+}
+
+/* Add the backup's name to the report, and say that the log has acknowledged changes. */
+static enum outcome
+failed(const struct backend_args *args, struct report *report)
+{
+    const struct report why = *report;
+
+    return report_set(report, RETRY, why.cause,
+        "%s: acknowledged changes in the log %.150s/" INTAKE_NAME " cannot be done again: %s",
+        args->name, args->place, why.text);
+}
+
+static enum outcome
+redo(struct redoing *self, int root, int directory, const struct backend_args *args,
+    struct report *report)
+{
+    enum outcome outcome;
+
+    if (disk->lock(directory, LOCK_EX) != 0)
+        return report_errno(report, errno, "%s: another process uses the log %.150s/" INTAKE_NAME,
+            args->name, args->place);
+    outcome = read_log(self, directory, report);
+    if (outcome == DONE)
+        outcome = redo_all(self, args->name, report);
+    if (outcome != DONE)
+        return failed(args, report);
+    return intake_remove(root, directory, args->name, report);
+}
+
+enum outcome
+intake_redo(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct report *report)
+{
+    const int root = kind->directory ? kind->directory(backend) : -1;
+    const int directory = root < 0 ? -1 : intake_directory(root);
+    struct redoing *self;
+    enum outcome outcome;
+
+    if (root < 0 || (directory < 0 && errno == ENOENT))
+        return DONE;
+    if (directory < 0)
+        return report_errno(report, errno, "%s: cannot open the log %.150s/" INTAKE_NAME,
+            args->name, args->place);
+    self = memory_new(sizeof *self);
+    self->kind = kind;
+    self->backend = backend;
+    outcome = redo(self, root, directory, args, report);
+    forget_all(self);
+    free(self);
+    disk->close(directory);
+    return outcome == DONE ? DONE : RETRY;
+}

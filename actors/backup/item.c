@@ -1,0 +1,107 @@
+#include "actors/backup/item.h"
+
+#include "actors/backup/backup.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+enum { COPY_NONE, COPY_OF_ROW, COPY_OTHER }; /* the field `copy` */
+
+bool
+copy_has(const struct copy *copy, struct view hash)
+{
+    return copy->exists && hash.length > 0 && view_equal(content_hash_view(copy->hash), hash);
+}
+
+struct copy
+item_copy(const struct item *self, struct fingerprint stored)
+{
+    struct copy copy = { .exists = true,
+        .seq = self->row.seq,
+        .mtime_ns = self->row.mtime_ns,
+        .label = self->row.label,
+        .stored = stored };
+
+    content_hash_from(copy.hash, self->row.hash);
+    return copy;
+}
+
+static void
+read_copy(struct item *self)
+{
+    const struct message_item *m = &self->row;
+    struct copy *copy = &self->copy;
+
+    *copy = item_copy(self, (struct fingerprint){ .size = m->stored_size });
+    if (m->copy == COPY_OTHER) {
+        copy->seq = m->copy_seq;
+        copy->mtime_ns = m->copy_mtime_ns;
+        copy->label = m->copy_label;
+        content_hash_from(copy->hash, m->copy_hash);
+    }
+    content_hash_from(copy->stored.hash,
+        m->stored_hash.length > 0 ? m->stored_hash : content_hash_view(copy->hash));
+    copy->exists = fingerprint_is_known(&copy->stored);
+}
+
+/* A manifest may come from a hostile place, and a PULL from a hostile worker. */
+static bool
+is_valid(const struct message_item *m)
+{
+    return !path_flaw(m->path) && m->kind <= NO_ROW && m->state <= ITEM_FAILED &&
+        m->attributes.length <= ATTRIBUTES_STORED_BYTES && m->reason.length < REPORT_TEXT_BYTES &&
+        (m->hash.length == 0 || m->hash.length == CONTENT_HASH_BYTES);
+}
+
+bool
+item_next(struct view *packed, struct item *self)
+{
+    const char *const begin = packed->at;
+    struct message message;
+    struct view own;
+    size_t path_bytes;
+
+    item_fini(self);
+    if (packed->length == 0 || !message_next(packed, &message) || message.tag != ITEM ||
+        !is_valid(&message.item))
+        return false;
+    path_bytes = message.item.path.length;
+    own.length = (size_t) (packed->at - begin);
+    self->path = memory_new(path_bytes + 1 + own.length);
+    memcpy(self->path, message.item.path.at, path_bytes);
+    own.at = memcpy(self->path + path_bytes + 1, begin, own.length);
+    message_next(&own, &message);
+    self->row = message.item;
+    if (self->row.copy != COPY_NONE)
+        read_copy(self);
+    return true;
+}
+
+void
+item_pack(const struct item *self, struct bytes *packed)
+{
+    const struct copy *copy = &self->copy;
+    struct message message = { .tag = ITEM, .item = self->row };
+    struct message_item *m = &message.item;
+    const bool is_other = copy->exists &&
+        (!copy_has(copy, m->hash) || copy->seq != m->seq || copy->mtime_ns != m->mtime_ns ||
+            copy->label != m->label);
+    const struct copy other = is_other ? *copy : (struct copy){ .exists = false };
+    const struct view stored = content_hash_view(copy->stored.hash);
+
+    m->copy = is_other ? COPY_OTHER : copy->exists ? COPY_OF_ROW : COPY_NONE;
+    m->stored_size = copy->exists ? copy->stored.size : 0;
+    m->stored_hash = copy->exists && !copy_has(copy, stored) ? stored : view_of("");
+    m->copy_seq = other.seq;
+    m->copy_hash = content_hash_view(other.hash);
+    m->copy_mtime_ns = other.mtime_ns;
+    m->copy_label = other.label;
+    message_append(&message, packed);
+}
+
+void
+item_fini(struct item *self)
+{
+    free(self->path);
+    *self = (struct item){ .row = { .kind = NO_ROW, .state = ITEM_APPLIED } };
+}

@@ -1,0 +1,35 @@
+#ifndef ACTORS_BACKUP_ITEM_H
+#define ACTORS_BACKUP_ITEM_H
+/*
+ * item - a backup's knowledge of one path: the newest row, and the file that lies at the path.
+ *
+ * While a row is announced or has failed, the copy is still an older version.
+ */
+#include "base/content_hash.h"
+#include "transport/message.h"
+
+enum item_state { ITEM_ANNOUNCED, ITEM_APPLIED, ITEM_FAILED };
+
+struct copy {
+    bool exists;
+    uint64_t seq, mtime_ns, label;    /* of the row that has brought the file */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* of that row */
+    struct fingerprint stored;        /* size and SHA-256 of the bytes in the place */
+};
+
+struct item {
+    struct message_item row; /* its fields about the copy are not used */
+    struct copy copy;
+    char *path; /* owns the bytes of all views; NULL: no item */
+};
+
+/* Read an item into a zeroed or used struct, and advance. False leaves an item without a row. */
+bool item_next(struct view *packed, struct item *);
+void item_pack(const struct item *, struct bytes *);
+void item_fini(struct item *);
+
+/* The copy that a file with these stored bytes is, if the file is the version of the row. */
+struct copy item_copy(const struct item *, struct fingerprint stored);
+bool copy_has(const struct copy *, struct view hash);
+
+#endif

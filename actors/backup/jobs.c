@@ -1,0 +1,411 @@
+/*
+ * jobs - the rows under way.
+ *
+ *     offered ──OFFERED──▶ new ──▶ announced ──flush──▶ locking ──▶ ready ──▶ running ──▶ ended
+ *
+ * A job locks its path with the whole subtree, so overlapping rows keep their order. Each job runs
+ * in a fiber. Large files wait for memory in a line of their own, and delay no small file. A row
+ * that a client waits for goes to the front of its line.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "backends/request.h"
+#include "base/clock.h"
+
+enum {
+    RUNNING_MAX = 768,
+    TURN_NS = 5000000, /* then the mailbox is read again */
+    SMALL_BYTES = 64 << 10,
+    RESERVED_MAX = 64 << 20,
+    RESERVED_MIN = 512 << 10,   /* for a file that is not small */
+    RESERVED_STREAM = 16 << 20, /* so a disk writes few large files at once */
+    PARTS_AHEAD = 5,            /* multipart upload: the parts being sent, and the next part */
+};
+
+static uint64_t
+memory_for(const struct job *job)
+{
+    const struct bucket *bucket = job->backup->args.backend.bucket;
+    const uint64_t most = bucket ? PARTS_AHEAD * bucket->part_bytes : RESERVED_STREAM;
+    const uint64_t size = job->item.row.size;
+
+    if (job->offer.inlined || job->item.row.excluded || size <= SMALL_BYTES)
+        return 0;
+    return size > most ? most : size > RESERVED_MIN ? size : RESERVED_MIN;
+}
+
+static struct job **
+list_of(struct job *job)
+{
+    struct jobs *jobs = &job->backup->jobs;
+    struct job **const lists[] = { [JOB_OFFERED] = &jobs->offered,
+        [JOB_NEW] = &jobs->new,
+        [JOB_ANNOUNCED] = &jobs->announced,
+        [JOB_LOCKING] = &jobs->locking,
+        [JOB_READY] = job->reserved > 0 ? &jobs->large : &jobs->small,
+        [JOB_RUNNING] = &jobs->running,
+        [JOB_ENDED] = &jobs->ended,
+        [JOB_SEALED] = &jobs->sealed };
+
+    return lists[job->state];
+}
+
+void
+job_move(struct job *job, enum job_state state)
+{
+    struct job **list = list_of(job);
+
+    DL_DELETE(*list, job);
+    job->state = state;
+    list = list_of(job);
+    if (state == JOB_READY && job->offer.awaited)
+        DL_PREPEND(*list, job);
+    else
+        DL_APPEND(*list, job);
+}
+
+static void
+on_granted(struct path_lock *lock)
+{
+    job_move((struct job *) lock, JOB_READY);
+}
+
+static struct job *
+job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
+{
+    struct job *job = memory_new(sizeof *job);
+
+    job->backup = self;
+    job->run = run;
+    job->floor = self->jobs.read;
+    job->lock.granted = on_granted;
+    body_init(&job->body);
+    DL_APPEND2(self->jobs.all, job, older, newer);
+    DL_APPEND(self->jobs.offered, job);
+    return job;
+}
+
+struct job *
+job_of_path(const struct backup *self, const char *path)
+{
+    struct job *job;
+
+    HASH_FIND_STR(self->jobs.by_path, path, job);
+    return job;
+}
+
+static void
+unlock(struct job *job)
+{
+    struct jobs *jobs = &job->backup->jobs;
+
+    if (job->item.path && job_of_path(job->backup, job->item.path) == job)
+        HASH_DEL(jobs->by_path, job);
+    if (job->item.path && job->state >= JOB_LOCKING && job->state <= JOB_RUNNING)
+        path_lock_release(jobs->locks, &job->lock);
+}
+
+void
+job_free(struct job *job)
+{
+    struct job **list = list_of(job);
+
+    if (job->state < JOB_ENDED)
+        unlock(job);
+    DL_DELETE(*list, job);
+    DL_DELETE2(job->backup->jobs.all, job, older, newer);
+    item_fini(&job->item);
+    item_fini(&job->old);
+    body_clear(&job->body);
+    free(job);
+}
+
+void
+jobs_drop(struct backup *self)
+{
+    struct jobs *jobs = &self->jobs;
+
+    fibers_cancel(&jobs->fibers);
+    while (jobs->all)
+        job_free(jobs->all->older);
+    free(jobs->clear_parent);
+    *jobs = (struct jobs){ .locks = jobs->locks, .fibers = jobs->fibers };
+}
+
+/* ---- arrival ------------------------------------------------------------------------------- */
+
+/* NULL: the message belongs to an earlier session, or makes no sense. */
+static struct job *
+receive(struct backup *self, uint64_t session, struct view item, struct envelope *envelope)
+{
+    const bool is_row = envelope_message(envelope)->tag == OFFER;
+    struct job *job;
+
+    if (self->phase != FOLLOWING || session != self->session)
+        return NULL;
+    job = job_new(self, is_row ? apply_row : task_run);
+    body_move(&job->body, envelope_body(envelope));
+    if (item_next(&item, &job->item))
+        return job;
+    job_free(job);
+    backup_fail(self,
+        &(struct report){ CAUSE_INVALID_ARGUMENT, "the server has sent an invalid row" });
+    return NULL;
+}
+
+void
+on_offer(void *arg, struct envelope *envelope)
+{
+    const struct message_offer *m = &envelope_message(envelope)->offer;
+    struct job *job = receive(arg, m->session, m->item, envelope);
+
+    if (!job)
+        return;
+    job->offer = *m;
+    job->reserved = memory_for(job);
+}
+
+void
+on_task(void *arg, struct envelope *envelope)
+{
+    const struct message_task *m = &envelope_message(envelope)->task;
+    struct job *job = receive(arg, m->session, m->item, envelope);
+
+    if (!job)
+        return;
+    job->task = *m;
+    job->reserved = memory_for(job);
+    job->result.kind = RESULT_TASK;
+}
+
+void
+on_offered(void *arg, struct envelope *envelope)
+{
+    const struct message_offered *m = &envelope_message(envelope)->offered;
+    struct backup *self = arg;
+    struct jobs *jobs = &self->jobs;
+
+    if (self->phase != FOLLOWING || m->session != self->session)
+        return;
+    jobs->read.position = m->position;
+    jobs->has_all = m->is_last;
+    if (m->is_last)
+        jobs->read = (struct mark){ m->position, { m->position, m->seq, m->at_ms } };
+    if (!jobs->offered)
+        rounds_want(self, false);
+    while (jobs->offered) {
+        rounds_want(self, jobs->offered->offer.awaited);
+        job_move(jobs->offered, JOB_NEW);
+    }
+}
+
+/* ---- results ------------------------------------------------------------------------------- */
+
+static void
+add_result(struct job *job, enum outcome outcome, const struct report *report)
+{
+    struct message message = { .tag = RESULT, .result = job->result };
+
+    message.result.path = job->item.row.path;
+    message.result.position = job->item.row.position;
+    message.result.outcome = outcome;
+    if (job->offer.resent && --job->backup->retries.asked == 0)
+        job->backup->retries.due_ms = 0;
+    if (outcome != DONE) {
+        message.result.cause = report->cause;
+        message.result.reason = view_of(report->text);
+    }
+    message_append(&message, &job->backup->rounds.results);
+}
+
+static void
+record_row(struct job *job, enum outcome outcome, const struct report *report)
+{
+    struct backup *self = job->backup;
+    struct item *item = &job->item;
+    char **clear = &self->jobs.clear_parent;
+    const uint64_t due_ms = retries_note(job, outcome, report);
+
+    self->manifest.has_secrets |= outcome == DONE && is_encrypting(&self->args.backend.encrypted) &&
+        copy_has(&job->old.copy, content_hash_view(job->old.copy.stored.hash));
+    item->row.series = self->manifest.head.series;
+    manifest_put(&self->manifest, item, due_ms);
+    if (outcome == DONE && item->row.seq > self->claim->highest && !item->row.excluded)
+        self->claim->highest = item->row.seq;
+    if (item->copy.exists && outcome == DONE)
+        self->rounds.placed = self->rounds.sealed + 1;
+    if (*clear && strlen(*clear) >= item->row.path.length &&
+        path_overlaps(view_of(*clear), item->row.path)) {
+        free(*clear);
+        *clear = NULL;
+    }
+}
+
+void
+job_record(struct job *job, enum outcome outcome, const struct report *report)
+{
+    if (job->run == apply_row)
+        record_row(job, outcome, report);
+    if (job->item.path)
+        add_result(job, outcome, report);
+    body_clear(&job->body);
+    unlock(job);
+    job_move(job, JOB_ENDED);
+}
+
+/* ---- running ------------------------------------------------------------------------------- */
+
+/* The new row takes the place of the old row, so the cursor waits for the new row. */
+static void
+supersede(struct job *old, struct job *new)
+{
+    struct jobs *jobs = &old->backup->jobs;
+
+    new->floor = old->floor;
+    new->offer.awaited |= old->offer.awaited;
+    new->offer.checks |= old->offer.checks;
+    new->offer.moved |= old->offer.moved;
+    new->offer.appended &= old->offer.appended;
+    DL_DELETE2(jobs->all, new, older, newer);
+    DL_PREPEND_ELEM2(jobs->all, old, new, older, newer);
+    old->result.kind = RESULT_SUPERSEDED;
+    add_result(old, DONE, NULL);
+    job_free(old);
+}
+
+static void
+note_newest(struct job *job)
+{
+    struct jobs *jobs = &job->backup->jobs;
+    struct job *old = job_of_path(job->backup, job->item.path);
+
+    if (old)
+        HASH_DEL(jobs->by_path, old);
+    if (old && old->state < JOB_RUNNING && old->item.row.kind == PUT && job->item.row.kind == PUT &&
+        !job->item.row.excluded)
+        supersede(old, job);
+    HASH_ADD_KEYPTR(hh, jobs->by_path, job->item.path, job->item.row.path.length, job);
+}
+
+void
+jobs_release(struct backup *self)
+{
+    char kept[KEPT_PATH_BYTES];
+
+    while (self->jobs.announced) {
+        struct job *job = self->jobs.announced;
+
+        if (job->run == apply_row)
+            note_newest(job);
+        if (job->task.content_id)
+            kept_path(kept, job->task.content_id);
+        job_move(job, JOB_LOCKING);
+        path_lock_request(self->jobs.locks, &job->lock, job->item.path,
+            job->task.content_id ? kept : NULL);
+    }
+}
+
+static enum outcome
+run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    struct job *job = arg;
+    enum outcome outcome;
+
+    job->fiber = fiber;
+    outcome = job->run(job, report);
+    if (!job_await_index(job)) {
+        job->fiber = NULL;
+        return outcome;
+    }
+    self->jobs.running_count -= job->item.path != NULL;
+    self->jobs.reserved -= job->reserved;
+    job_record(job, outcome, report);
+    rounds_want(self, job->offer.awaited);
+    return outcome;
+}
+
+static void
+start(struct job *job)
+{
+    struct jobs *jobs = &job->backup->jobs;
+
+    jobs->running_count += job->item.path != NULL;
+    jobs->reserved += job->reserved;
+    job_move(job, JOB_RUNNING);
+    fiber_start(&jobs->fibers, run_job, NULL, job);
+}
+
+void
+job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct report *))
+{
+    start(job_new(self, run));
+}
+
+/* Rows that clients wait for may use some more fibers. */
+static struct job *
+next_ready(const struct backup *self)
+{
+    const struct jobs *jobs = &self->jobs;
+    const bool has_memory = jobs->large &&
+        (jobs->reserved == 0 || jobs->reserved + jobs->large->reserved <= RESERVED_MAX);
+    struct job *job =
+        has_memory && !(jobs->small && jobs->small->offer.awaited) ? jobs->large : jobs->small;
+
+    if (!job || (self->tune.concurrency > 0 && jobs->running_count >= self->tune.concurrency))
+        return NULL;
+    return jobs->running_count < RUNNING_MAX + (job->offer.awaited ? RUNNING_MAX / 4u : 0) ? job
+                                                                                           : NULL;
+}
+
+bool
+jobs_start(struct backup *self)
+{
+    const uint64_t end_ns = clock_ns() + TURN_NS;
+
+    while (self->phase == FOLLOWING && next_ready(self) && clock_ns() < end_ns &&
+        !host_is_stopping(self->host))
+        start(next_ready(self));
+    return next_ready(self) != NULL;
+}
+
+/* ---- for a running job --------------------------------------------------------------------- */
+
+bool
+job_await_news(struct job *job)
+{
+    job->is_woken = false;
+    return fiber_wait(job->fiber, &job->is_woken);
+}
+
+void
+jobs_wake(struct backup *self)
+{
+    for (struct job *job = self->jobs.running; job; job = job->next)
+        if (!job->is_woken && job->fiber) {
+            job->is_woken = true;
+            fiber_wake_later(job->fiber);
+        }
+}
+
+bool
+job_await_index(struct job *job)
+{
+    while (job->backup->rounds.is_saving && job_await_news(job))
+        ;
+    return !fiber_is_cancelled(job->fiber);
+}
+
+enum outcome
+job_change(struct job *job, struct change change, struct report *report)
+{
+    change.seq = ++job->backup->number;
+    return blocking_change(job_place(job), &change, body_view(&job->body).at, report);
+}
+
+enum outcome
+job_defer(struct job *job, const char *reason, struct report *report)
+{
+    return report_set(report, RETRY, CAUSE_NONE, "%s: %s %s", job->backup->args.backend.name,
+        path_excerpt(job->item.path).text, reason);
+}

@@ -1,0 +1,566 @@
+/*
+ * A segment is written once, so the format also suits a bucket. Old segments go after a sweep: each
+ * new segment repeats a few more items of the index, until the new segments have all items. A sweep
+ * begins when the manifest has grown by a factor. So a write costs the same at any number of files.
+ *
+ * The index remembers its last segment with the checksum. A start reads from that segment on, and
+ * lists nothing. If the place has another segment of that number, the index is built again.
+ */
+#include "actors/backup/manifest.h"
+
+#include "actors/backup/backup.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    FORMAT = 1,
+    NAME_BYTES = sizeof MANIFEST_DIRECTORY + 17,
+    FIRST_READ_BYTES = 1 << 20,
+    SEGMENT_BYTES_MAX = 256 << 20,
+    UNWRITTEN_BYTES_MAX = 8 << 20, /* of items that wait for room in the place */
+    FILE_COST_BYTES = 4096,        /* of a small segment */
+    SWEEP_FROM_BYTES = 256 << 10,
+    SWEEP_GROWTH = 6,
+    SWEEP_ITEMS = 64,
+    SWEEP_IDLE_ITEMS = 4096,
+    SAVE_BYTES = 16 << 20, /* a start reads at most these bytes, and these segments */
+    SAVE_SEGMENTS = 256,
+    SMALL_BYTES = 64 << 10,
+    PAGE_NAMES = 1000,
+    TURN_FILES = 32, /* then other work may run */
+};
+
+/* ---- the index ----------------------------------------------------------------------------- */
+
+static uint64_t
+number_of(struct view hash)
+{
+    uint64_t number = 0;
+
+    for (size_t i = 0; i < sizeof number && i < hash.length; i++)
+        number = number << 8 | (uint8_t) hash.at[i];
+    return number;
+}
+
+/* A random key would cost a page of the index for each small file. A rename keeps the time. */
+static uint64_t
+content_key(const struct copy *copy, bool is_small)
+{
+    const uint64_t number = number_of(content_hash_view(copy->hash));
+
+    return is_small ? copy->mtime_ns + (number & 0xfffff) : number;
+}
+
+static void
+index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
+{
+    const struct copy *copy = &item->copy;
+    struct catalog_item entry = { .path = item->path,
+        .packed = packed,
+        .seq = copy->seq,
+        .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };
+
+    if (item->row.state != ITEM_APPLIED) {
+        char *cause = view_dup(item->row.cause);
+
+        entry.wanted = number_of(item->row.hash);
+        entry.due_ms = due_ms;
+        entry.position = item->row.position;
+        cause_find(cause, &entry.cause);
+        free(cause);
+    }
+    if (item->row.state == ITEM_APPLIED && item->row.kind >= REMOVE && !copy->exists)
+        catalog_item_delete(self->index, item->path);
+    else
+        catalog_item_put(self->index, &entry);
+}
+
+bool
+manifest_get(struct manifest *self, const char *path, struct item *item)
+{
+    struct bytes found = { NULL, 0, 0 };
+    bool is_found;
+
+    catalog_items(self->index, &(struct item_search){ ITEMS_AT, path, .limit = 1 }, &found);
+    is_found = item_next(&(struct view){ found.at, found.length }, item);
+    bytes_free(&found);
+    return is_found;
+}
+
+/* The size may be the plain size, which is a little less than the stored size. */
+void
+manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, size_t limit,
+    struct bytes *found)
+{
+    struct item_search search = { ITEMS_WITH, .number = content_key(wanted, true), .seq = seq,
+        .limit = limit };
+
+    if (wanted->stored.size <= SMALL_BYTES)
+        catalog_items(self->index, &search, found);
+    search.number = content_key(wanted, false);
+    if (wanted->stored.size > SMALL_BYTES / 2)
+        catalog_items(self->index, &search, found);
+}
+
+bool
+manifest_wants(struct manifest *self, struct view hash, const char *except)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    bool is_wanted = false;
+
+    catalog_items(self->index,
+        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = 2 }, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        is_wanted |= strcmp(item.path, except) != 0;
+    bytes_free(&found);
+    return is_wanted;
+}
+
+/* ---- new items ----------------------------------------------------------------------------- */
+
+void
+manifest_announce(struct manifest *self, const struct item *item)
+{
+    if (self->has_segments)
+        item_pack(&(struct item){ .row = item->row }, &self->ready);
+}
+
+void
+manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
+{
+    const size_t begin = self->fresh.length;
+
+    item_pack(item, &self->fresh);
+    index_put(self, item, view_after(bytes_view(&self->fresh), begin), due_ms);
+    self->fresh_count++;
+    if (!self->has_segments)
+        self->fresh.length = 0;
+}
+
+void
+manifest_put_copy(struct manifest *self, const char *path, const struct copy *copy)
+{
+    struct item item = { .path = view_dup(view_of(path)),
+        .row = { .path = view_of(path),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .series = self->head.series } };
+
+    if (copy)
+        item.copy = *copy;
+    manifest_put(self, &item, 0);
+    item_fini(&item);
+}
+
+void
+manifest_seal(struct manifest *self)
+{
+    bytes_add(&self->sealed, bytes_view(&self->fresh));
+    self->fresh.length = self->fresh_count = 0;
+}
+
+void
+manifest_flushed(struct manifest *self)
+{
+    bytes_add(&self->ready, bytes_view(&self->sealed));
+    self->sealed.length = 0;
+}
+
+bool
+manifest_has_news(const struct manifest *self)
+{
+    return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 ||
+        manifest_wants_save(self);
+}
+
+/* ---- segments ------------------------------------------------------------------------------ */
+
+static const char *
+segment_path(uint64_t number, char path[NAME_BYTES])
+{
+    snprintf(path, NAME_BYTES, MANIFEST_DIRECTORY "/%016" PRIx64, number);
+    return path;
+}
+
+bool
+manifest_begin_sweep(struct manifest *self)
+{
+    if (self->sweep.first > 0 || !self->has_segments ||
+        (!self->has_gap && !self->has_secrets &&
+            self->bytes < SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes))
+        return false;
+    self->has_secrets = false;
+    self->sweep = (struct sweep){ .first = self->head.number + 1, .after = memory_new(1) };
+    return true;
+}
+
+/* The sweep is faster than the new items, so the sweep ends. */
+void
+manifest_sweep(struct manifest *self, bool is_idle)
+{
+    struct sweep *sweep = &self->sweep;
+    const size_t begin = self->fresh.length;
+    const size_t limit = is_idle ? SWEEP_IDLE_ITEMS : SWEEP_ITEMS + 2 * self->fresh_count;
+    struct message last;
+    struct view rest;
+    bool has_more;
+
+    if (!sweep->after)
+        return;
+    has_more = catalog_items(self->index,
+                   &(struct item_search){ ITEMS_BELOW, "/", sweep->after, .limit = limit },
+                   &self->fresh) == limit;
+    rest = view_after(bytes_view(&self->fresh), begin);
+    sweep->bytes += rest.length;
+    while (rest.length > 0 && message_next(&rest, &last))
+        ;
+    free(sweep->after);
+    sweep->after = has_more ? view_dup(last.item.path) : NULL;
+}
+
+static void
+end_sweep(struct manifest *self, bool has_gap)
+{
+    free(self->sweep.after);
+    self->sweep = (struct sweep){ .first = 0 };
+    self->has_gap = has_gap;
+}
+
+static void
+note_written(struct manifest *self, const struct message_segment *head, struct view file)
+{
+    memcpy(self->checksum, file.at + file.length - CONTENT_HASH_BYTES, CONTENT_HASH_BYTES);
+    self->head.number = head->number;
+    self->head.first = head->first;
+    self->bytes += file.length + FILE_COST_BYTES;
+    self->unsaved_bytes += file.length;
+}
+
+enum outcome
+manifest_write(struct manifest *self, struct blocking place, uint64_t seq, struct report *report)
+{
+    const bool ends_sweep = self->sweep.first > 0 && !self->sweep.after;
+    struct message head = { .tag = SEGMENT, .segment = self->head };
+    uint8_t checksum[CONTENT_HASH_BYTES];
+    struct bytes file = { NULL, 0, 0 };
+    char path[NAME_BYTES];
+    enum outcome outcome;
+
+    if (!self->has_segments)
+        return DONE;
+    head.segment.format = FORMAT;
+    head.segment.number++;
+    head.segment.previous = content_hash_view(self->checksum);
+    if (ends_sweep)
+        head.segment.first = self->sweep.first;
+    else if (self->has_gap)
+        head.segment.series = 0;
+    message_append(&head, &file);
+    bytes_add(&file, bytes_view(&self->ready));
+    content_hash_of(bytes_view(&file), checksum);
+    bytes_add(&file, (struct view){ (const char *) checksum, sizeof checksum });
+    outcome = blocking_change(place,
+        &(struct change){ .kind = PUT,
+            .path = segment_path(head.segment.number, path),
+            .seq = seq,
+            .size = file.length,
+            .mode = 0600 },
+        file.at, report);
+    if (outcome == DONE && ends_sweep) {
+        self->bytes = self->swept_bytes = self->sweep.bytes;
+        end_sweep(self, false);
+    }
+    if (outcome == DONE)
+        note_written(self, &head.segment, bytes_view(&file));
+    else if (self->ready.length > UNWRITTEN_BYTES_MAX)
+        end_sweep(self, true);
+    if (outcome == DONE || self->ready.length > UNWRITTEN_BYTES_MAX)
+        bytes_free(&self->ready);
+    bytes_free(&file);
+    return outcome;
+}
+
+bool
+manifest_wants_save(const struct manifest *self)
+{
+    return self->has_segments &&
+        (self->saved == 0 || self->unsaved_bytes >= SAVE_BYTES ||
+            self->head.number - self->saved >= SAVE_SEGMENTS ||
+            (self->obsolete < self->head.first && self->oldest < self->head.first));
+}
+
+enum outcome
+manifest_save(struct manifest *self, struct report *report)
+{
+    catalog_note_number(self->index, "checksum", number_of(content_hash_view(self->checksum)));
+    catalog_note_number(self->index, "oldest", self->oldest);
+    catalog_note_number(self->index, "bytes", self->bytes);
+    catalog_note_number(self->index, "swept_bytes", self->swept_bytes);
+    self->saved = self->head.number;
+    self->obsolete = self->head.first;
+    self->unsaved_bytes = 0;
+    return catalog_checkpoint(self->index, self->saved, report);
+}
+
+void
+manifest_tidy(struct manifest *self, struct blocking place, uint64_t seq)
+{
+    struct change removal = { .kind = REMOVE, .path = MANIFEST_REDONE, .seq = seq };
+    char path[NAME_BYTES];
+    struct report untold;
+
+    if (self->has_redone)
+        blocking_change(place, &removal, NULL, &untold);
+    self->has_redone = false;
+    while (self->oldest < self->obsolete) {
+        const uint64_t number = self->oldest;
+
+        removal.path = segment_path(number, path);
+        if (blocking_change(place, &removal, NULL, &untold) != DONE || self->oldest != number)
+            return;
+        if (++self->oldest % TURN_FILES == 0)
+            fiber_pause(place.fiber);
+    }
+}
+
+/* ---- opening ------------------------------------------------------------------------------- */
+
+struct segment {
+    struct bytes file; /* empty: missing */
+    bool is_valid;
+    struct message_segment head;
+    struct view items;
+};
+
+/* A missing or unreadable file is empty. */
+static enum outcome
+read_file(struct blocking place, const char *path, struct bytes *file, struct report *report)
+{
+    struct reading reading = { .path = path, .length = FIRST_READ_BYTES, .shows_damage = true };
+    enum outcome outcome;
+
+    file->length = 0;
+    do {
+        reading.offset = file->length;
+        reading.into = bytes_more(file, reading.length);
+        outcome = blocking_read(place, &reading, report);
+        file->length += outcome == DONE ? reading.got : 0;
+    } while (outcome == DONE && reading.got > 0 && file->length < reading.entry.size &&
+        file->length < SEGMENT_BYTES_MAX);
+    return is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_DAMAGED)
+        ? DONE
+        : outcome;
+}
+
+static enum outcome
+read_segment(struct blocking place, uint64_t number, struct segment *segment, struct report *report)
+{
+    char path[NAME_BYTES];
+    const enum outcome outcome =
+        read_file(place, segment_path(number, path), &segment->file, report);
+    struct view items = bytes_view(&segment->file);
+    uint8_t checksum[CONTENT_HASH_BYTES];
+    struct message head;
+
+    segment->is_valid = false;
+    if (outcome != DONE || items.length <= sizeof checksum)
+        return outcome;
+    items.length -= sizeof checksum;
+    content_hash_of(items, checksum);
+    if (memcmp(checksum, items.at + items.length, sizeof checksum) != 0 ||
+        !message_next(&items, &head) || head.tag != SEGMENT)
+        return DONE;
+    if (head.segment.format != FORMAT)
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "the manifest has format %" PRIu64 ", and this knarr reads format %d",
+            head.segment.format, FORMAT);
+    segment->is_valid = head.segment.number == number && head.segment.first <= number;
+    segment->head = head.segment;
+    segment->items = items;
+    return DONE;
+}
+
+/* An announcement says nothing about the copy. A result may follow the next row's announcement. Returns the bytes of valid items. */
+static size_t
+replay_items(struct manifest *self, struct view items)
+{
+    struct item item = { .path = NULL }, old = { .path = NULL };
+    struct bytes packed = { NULL, 0, 0 };
+    struct view rest = items;
+    size_t length = 0;
+
+    for (; item_next(&rest, &item); length = items.length - rest.length) {
+        struct item merged = item;
+
+        manifest_get(self, item.path, &old);
+        if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
+            merged.copy = old.copy;
+        if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&
+            old.row.position == item.row.position)
+            merged.row = old.row;
+        if (old.row.state == ITEM_ANNOUNCED && item.row.kind != NO_ROW &&
+            old.row.position > item.row.position)
+            merged.row = old.row;
+        packed.length = 0;
+        item_pack(&merged, &packed);
+        index_put(self, &merged, bytes_view(&packed), 1);
+    }
+    item_fini(&old);
+    bytes_free(&packed);
+    return length;
+}
+
+static void
+replay(struct manifest *self, const struct segment *segment)
+{
+    replay_items(self, segment->items);
+    self->head = segment->head;
+    note_written(self, &segment->head, bytes_view(&segment->file));
+}
+
+static bool
+continues(const struct manifest *self, const struct segment *segment)
+{
+    return segment->is_valid &&
+        view_equal(segment->head.previous, content_hash_view(self->checksum));
+}
+
+/* A crash may have torn the segment after the last. `*fits`: the index is now up to date. */
+static enum outcome
+catch_up(struct manifest *self, struct blocking place, struct segment *segment, bool *fits,
+    struct report *report)
+{
+    enum outcome outcome = read_segment(place, self->saved, segment, report);
+
+    if (!segment->is_valid ||
+        catalog_number(self->index, "checksum") !=
+            number_of(
+                view_after(bytes_view(&segment->file), segment->file.length - CONTENT_HASH_BYTES)))
+        return outcome;
+    self->oldest = catalog_number(self->index, "oldest");
+    self->bytes = catalog_number(self->index, "bytes");
+    self->swept_bytes = catalog_number(self->index, "swept_bytes");
+    do {
+        replay(self, segment);
+        outcome = read_segment(place, self->head.number + 1, segment, report);
+    } while (continues(self, segment));
+    if (outcome == DONE && !segment->is_valid)
+        outcome = read_segment(place, self->head.number + 2, segment, report);
+    *fits = segment->file.length == 0;
+    return outcome;
+}
+
+/* The numbers of all segments, ascending. */
+static enum outcome
+list_segments(struct blocking place, struct bytes *numbers, struct report *report)
+{
+    struct names names = { .has_more = true };
+    enum outcome outcome = DONE;
+
+    while (names.has_more) {
+        outcome = blocking_list(place,
+            &(struct listing){ .path = MANIFEST_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
+        for (size_t i = 0; i < names.count; i++) {
+            char *end;
+            const uint64_t number = strtoull(names.at[i].name, &end, 16);
+
+            if (end == names.at[i].name + 16 && !*end && number > 0 && number < INT64_MAX)
+                bytes_add(numbers, (struct view){ (const char *) &number, sizeof number });
+        }
+    }
+    names_free(&names);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
+/* After damage, the readable segments still tell which files are knarr's own copies. */
+static enum outcome
+replay_all(struct manifest *self, struct blocking place, struct segment *segment,
+    const uint64_t *numbers, size_t count, struct report *report)
+{
+    enum outcome outcome = read_segment(place, numbers[count - 1], segment, report);
+    uint64_t first;
+
+    if (outcome == DONE && !segment->is_valid && --count > 0)
+        outcome = read_segment(place, numbers[count - 1], segment, report);
+    first = segment->is_valid ? segment->head.first : numbers[0];
+    for (size_t i = 0; i < count && outcome == DONE; i++) {
+        if (numbers[i] < first)
+            continue;
+        outcome = read_segment(place, numbers[i], segment, report);
+        self->has_gap |= !segment->is_valid || (numbers[i] > first && !continues(self, segment));
+        if (segment->is_valid)
+            replay(self, segment);
+        self->head.number = numbers[i];
+        if (i % TURN_FILES == 0)
+            fiber_pause(place.fiber);
+    }
+    self->oldest = numbers[0];
+    self->swept_bytes = self->bytes / SWEEP_GROWTH;
+    return outcome;
+}
+
+static enum outcome
+rebuild(struct manifest *self, struct blocking place, struct segment *segment,
+    struct report *report)
+{
+    struct bytes numbers = { NULL, 0, 0 };
+    enum outcome outcome = list_segments(place, &numbers, report);
+
+    *self = (struct manifest){ .index = self->index,
+        .has_segments = true,
+        .head.first = 1,
+        .oldest = 1 };
+    catalog_items_clear(self->index);
+    if (outcome == DONE && numbers.length > 0)
+        outcome = replay_all(self, place, segment, (void *) numbers.at,
+            numbers.length / sizeof(uint64_t), report);
+    if (outcome == DONE && self->has_gap) {
+        LOG(WARN, "manifest_damaged", "segments=%zu", numbers.length / sizeof(uint64_t));
+        self->head.series = 0;
+    }
+    bytes_free(&numbers);
+    return outcome;
+}
+
+enum outcome
+manifest_open(struct manifest *self, struct blocking place, const char *directory,
+    struct report *report)
+{
+    struct segment segment = { .is_valid = false };
+    enum outcome outcome = catalog_open_index(&self->index, directory, report);
+    bool fits = false;
+
+    self->has_segments = place.kind->traits & KEEPS_OVER_RESTART;
+    if (outcome != DONE || !self->has_segments)
+        return outcome;
+    self->saved = catalog_checkpoint_seq(self->index);
+    if (self->saved > 0)
+        outcome = catch_up(self, place, &segment, &fits, report);
+    if (outcome == DONE && !fits)
+        outcome = rebuild(self, place, &segment, report);
+    self->has_gap |= self->head.number > 0 && self->head.series == 0;
+    if (outcome == DONE && place.kind->directory) {
+        outcome = read_file(place, MANIFEST_REDONE, &segment.file, report);
+        segment.file.length = replay_items(self, bytes_view(&segment.file));
+        self->has_redone = segment.file.length > 0;
+        bytes_add(&self->ready, bytes_view(&segment.file));
+    }
+    bytes_free(&segment.file);
+    return outcome;
+}
+
+void
+manifest_close(struct manifest *self)
+{
+    catalog_close(&self->index);
+    bytes_free(&self->fresh);
+    bytes_free(&self->sealed);
+    bytes_free(&self->ready);
+    free(self->sweep.after);
+    *self = (struct manifest){ .index = NULL };
+}

@@ -1,0 +1,82 @@
+#ifndef ACTORS_BACKUP_MANIFEST_H
+#define ACTORS_BACKUP_MANIFEST_H
+/*
+ * manifest - the rows of a backup and its cursor, in the backup's own place.
+ *
+ * The manifest is a chain of files, the segments. docs/MANIFEST.md has the format. A catalog in
+ * the directory of the process is its index. The index is only a cache.
+ *
+ *     manifest_announce ─────────────────────────────────────────┐
+ *     manifest_put ──▶ manifest_seal ──flush──▶ manifest_flushed ─┴─▶ manifest_write ──flush
+ *
+ * So a segment calls a row applied only after the file is durable. A place in memory has an index,
+ * but no segments.
+ */
+#include "actors/backup/item.h"
+#include "actors/catalog/catalog.h"
+#include "backends/blocking.h"
+
+#define MANIFEST_DIRECTORY "/" INTERNAL_PREFIX "-manifest"
+/* The items of changes that intake_redo() has repeated, until a segment has these items. */
+#define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
+
+struct manifest {
+    struct catalog *index;       /* NULL: closed */
+    struct message_segment head; /* of the last segment; the owner sets series and cursor */
+    bool has_segments;
+    bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
+
+    /* Private. */
+    uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
+    struct bytes fresh, sealed, ready;    /* packed items, in the order of the drawing */
+    uint64_t fresh_count;
+    uint64_t oldest, obsolete;     /* the segments in this range may be removed */
+    uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
+    uint64_t bytes, swept_bytes;   /* in all segments; in the last sweep */
+    bool has_gap;                  /* items are lost, until the end of the next sweep */
+    bool has_redone;
+    struct sweep {
+        uint64_t first; /* segment; 0: no sweep */
+        uint64_t bytes;
+        char *after; /* the last copied path; NULL: all items are copied */
+    } sweep;
+};
+
+/*
+ * Bring the index up to date. `directory` is for the index; NULL keeps the index in memory. A
+ * missing or damaged manifest is no failure: its series is then 0.
+ */
+enum outcome manifest_open(struct manifest *, struct blocking, const char *directory,
+    struct report *);
+void manifest_close(struct manifest *); /* the index returns to its last save */
+
+bool manifest_get(struct manifest *, const char *path, struct item *); /* as item_next() */
+/* Append up to `limit` items whose copies may have this content, from this change on. */
+void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, size_t limit,
+    struct bytes *found);
+bool manifest_wants(struct manifest *, struct view hash,
+    const char *except); /* a failed path does */
+
+void manifest_announce(struct manifest *, const struct item *);
+/* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */
+void manifest_put(struct manifest *, const struct item *, uint64_t due_ms);
+/* Record a file under an internal name. NULL: the file is gone. */
+void manifest_put_copy(struct manifest *, const char *path, const struct copy *);
+void manifest_seal(struct manifest *);
+void manifest_flushed(struct manifest *);
+bool manifest_has_news(const struct manifest *);
+
+/* Call before a write. True: a sweep begins, so announce all unfinished rows again. */
+bool manifest_begin_sweep(struct manifest *);
+/* Call between a write and the seal: the next segment repeats some items of the index. */
+void manifest_sweep(struct manifest *, bool is_idle);
+/* Write the next segment. `seq` is as in a change. */
+enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, struct report *);
+
+bool manifest_wants_save(const struct manifest *);
+/* Commit the index. Flushed segments must have all items, and the last segment all open rows. */
+enum outcome manifest_save(struct manifest *, struct report *);
+/* Remove the files that a saved index has made obsolete. A failure only wastes space. */
+void manifest_tidy(struct manifest *, struct blocking, uint64_t seq);
+
+#endif

@@ -1,0 +1,209 @@
+/*
+ * moved - keeps content while a pending row needs the content.
+ *
+ * A rename is a new row and a tombstone. Usually the new row comes first, and takes its content
+ * from the old name. But the new row may fail, or a later change may put the new row behind the
+ * tombstone. The copy under the old name may then be the last right copy anywhere.
+ *
+ *     the row of the old name    while the content may be needed
+ *     -----------------------    ------------------------------------------------
+ *     a tombstone                waits among the failed paths
+ *     any other row              first links the content to /.knarr-moved/HASH
+ *
+ * Content is not needed when the backup has seen all rows, and no unfinished row has its hash.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/place/aside.h"
+#include "base/clock.h"
+#include "base/hex.h"
+
+enum { RELEASE_MS = 1000 };
+
+const char *
+moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
+{
+    memcpy(path, MOVED_DIRECTORY "/", sizeof MOVED_DIRECTORY);
+    hex_write(path + sizeof MOVED_DIRECTORY, hash, CONTENT_HASH_BYTES);
+    return path;
+}
+
+static bool
+may_be_needed(const struct job *job, const struct copy *copy)
+{
+    struct backup *self = job->backup;
+
+    if (!self->jobs.has_all ||
+        manifest_wants(&self->manifest, content_hash_view(copy->hash),
+            job->item.path ? job->item.path : ""))
+        return true;
+    for (const struct job *other = self->jobs.all; other; other = other->newer)
+        if (other != job && other->run == apply_row && other->state < JOB_ENDED &&
+            copy_has(copy, other->item.row.hash))
+            return true;
+    return false;
+}
+
+/* Both rows of a rename have the same number. */
+static bool
+has_arrived(const struct job *job)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item other = { .path = NULL };
+    bool is_there = false;
+
+    manifest_find(&job->backup->manifest, &job->old.copy, job->item.row.seq, 1, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &other);)
+        is_there |= other.copy.seq == job->item.row.seq &&
+            strcmp(other.path, job->item.path) != 0 &&
+            copy_has(&other.copy, content_hash_view(job->old.copy.hash));
+    bytes_free(&found);
+    return is_there;
+}
+
+/* That file may be the very row that needs the content. */
+static bool
+is_in_the_way(const struct job *job)
+{
+    char *path = view_dup(job->item.row.path);
+    struct item parent = { .path = NULL };
+    bool is_found = false;
+
+    while (path[1] && !is_found) {
+        path[path_parent(view_of(path)).length] = '\0';
+        is_found = manifest_get(&job->backup->manifest, path, &parent) && parent.row.kind == PUT;
+    }
+    item_fini(&parent);
+    free(path);
+    return is_found;
+}
+
+static bool
+is_being_copied(const struct job *job)
+{
+    const struct jobs *jobs = &job->backup->jobs;
+
+    for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
+        if (other->source && strcmp(other->source, job->item.path) == 0) {
+            other->is_awaited_source = true;
+            return true;
+        }
+    return false;
+}
+
+/* After a crash, the path may already have its new file. The first link then stays. */
+static enum outcome
+keep_content(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    char path[MOVED_PATH_BYTES];
+    struct item known = { .path = NULL };
+    const bool is_known =
+        manifest_get(&self->manifest, moved_path(job->old.copy.hash, path), &known);
+    enum outcome outcome = DONE;
+
+    item_fini(&known);
+    if (!is_known)
+        outcome = job_change(job,
+            (struct change){ .kind = MKDIR, .path = MOVED_DIRECTORY, .mode = ASIDE_MODE }, report);
+    if (!is_known && outcome == DONE)
+        outcome = job_change(job,
+            (struct change){ .kind = LINK, .path = job->item.path, .to = path, .mode = 0600 },
+            report);
+    if (outcome != DONE)
+        return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
+                                                                                       : outcome;
+    if (!is_known && job_await_index(job))
+        manifest_put_copy(&self->manifest, path, &job->old.copy);
+    self->rounds.release_ms = clock_ms() + RELEASE_MS;
+    return job_await_flush(job, true, report);
+}
+
+/* A cache keeps nothing: the primary has the only copy that counts. */
+enum outcome
+moved_protect(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    const struct copy *copy = &job->old.copy;
+    enum outcome outcome = DONE;
+
+    while (copy->exists && is_being_copied(job) && job_await_news(job))
+        ;
+    if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
+        (job->offer.moved || job->old.row.state != ITEM_APPLIED)) {
+        if (has_arrived(job) || !may_be_needed(job, copy))
+            outcome = self->rounds.placed > self->rounds.flushed
+                ? job_await_flush(job, false, report)
+                : DONE;
+        else if (job->item.row.kind == REMOVE && !is_in_the_way(job))
+            outcome = job_defer(job, "stays until the file has arrived under its new name", report);
+        else
+            outcome = keep_content(job, report);
+    }
+    while (outcome == DONE && copy->exists && is_being_copied(job) && job_await_news(job))
+        ;
+    job->is_replacing = outcome == DONE;
+    return outcome;
+}
+
+/* ---- release ------------------------------------------------------------------------------- */
+
+/* Content from before a restore may belong to a row that the catalog has lost. */
+static enum outcome
+release(struct job *job, const struct item *item, struct report *report)
+{
+    struct backup *self = job->backup;
+    const struct proof lost = { .path = item->path,
+        .entry = { .size = item->copy.stored.size, .mode = 0600 } };
+    enum outcome outcome = item->row.series == self->manifest.head.series
+        ? DONE
+        : content_set_aside(job, &lost, false, report);
+
+    if ((outcome == DONE || is_absent(outcome, report)) &&
+        self->rounds.placed > self->rounds.flushed)
+        outcome = job_await_flush(job, false, report);
+    if (outcome == DONE || is_absent(outcome, report))
+        outcome = job_change(job, (struct change){ .kind = REMOVE, .path = item->path }, report);
+    if (outcome == DONE && job_await_index(job))
+        manifest_put_copy(&self->manifest, item->path, NULL);
+    return outcome;
+}
+
+static enum outcome
+release_all(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    char after[MOVED_PATH_BYTES] = "";
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    while (
+        catalog_items(self->manifest.index,
+            &(struct item_search){ ITEMS_BELOW, MOVED_DIRECTORY, after, .limit = 1 }, &found) > 0 &&
+        item_next(&(struct view){ found.at, found.length }, &item) &&
+        strlen(item.path) < sizeof after) {
+        strcpy(after, item.path);
+        found.length = 0;
+        self->rounds.release_ms = clock_ms() + RELEASE_MS;
+        if (!may_be_needed(job, &item.copy))
+            release(job, &item, report);
+        fiber_pause(job->fiber);
+    }
+    item_fini(&item);
+    bytes_free(&found);
+    return DONE;
+}
+
+void
+moved_release(struct backup *self)
+{
+    struct bytes found = { NULL, 0, 0 };
+
+    if (clock_ms() < self->rounds.release_ms || !self->jobs.has_all)
+        return;
+    self->rounds.release_ms = UINT64_MAX;
+    if (catalog_items(self->manifest.index,
+            &(struct item_search){ ITEMS_BELOW, MOVED_DIRECTORY, .limit = 1 }, &found) > 0)
+        job_start_own(self, release_all);
+    bytes_free(&found);
+}

@@ -1,0 +1,234 @@
+/*
+ * retries - the failed paths.
+ *
+ * The manifest has the failed paths, and the index has their due times. For a new attempt, the
+ * backup asks the journal for the current row.
+ *
+ *     the row waits for another row         soon, with growing delays; this is no failure
+ *     a temporary failure                   some attempts in a round, then a pause
+ *     refused, no space, too many rounds    the quarantine
+ *
+ * An operator may mend permissions or free space without telling knarr. So the backup also tries
+ * one failed path after the other as a probe. After a success, all paths with that cause are due.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/place/aside.h"
+#include "base/clock.h"
+
+#include <assert.h>
+
+static_assert(CAUSES <= 64, "a bit for each cause");
+
+enum {
+    PAGE_ITEMS = 512,
+    WAITING_MIN_MS = 10,
+    ASKED_MS = 60000, /* then a path is asked for again, unless its row is under way */
+};
+
+static enum cause
+cause_of(const struct item *item)
+{
+    char *name = view_dup(item->row.cause);
+    enum cause cause = CAUSE_NONE;
+
+    cause_find(name, &cause);
+    free(name);
+    return cause;
+}
+
+static bool
+is_quarantined(const struct backup *self, const struct item *item)
+{
+    const enum cause cause = cause_of(item);
+
+    return cause != CAUSE_NONE && !item->row.refused &&
+        (cause == CAUSE_NO_SPACE || item->row.failures >= self->tune.tries * self->tune.rounds);
+}
+
+static uint64_t
+delay_ms(const struct backup *self, const struct item *item)
+{
+    const uint64_t failures = item->row.failures,
+                   tries = self->tune.tries > 0 ? self->tune.tries : 1;
+
+    if (cause_of(item) == CAUSE_NONE)
+        return failures < 16 ? (uint64_t) WAITING_MIN_MS << failures : self->tune.quarantine_ms;
+    if (item->row.refused || is_quarantined(self, item))
+        return self->tune.quarantine_ms;
+    return failures % tries == 0
+        ? self->tune.interval_ms
+        : backup_backoff_ms(self, failures % tries - 1, self->tune.interval_ms);
+}
+
+static void
+describe(const struct backup *self, const struct item *item, struct message_result *result)
+{
+    result->failures = cause_of(item) == CAUSE_NONE ? 0 : item->row.failures;
+    result->quarantined = is_quarantined(self, item);
+}
+
+/* Rows that wait may have waited for this path. */
+static void
+note_success(struct backup *self, const struct item *old)
+{
+    struct retries *retries = &self->retries;
+
+    retries->mended |= UINT64_C(1) << cause_of(old) | UINT64_C(1) << CAUSE_NONE;
+    retries->probes = 0;
+    retries->due_ms = 0;
+}
+
+uint64_t
+retries_note(struct job *job, enum outcome outcome, const struct report *report)
+{
+    struct backup *self = job->backup;
+    struct message_item *row = &job->item.row;
+    const struct item *old = &job->old;
+    const bool is_repeated = old->row.state == ITEM_FAILED && old->row.seq == row->seq;
+
+    row->state = outcome == DONE ? ITEM_APPLIED : ITEM_FAILED;
+    if (outcome == DONE) {
+        if (is_repeated)
+            note_success(self, old);
+        return 0;
+    }
+    row->failures = 1 +
+        (is_repeated && (cause_of(old) == CAUSE_NONE) == (report->cause == CAUSE_NONE)
+                ? old->row.failures
+                : 0);
+    row->refused = outcome == REFUSED;
+    row->cause = view_of(cause_name(report->cause));
+    row->reason = view_of(report->text);
+    describe(self, &job->item, &job->result);
+    self->retries.due_ms = 0;
+    return clock_ms() + delay_ms(self, &job->item);
+}
+
+/* ---- a new session ------------------------------------------------------------------------- */
+
+static void
+report_items(struct backup *self, enum item_query query, const char *path, enum result_kind kind)
+{
+    struct bytes found = { NULL, 0, 0 }, results = { NULL, 0, 0 };
+    char after[PATH_BYTES_MAX + 1] = "";
+    struct item item = { .path = NULL };
+
+    do {
+        found.length = 0;
+        catalog_items(self->manifest.index,
+            &(struct item_search){ query, path, after, .limit = PAGE_ITEMS }, &found);
+        for (struct view rest = bytes_view(&found); item_next(&rest, &item);) {
+            struct message message = { .tag = RESULT,
+                .result = { .kind = kind,
+                    .path = item.row.path,
+                    .position = item.row.position,
+                    .size = item.copy.stored.size,
+                    .outcome = item.row.refused ? REFUSED : RETRY,
+                    .cause = cause_of(&item),
+                    .reason = item.row.reason } };
+
+            describe(self, &item, &message.result);
+            message_append(&message, &results);
+            strcpy(after, item.path);
+        }
+        found.length = results.length;
+        if (results.length > 0)
+            send_progress(self, PLACE_OPENING, &results);
+    } while (found.length > 0);
+    bytes_free(&found);
+}
+
+/* The journal may have lost both lists in a crash. */
+void
+retries_begin(struct backup *self)
+{
+    report_items(self, ITEMS_FAILED, "/", RESULT_FAILED);
+    report_items(self, ITEMS_BELOW, ASIDE_DIRECTORY, RESULT_EXTRA_FILE);
+    catalog_items_hurry(self->manifest.index, "/", CAUSES);
+}
+
+/* ---- new attempts -------------------------------------------------------------------------- */
+
+void
+on_retry_now(void *arg, struct envelope *envelope)
+{
+    const struct view wanted = envelope_message(envelope)->retry_now.path;
+    struct backup *self = arg;
+    char *path = view_dup(wanted);
+
+    if (self->phase == FOLLOWING && !path_flaw(wanted))
+        catalog_items_hurry(self->manifest.index, path, CAUSES);
+    self->retries.due_ms = self->open_ms = 0;
+    free(path);
+}
+
+/* Returns the last path, which the caller frees; or NULL. */
+static char *
+ask_for(struct backup *self, const struct item_search *search)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    char *last = NULL;
+
+    catalog_items(self->manifest.index, search, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);) {
+        catalog_item_delay(self->manifest.index, item.path, clock_ms() + ASKED_MS);
+        if (!job_of_path(self, item.path)) {
+            backup_post(self, "journal",
+                (struct message){ .tag = RESEND,
+                    .resend = { .session = self->session, .path = item.row.path } },
+                NULL);
+            self->retries.asked++;
+        }
+        free(last);
+        last = view_dup(item.row.path);
+    }
+    bytes_free(&found);
+    return last;
+}
+
+static void
+probe(struct backup *self)
+{
+    struct retries *retries = &self->retries;
+    struct item_search search = { ITEMS_FAILED, "/", retries->probed, .limit = 1 };
+    char *probed = ask_for(self, &search);
+
+    search.after = NULL;
+    free(retries->probed);
+    retries->probed = probed ? probed : ask_for(self, &search);
+    retries->probe_ms = 0;
+    retries->probes++;
+}
+
+/* One page is under way at a time, so failed paths leave room for new rows. */
+uint64_t
+retries_work(struct backup *self)
+{
+    struct retries *retries = &self->retries;
+    struct catalog *index = self->manifest.index;
+    const uint64_t now_ms = clock_ms();
+
+    if (now_ms < retries->due_ms)
+        return retries->due_ms;
+    if (retries->asked >= PAGE_ITEMS || self->rounds.flushed == 0)
+        return UINT64_MAX;
+    if (retries->asked == 0 && catalog_items_due_ms(index) > now_ms)
+        for (; retries->mended != 0; retries->mended &= retries->mended - 1)
+            catalog_items_hurry(index, "/", (enum cause) __builtin_ctzll(retries->mended));
+    if (catalog_items_due_ms(index) <= now_ms)
+        free(ask_for(self,
+            &(struct item_search){ ITEMS_DUE, .number = now_ms, .limit = PAGE_ITEMS }));
+    else if (retries->probe_ms > 0 && retries->probe_ms <= now_ms)
+        probe(self);
+    retries->due_ms = catalog_items_due_ms(index);
+    if (retries->due_ms == UINT64_MAX)
+        retries->probe_ms = retries->probes = 0;
+    else if (retries->probe_ms == 0)
+        retries->probe_ms =
+            now_ms + backup_backoff_ms(self, retries->probes, self->tune.probe_max_ms);
+    if (retries->probe_ms > 0 && retries->probe_ms < retries->due_ms)
+        retries->due_ms = retries->probe_ms;
+    return retries->due_ms;
+}

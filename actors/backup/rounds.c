@@ -1,0 +1,392 @@
+/*
+ * rounds - make the work of the jobs durable, and report the cursor.
+ *
+ * One round serves two batches with one segment and one flush:
+ *
+ *     new rows     are announced in the segment ──▶ flush ──▶ may change their files
+ *     ended rows                                    flush ──▶ PROGRESS, and the next segment
+ *
+ * So the cursor in the manifest is one round behind the reported cursor. After a crash, the backup
+ * gets these rows again.
+ *
+ * Small rows that a client waits for take a shorter way on a disk that has no other work. The rows
+ * go into the log with their content (intake.h), and are applied and reported without a flush. The
+ * next round empties the log. Every other row needs a round first, so the rules of the log hold.
+ *
+ * If the place has no room for a segment, the rows go on without the segment. Otherwise no removal
+ * could make room.
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/backup/intake.h"
+#include "base/clock.h"
+#include "base/fault/fault.h"
+
+enum {
+    GATHER_DELAYS = 10,          /* a row waits at most this many flush_delay_ms for its round */
+    SEGMENT_MS = 200,            /* results wait this long for new rows to share a segment */
+    FULL_MS = 2000,              /* the same without room */
+    RESULTS_BYTES = 64 << 10,    /* in one PROGRESS */
+    LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
+    GROUP_BYTES_MAX = 2 << 20,
+};
+
+/* ---- reports ------------------------------------------------------------------------------- */
+
+static void
+send_part(struct backup *self, enum place_state state, struct view results)
+{
+    const struct mark *cursor = &self->rounds.cursor;
+    const uint64_t now_ms = clock_ms();
+    struct body body;
+
+    body_copy(&body, results);
+    self->rounds.reported_ms = now_ms;
+    backup_post(self, "journal",
+        (struct message){ .tag = PROGRESS,
+            .progress = { .session = self->session,
+                .state = state,
+                .reason = view_of(self->down.text),
+                .probe_ms = self->open_ms > now_ms ? self->open_ms - now_ms : 0,
+                .cursor = cursor->position,
+                .saved = self->rounds.saved,
+                .complete = cursor->complete.position,
+                .complete_seq = cursor->complete.seq,
+                .complete_ms = cursor->complete.at_ms } },
+        &body);
+}
+
+/* Only the last part has a valid cursor, because the cursor must not pass an unreported failure. */
+void
+send_progress(struct backup *self, enum place_state state, struct bytes *take_results)
+{
+    struct view rest = bytes_view(take_results);
+    struct message skipped;
+
+    while (rest.length > RESULTS_BYTES) {
+        const char *const begin = rest.at;
+
+        while (rest.at - begin < RESULTS_BYTES && message_next(&rest, &skipped))
+            ;
+        send_part(self, PLACE_OPENING, (struct view){ begin, (size_t) (rest.at - begin) });
+    }
+    send_part(self, state, rest);
+    bytes_free(take_results);
+}
+
+void
+report_extra(struct backup *self, enum result_kind kind, const char *path, uint64_t size)
+{
+    message_append(&(struct message){ .tag = RESULT,
+                       .result = { .kind = kind, .path = view_of(path), .size = size } },
+        &self->rounds.results);
+    rounds_want(self, false);
+}
+
+/* The ended jobs are the next to become durable. Returns their results. */
+static struct bytes
+seal_jobs(struct backup *self)
+{
+    const struct bytes results = self->rounds.results;
+
+    while (self->jobs.ended)
+        job_move(self->jobs.ended, JOB_SEALED);
+    self->rounds.results = (struct bytes){ NULL, 0, 0 };
+    return results;
+}
+
+static void
+report_sealed(struct backup *self, struct bytes *take_results)
+{
+    const struct job *oldest;
+
+    while (self->jobs.sealed)
+        job_free(self->jobs.sealed);
+    for (oldest = self->jobs.all; oldest && oldest->run != apply_row;)
+        oldest = oldest->newer;
+    self->rounds.cursor = oldest ? oldest->floor : self->jobs.read;
+    if (take_results->length > 0)
+        fault_point("ack");
+    send_progress(self, PLACE_OPEN, take_results);
+}
+
+/* ---- one round ----------------------------------------------------------------------------- */
+
+static void
+announce_again(struct backup *self)
+{
+    for (const struct job *job = self->jobs.all; job; job = job->newer)
+        if (job->run == apply_row && job->state >= JOB_ANNOUNCED && job->state < JOB_ENDED)
+            manifest_announce(&self->manifest, &job->item);
+}
+
+static uint64_t
+segment_due_ms(const struct backup *self)
+{
+    const struct rounds *rounds = &self->rounds;
+
+    if (!manifest_has_news(&self->manifest) && rounds->saved == rounds->cursor.position)
+        return UINT64_MAX;
+    return rounds->written_ms + (rounds->is_full ? FULL_MS : SEGMENT_MS);
+}
+
+static enum outcome
+write_segment(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct rounds *rounds = &self->rounds;
+    enum outcome outcome;
+
+    if (manifest_begin_sweep(&self->manifest) || rounds->is_saving)
+        announce_again(self);
+    while (self->jobs.new) {
+        if (self->jobs.new->run == apply_row)
+            manifest_announce(&self->manifest, &self->jobs.new->item);
+        job_move(self->jobs.new, JOB_ANNOUNCED);
+    }
+    outcome = manifest_write(&self->manifest, backup_place(self, fiber), ++self->number, report);
+    rounds->written_ms = clock_ms();
+    rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
+    if (outcome == DONE)
+        manifest_sweep(&self->manifest, !self->jobs.all && rounds->is_quiet);
+    return rounds->is_full ? DONE : outcome;
+}
+
+static enum outcome
+flush(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    enum outcome outcome = claim_check_path(self, report);
+
+    if (outcome == DONE)
+        outcome = blocking_flush(backup_place(self, fiber), report);
+    if (outcome == DONE && self->intake)
+        outcome = intake_flushed(self->intake, report);
+    return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
+}
+
+static enum outcome
+run_round(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct rounds *rounds = &self->rounds;
+    struct message_segment *head = &self->manifest.head;
+    const bool writes = self->jobs.new || rounds->is_urgent || rounds->is_saving ||
+        (self->intake && !intake_is_empty(self->intake)) ||
+        (rounds->waiting == 0 || clock_ms() >= rounds->written_ms + FULL_MS);
+    enum outcome outcome;
+    struct bytes results;
+
+    rounds->is_quiet = rounds->waiting == 0;
+    rounds->waiting = 0;
+    rounds->is_urgent = false;
+    outcome = writes ? write_segment(self, fiber, report) : DONE;
+    results = seal_jobs(self);
+    manifest_seal(&self->manifest);
+    rounds->sealed++;
+    if (outcome == DONE)
+        outcome = flush(self, fiber, report);
+    if (outcome != DONE) {
+        bytes_free(&results);
+        return outcome;
+    }
+    manifest_flushed(&self->manifest);
+    if (rounds->flushed++ > 2) /* not in a session that fails at its first rows */
+        self->outages = 0;
+    if (writes && !rounds->is_full)
+        rounds->saved = head->cursor;
+    self->down.text[0] = '\0';
+    report_sealed(self, &results);
+    head->cursor = rounds->cursor.position;
+    if (rounds->cursor.complete.seq > 0 && catalog_items_due_ms(self->manifest.index) == UINT64_MAX)
+        head->complete_seq = self->claim->complete = rounds->cursor.complete.seq;
+    jobs_release(self);
+    jobs_wake(self);
+    return DONE;
+}
+
+/* The first round makes the files durable, and the second round their items. */
+static enum outcome
+save_index(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    enum outcome outcome;
+
+    self->rounds.is_saving = true;
+    outcome = self->manifest.fresh.length > 0 ? run_round(self, fiber, report) : DONE;
+    if (outcome == DONE)
+        outcome = run_round(self, fiber, report);
+    self->rounds.is_saving = false;
+    if (outcome != DONE || self->rounds.is_full)
+        return outcome;
+    outcome = manifest_save(&self->manifest, report);
+    self->index_faults = outcome == DONE ? 0 : self->index_faults + 1;
+    return outcome;
+}
+
+static enum outcome
+tidy_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+
+    (void) arg, (void) report;
+    manifest_tidy(&self->manifest, backup_place(self, fiber), ++self->number);
+    return DONE;
+}
+
+static enum outcome
+round_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    const bool saves = manifest_wants_save(&self->manifest) && !self->rounds.is_full;
+    const enum outcome outcome =
+        saves ? save_index(self, fiber, report) : run_round(self, fiber, report);
+
+    (void) arg;
+    if (outcome != DONE)
+        backup_fail(self, report);
+    else if (saves && !self->rounds.is_full)
+        fiber_start(&self->jobs.fibers, tidy_job, NULL, NULL);
+    return outcome;
+}
+
+enum outcome
+rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct backup *self = owner;
+    const enum outcome outcome = save_index(self, fiber, report);
+
+    return outcome == DONE && !self->anchor ? claim_tend(fiber, self, arg, report) : outcome;
+}
+
+/* ---- the shorter way ----------------------------------------------------------------------- */
+
+static bool
+may_log(struct backup *self)
+{
+    size_t bytes = 0;
+
+    if (!self->intake || !self->jobs.new || !intake_has_room(self->intake) ||
+        self->rounds.is_urgent || self->rounds.is_full || self->rounds.results.length > 0)
+        return false;
+    for (const struct job *job = self->jobs.all; job && job->state != JOB_OFFERED;
+         job = job->newer) {
+        bytes += body_view(&job->body).length + job->item.row.path.length;
+        if (job->state != JOB_NEW || !job->offer.awaited || job->item.row.size > LOGGED_BYTES_MAX ||
+            bytes > GROUP_BYTES_MAX)
+            return false;
+    }
+    for (struct job *job = self->jobs.new; job; job = job->next)
+        if (!apply_is_simple(job))
+            return false;
+    return !self->jobs.running && !self->jobs.ended;
+}
+
+/* After any failure, the remaining rows take the usual way. */
+static void
+log_and_apply(struct backup *self)
+{
+    enum outcome outcome = DONE;
+    struct report report;
+    struct bytes results;
+
+    for (struct job *job = self->jobs.new; job &&outcome == DONE; job = job->next)
+        outcome = intake_add(self->intake, &job->item.row, body_view(&job->body), &report);
+    if (outcome != DONE || intake_commit(self->intake, &report) != DONE ||
+        claim_check_path(self, &report) != DONE)
+        return;
+    while (self->jobs.new &&apply_simply(self->jobs.new, &report) == DONE) {
+        manifest_announce(&self->manifest, &self->jobs.new->item);
+        job_record(self->jobs.new, DONE, NULL);
+    }
+    results = seal_jobs(self);
+    report_sealed(self, &results);
+    self->rounds.waiting = self->jobs.new != NULL;
+}
+
+/* ---- when ---------------------------------------------------------------------------------- */
+
+/* The first segment of a session shows that the place takes changes. */
+void
+rounds_begin(struct backup *self)
+{
+    self->jobs.read.position = self->rounds.cursor.position = self->manifest.head.cursor;
+    self->rounds.is_urgent = true;
+    rounds_want(self, true);
+}
+
+/* Each flush makes a file system commit, and the journal's next sync may wait for that commit. */
+void
+rounds_want(struct backup *self, bool at_once)
+{
+    struct rounds *rounds = &self->rounds;
+    const uint64_t now_ms = clock_ms();
+
+    if (rounds->waiting++ == 0)
+        rounds->latest_ms = now_ms + GATHER_DELAYS * self->tune.flush_delay_ms;
+    if (at_once || rounds->waiting >= 2 * self->tune.flush_items) /* a row counts twice */
+        rounds->latest_ms = 0;
+    rounds->due_ms = now_ms + self->tune.flush_delay_ms;
+}
+
+enum outcome
+job_await_flush(struct job *job, bool in_manifest, struct report *report)
+{
+    struct rounds *rounds = &job->backup->rounds;
+
+    for (int pass = 0; pass <= in_manifest; pass++) {
+        /* A round that has begun may have decided against a segment. */
+        const uint64_t round = rounds->sealed + 1 + (pass > 0 && rounds->fibers.running);
+
+        while (rounds->flushed < round) {
+            rounds->is_urgent |= pass > 0;
+            rounds_want(job->backup, true);
+            if (!job_await_news(job))
+                return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+        }
+    }
+    return DONE;
+}
+
+static uint64_t
+round_due_ms(const struct backup *self)
+{
+    const struct rounds *rounds = &self->rounds;
+
+    if (rounds->waiting > 0)
+        return rounds->due_ms < rounds->latest_ms ? rounds->due_ms : rounds->latest_ms;
+    return self->intake && !intake_is_empty(self->intake) ? intake_due_ms(self->intake)
+                                                          : segment_due_ms(self);
+}
+
+/* This work changes the place without a row, so the log must be empty. */
+static void
+start_own_work(struct backup *self)
+{
+    struct rounds *rounds = &self->rounds;
+
+    if (rounds->flushed == 0 || (self->intake && !intake_is_empty(self->intake)))
+        return;
+    if (clock_ms() >= rounds->list_ms && rounds->cursor.position >= self->manifest.head.since) {
+        rounds->list_ms = UINT64_MAX;
+        job_start_own(self, task_list_extras);
+    }
+    moved_release(self);
+}
+
+uint64_t
+rounds_work(struct backup *self)
+{
+    struct rounds *rounds = &self->rounds;
+    uint64_t due_ms;
+
+    if (clock_ms() >= claim_due_ms(self))
+        fiber_start(&self->jobs.fibers, claim_tend, NULL, NULL);
+    if (rounds->fibers.running || self->phase != FOLLOWING)
+        return UINT64_MAX;
+    start_own_work(self);
+    if (may_log(self))
+        log_and_apply(self);
+    due_ms = round_due_ms(self);
+    if (clock_ms() >= due_ms) {
+        fiber_start(&rounds->fibers, round_job, NULL, NULL);
+        return 0;
+    }
+    return due_ms < claim_due_ms(self) ? due_ms : claim_due_ms(self);
+}

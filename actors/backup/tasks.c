@@ -1,0 +1,289 @@
+/*
+ * tasks - work without a row.
+ *
+ * A backup keeps the content of a redirected file under a second name, /.knarr-kept/ID, which no
+ * row touches (actors/journal/redirect/offload.c). The manifest lists these files, too.
+ *
+ * After the first pass over a place that had files, the backup reports every path that no row
+ * explains. These files stay until the operator prunes them (actors/journal/extras.c).
+ */
+#include "actors/backup/backup_internal.h"
+
+#include "actors/place/aside.h"
+#include "actors/place/walk.h"
+#include "backends/request.h"
+#include "base/clock.h"
+
+enum { PAGE_NAMES = 256, RESULTS_BYTES_MAX = 256 << 10 };
+
+/* ---- kept content -------------------------------------------------------------------------- */
+
+static enum outcome
+differs(const struct job *job, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_CONFLICT, "%s: %s is not what the primary has",
+        job->backup->args.backend.name, path_excerpt(job->item.path).text);
+}
+
+static enum outcome
+prove(struct job *job, const char *path, struct copy *found, struct report *report)
+{
+    struct proof proof = { .path = path, .owner = job->item.path };
+    enum outcome outcome;
+    struct report failure;
+
+    manifest_get(&job->backup->manifest, path, &job->old);
+    outcome = content_prove(job, &proof, &job->old.copy, found, report);
+    if (found->exists && job->item.row.hash.length == 0)
+        outcome = DONE;
+    if (job->task.kind == TASK_PROVE && is_wrong_copy(outcome, report) &&
+        content_set_aside(job, &proof, false, &failure) != DONE)
+        *report = failure;
+    proof_fini(&proof);
+    return outcome;
+}
+
+/* A file that OpenViking has redirected gets its hash only after some backup keeps the file. */
+static enum outcome
+keep(struct job *job, const char *kept, struct report *report)
+{
+    struct lookup here = { .path = job->item.path };
+    struct copy found = { .exists = false };
+    enum outcome outcome = blocking_lookup(job_place(job), &here, report);
+    const bool is_plain = !job->backup->args.backend.encrypted.holder;
+    const struct entry wanted = { .size = is_plain ? job->item.row.size : here.entry.size,
+        .mtime_ns = job->item.row.mtime_ns,
+        .has_no_mode = true };
+
+    if (outcome == DONE && entry_difference(&here.entry, &wanted))
+        return differs(job, report);
+    if (outcome == DONE && job->item.row.hash.length > 0)
+        outcome = prove(job, job->item.path, &found, report);
+    if (is_wrong_copy(outcome, report))
+        return differs(job, report);
+    if (outcome == DONE)
+        outcome = job_change(job,
+            (struct change){ .kind = LINK, .path = job->item.path, .to = kept }, report);
+    if (outcome == DONE && job_await_index(job))
+        manifest_put_copy(&job->backup->manifest, kept, &found);
+    return outcome;
+}
+
+static enum outcome
+check_form(struct job *job, const char *kept, struct report *report)
+{
+    struct copy found = { .exists = false };
+    enum outcome outcome;
+
+    if (manifest_get(&job->backup->manifest, kept, &job->old) &&
+        copy_has(&job->old.copy, job->item.row.hash))
+        return DONE;
+    outcome = prove(job, kept, &found, report);
+    return outcome == DONE && !copy_has(&found, job->item.row.hash) ? differs(job, report)
+                                                                    : outcome;
+}
+
+static enum outcome
+remove_file(struct job *job, const char *path, struct report *report)
+{
+    const enum outcome outcome =
+        job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+
+    if (outcome == DONE && job_await_index(job) &&
+        manifest_get(&job->backup->manifest, path, &job->old) && job->old.row.kind >= REMOVE &&
+        job->old.row.state == ITEM_APPLIED)
+        manifest_put_copy(&job->backup->manifest, path, NULL);
+    return outcome;
+}
+
+static int
+compare_ids(const void *one, const void *other)
+{
+    uint64_t a, b;
+
+    memcpy(&a, one, sizeof a);
+    memcpy(&b, other, sizeof b);
+    return a < b ? -1 : a > b;
+}
+
+/* Content that is younger than the journal's list stays. The list is in ascending order. */
+static bool
+is_garbage(const struct job *job, uint64_t content_id)
+{
+    const struct view wanted = body_view(&job->body);
+    const uint64_t latest =
+        content_id < CONTENT_ID_GENERATED ? job->item.row.seq : job->item.row.mtime_ns;
+
+    return content_id > job->task.after_id && content_id <= job->task.last_id &&
+        content_id <= latest &&
+        (wanted.length == 0 ||
+            !bsearch(&content_id, wanted.at, wanted.length / sizeof content_id, sizeof content_id,
+                compare_ids));
+}
+
+static enum outcome
+sweep(struct job *job, struct report *report)
+{
+    struct names names = { .has_more = true };
+    char *end, path[KEPT_PATH_BYTES];
+    enum outcome outcome = DONE;
+
+    while (outcome == DONE && names.has_more) {
+        outcome = blocking_list(job_place(job),
+            &(struct listing){ .path = KEPT_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
+        for (size_t i = 0; i < names.count && outcome == DONE; i++) {
+            const uint64_t content_id = strtoull(names.at[i].name, &end, 16);
+
+            kept_path(path, content_id);
+            if (!*end && is_garbage(job, content_id))
+                outcome = remove_file(job, path, report);
+        }
+        fiber_pause(job->fiber);
+    }
+    names_free(&names);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
+/* ---- extra paths --------------------------------------------------------------------------- */
+
+static bool
+is_explained(struct job *job, const char *path)
+{
+    struct manifest *manifest = &job->backup->manifest;
+
+    return manifest_get(manifest, path, &job->old) &&
+        (job->old.row.state != ITEM_APPLIED ||
+            (job->old.row.kind < REMOVE && job->old.row.series == manifest->head.series));
+}
+
+/* The server may be hostile, so no task reaches the kept versions or the manifest. */
+static enum outcome
+prune(struct job *job, struct report *report)
+{
+    const struct view wanted = job->item.row.path;
+    const bool is_kept = path_is_under(wanted, view_of(KEPT_DIRECTORY));
+    struct lookup here = { .path = job->item.path };
+    enum outcome outcome;
+    struct report untold;
+    char *path;
+
+    if (path_is_internal(wanted) && !is_kept && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
+    if (job->task.kind == TASK_REMOVE_EMPTY &&
+        (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
+        return DONE;
+    outcome = remove_file(job, job->item.path, report);
+    path = view_dup(path_parent(wanted));
+    while (outcome == DONE && strchr(path + 1, '/') && !is_explained(job, path) &&
+        !job_of_path(job->backup, path) && remove_file(job, path, &untold) == DONE)
+        path[path_parent(view_of(path)).length] = '\0';
+    free(path);
+    return outcome == REFUSED &&
+            (cause_is_absent(report->cause) || report->cause == CAUSE_DIRECTORY_NOT_EMPTY)
+        ? DONE
+        : outcome;
+}
+
+enum outcome
+task_run(struct job *job, struct report *report)
+{
+    char kept[KEPT_PATH_BYTES];
+
+    kept_path(kept, job->task.content_id);
+    switch (job->task.kind) {
+    case TASK_KEEP: return keep(job, kept, report);
+    case TASK_PROVE: return prove(job, kept, &(struct copy){ .exists = false }, report);
+    case TASK_CHECK_FORM: return check_form(job, kept, report);
+    case TASK_SWEEP: return sweep(job, report);
+    default: return prune(job, report);
+    }
+}
+
+/* Rows of an earlier series describe files, but no longer say that the files should exist. */
+static void
+retire_old_rows(struct job *job)
+{
+    struct manifest *manifest = &job->backup->manifest;
+    char after[PATH_BYTES_MAX + 1] = "";
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    for (bool has_more = true; has_more && job_await_index(job); fiber_pause(job->fiber)) {
+        has_more = false;
+        found.length = 0;
+        catalog_items(manifest->index,
+            &(struct item_search){ ITEMS_BELOW, "/", after, .limit = PAGE_NAMES }, &found);
+        for (struct view rest = bytes_view(&found); item_next(&rest, &item); has_more = true) {
+            strcpy(after, item.path);
+            if (item.row.state != ITEM_APPLIED || item.row.kind == NO_ROW ||
+                item.row.series == manifest->head.series)
+                continue;
+            item.row.kind = NO_ROW;
+            manifest_put(manifest, &item, 0);
+        }
+    }
+    bytes_free(&found);
+}
+
+static void
+on_aside(void *context, const char *path, uint64_t size)
+{
+    report_extra(context, RESULT_EXTRA_FILE, path, size);
+}
+
+/* Names at the top that are no accounts belong to other programs. */
+static void
+visit(struct job *job, struct walk *walk)
+{
+    struct backup *self = job->backup;
+
+    if (is_explained(job, walk->path))
+        return;
+    if (strchr(walk->path + 1, '/'))
+        report_extra(self, walk->entry.is_directory ? RESULT_EXTRA_DIRECTORY : RESULT_EXTRA_FILE,
+            walk->path, walk->entry.size);
+    else if (walk->entry.is_directory && !job->old.path &&
+        !claim_has_account(self->claim, walk->path + 1))
+        walk_prune(walk);
+}
+
+static enum outcome
+walk_place(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+    enum walk_step step = WALK_ENTRY;
+    struct walk walk;
+
+    walk_init(&walk, self->args.kind, self->backend, "/", view_of(""));
+    walk.fiber = job->fiber;
+    walk.tells_closed = true;
+    for (uint64_t count = 1; step == WALK_ENTRY || step == WALK_CLOSED; count++) {
+        step = walk_next(&walk);
+        if (step == WALK_ENTRY)
+            visit(job, &walk);
+        if (self->rounds.results.length > RESULTS_BYTES_MAX)
+            job_await_flush(job, false, report);
+        else if (count % PAGE_NAMES == 0)
+            fiber_pause(job->fiber);
+    }
+    *report = walk.report;
+    walk_fini(&walk);
+    return step == WALK_OVER ? DONE : RETRY;
+}
+
+enum outcome
+task_list_extras(struct job *job, struct report *report)
+{
+    struct backup *self = job->backup;
+
+    if (self->manifest.head.compares) {
+        asides_list(job_place(job), on_aside, self);
+        if (walk_place(job, report) != DONE) {
+            self->rounds.list_ms = clock_ms() + self->tune.probe_max_ms;
+            return RETRY;
+        }
+        retire_old_rows(job);
+    }
+    report_extra(self, RESULT_LISTED, "/", 0);
+    return DONE;
+}

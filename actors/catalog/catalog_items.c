@@ -1,0 +1,94 @@
+/* The table of items: a backup's index of its manifest (actors/backup/manifest.h). */
+#include "actors/catalog/catalog_internal.h"
+
+size_t
+catalog_items(struct catalog *self, const struct item_search *search, struct bytes *found)
+{
+    static const enum statement statements[] = { [ITEMS_AT] = ITEM_GET,
+        [ITEMS_BELOW] = ITEM_BELOW,
+        [ITEMS_FAILED] = ITEM_FAILED,
+        [ITEMS_DUE] = ITEM_DUE,
+        [ITEMS_WITH] = ITEM_WITH,
+        [ITEMS_WANTING] = ITEM_WANTING };
+    sqlite3_stmt *statement = catalog_begin(self, statements[search->query]);
+    struct catalog_range range;
+    size_t count = 0;
+
+    if (search->query == ITEMS_AT)
+        catalog_bind_path(statement, 1, search->path);
+    else if (search->path)
+        catalog_bind_below(statement, 1, &range, search->path, search->after ? search->after : "");
+    else
+        catalog_bind_number(statement, 1, search->number);
+    if (search->query == ITEMS_WITH)
+        catalog_bind_number(statement, 2, search->seq);
+    for (; count < search->limit && catalog_step(statement); count++)
+        bytes_add(found, catalog_column_bytes(statement, 0));
+    catalog_end_untold(self, statement);
+    return count;
+}
+
+void
+catalog_item_put(struct catalog *self, const struct catalog_item *item)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_PUT);
+
+    catalog_bind_path(statement, 1, item->path);
+    catalog_bind_number(statement, 2, item->content);
+    catalog_bind_number(statement, 3, item->seq);
+    catalog_bind_number(statement, 4, item->wanted);
+    catalog_bind_number(statement, 5, item->due_ms);
+    catalog_bind_number(statement, 6, item->position);
+    catalog_bind_number(statement, 7, item->cause);
+    sqlite3_bind_blob(statement, 8, item->packed.at, (int) item->packed.length, SQLITE_STATIC);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_item_delete(struct catalog *self, const char *path)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_DELETE);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_item_delay(struct catalog *self, const char *path, uint64_t due_ms)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_DELAY);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, due_ms);
+    catalog_run_untold(self, statement);
+}
+
+void
+catalog_items_hurry(struct catalog *self, const char *path, enum cause cause)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_HURRY);
+    struct catalog_range range;
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_path(statement, 3, path);
+    if (cause != CAUSES)
+        catalog_bind_number(statement, 4, cause);
+    catalog_run_untold(self, statement);
+}
+
+uint64_t
+catalog_items_due_ms(struct catalog *self)
+{
+    sqlite3_stmt *statement = catalog_begin(self, ITEM_NEXT_DUE);
+    const uint64_t due_ms =
+        catalog_step(statement) ? catalog_column_number(statement, 0) : UINT64_MAX;
+
+    catalog_end_untold(self, statement);
+    return due_ms;
+}
+
+void
+catalog_items_clear(struct catalog *self)
+{
+    catalog_run_untold(self, catalog_begin(self, ITEM_CLEAR));
+}

@@ -1,0 +1,261 @@
+/*
+ * limits - the pause and the rate of a backup. The backup gets them in a TUNE, and keeps to them.
+ *
+ * The limits are numbers in the catalog, by the id of the backup. So the limits survive a restart,
+ * a reload and a new name. A client gets its answer after the checkpoint that saves the limits.
+ * The answer to a pause also waits a moment for the place to close, so that `umount` may follow.
+ */
+
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <time.h>
+#include <utlist.h>
+
+enum { CLOSING_MS = 3000, NAME_BYTES = 48, RATE_TEXT_BYTES = 32 };
+
+static const char *const number_names[LIMIT_NUMBERS] = { "paused", "rate", "timed_rate", "from",
+    "to" };
+
+/* A client that waits for the next checkpoint. */
+struct limit_request {
+    struct limit_request *next;
+    uint64_t request;
+    uint64_t serial; /* of the backup */
+    uint64_t until_ms;
+    struct report answer;
+};
+
+static const char *
+number_name(const struct journal *self, unsigned backup, size_t number, char name[NAME_BYTES])
+{
+    snprintf(name, NAME_BYTES, "limit/%" PRIu32 "/%s", self->ids[backup], number_names[number]);
+    return name;
+}
+
+void
+limits_load(struct journal *self, unsigned b)
+{
+    char name[NAME_BYTES];
+
+    for (size_t i = 0; i < LIMIT_NUMBERS; i++)
+        self->feeds[b].limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+}
+
+void
+limits_save(struct journal *self, unsigned b)
+{
+    char name[NAME_BYTES];
+
+    for (size_t i = 0; i < LIMIT_NUMBERS; i++)
+        catalog_note_number(self->catalog, number_name(self, b, i, name), self->feeds[b].limits[i]);
+}
+
+void
+limits_close(struct journal *self)
+{
+    struct limit_request *asked, *next;
+
+    LL_FOREACH_SAFE(self->limit_requests, asked, next)
+    {
+        free(asked);
+    }
+    self->limit_requests = NULL;
+}
+
+bool
+limits_is_paused(const struct journal *self, unsigned backup)
+{
+    return self->feeds[backup].limits[LIMIT_IS_PAUSED] != 0;
+}
+
+/* ---- the rate of this moment ------------------------------------------------------------ */
+
+static bool
+has_hours(const struct feed *feed)
+{
+    return feed->limits[LIMIT_FROM] != feed->limits[LIMIT_TO];
+}
+
+/* The hours may include midnight. */
+static bool
+is_within_hours(const struct feed *feed, uint64_t wall_ms)
+{
+    const uint64_t from = feed->limits[LIMIT_FROM], to = feed->limits[LIMIT_TO];
+    const time_t seconds = (time_t) (wall_ms / 1000);
+    struct tm local = { 0 };
+    uint64_t minute;
+
+    localtime_r(&seconds, &local);
+    minute = (uint64_t) (60 * local.tm_hour + local.tm_min);
+    return from < to ? minute >= from && minute < to : minute >= from || minute < to;
+}
+
+static uint64_t
+current_rate(const struct feed *feed)
+{
+    return feed->limits[has_hours(feed) && is_within_hours(feed, clock_wall_ns() / 1000000)
+            ? LIMIT_TIMED_BYTES
+            : LIMIT_BYTES];
+}
+
+void
+limits_send(struct journal *self, unsigned b)
+{
+    const struct conf *conf = self->conf;
+    const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
+    const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
+
+    self->feeds[b].rate = current_rate(&self->feeds[b]);
+    feed_post(self, b,
+        (struct message){ .tag = TUNE,
+            .tune = { .paused = limits_is_paused(self, b),
+                .rate = self->feeds[b].rate,
+                .window_bytes = conf->settings.transfer_window_bytes,
+                .concurrency = conf->write_concurrency,
+                .flush_delay_ms = gathers ? conf->settings.backup_flush_delay_ms : 0,
+                .flush_items = window < conf->settings.backup_flush_items
+                    ? window
+                    : conf->settings.backup_flush_items,
+                .backoff_ms = conf->retry_backoff_base_ms,
+                .interval_ms = conf->retry_interval_ms,
+                .tries = conf->retry_max_retries_per_round,
+                .rounds = conf->retry_quarantine_after_failures,
+                .quarantine_ms = conf->settings.quarantine_ms,
+                .probe_max_ms = conf->settings.breaker_max_ms } },
+        NULL);
+}
+
+/* The hours are those of the server. A backup reports every few seconds. */
+void
+limits_follow_clock(struct journal *self, unsigned b)
+{
+    if (current_rate(&self->feeds[b]) != self->feeds[b].rate)
+        limits_send(self, b);
+}
+
+/* ---- operators --------------------------------------------------------------------------- */
+
+static const char *
+rate_text(uint64_t rate, char text[RATE_TEXT_BYTES])
+{
+    static const char *const units[] = { "B", "KiB", "MiB", "GiB" };
+    double amount = (double) rate;
+    size_t unit = 0;
+
+    for (; amount >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
+        amount /= 1024;
+    snprintf(text, RATE_TEXT_BYTES, "at most %.4g %s/s", amount, units[unit]);
+    return rate > 0 ? text : "no limit";
+}
+
+const char *
+limits_reason(const struct journal *self, unsigned backup, struct report *report)
+{
+    const uint64_t rate = self->feeds[backup].rate;
+    char text[RATE_TEXT_BYTES];
+
+    report->text[0] = '\0';
+    if (limits_is_paused(self, backup))
+        report_set(report, RETRY, CAUSE_NONE, "to continue: knarr sync resume %s",
+            self->backups[backup].name);
+    else if (rate > 0)
+        report_set(report, DONE, CAUSE_NONE, "the rate is %s", rate_text(rate, text));
+    return report->text;
+}
+
+static void
+describe(const struct journal *self, unsigned backup, struct report *report)
+{
+    const uint64_t *numbers = self->feeds[backup].limits;
+    const int from = (int) numbers[LIMIT_FROM], to = (int) numbers[LIMIT_TO];
+    char text[RATE_TEXT_BYTES], hours[96] = "";
+
+    if (from != to)
+        snprintf(hours, sizeof hours, "; from %02d:%02d to %02d:%02d %s", from / 60, from % 60,
+            to / 60, to % 60, rate_text(numbers[LIMIT_TIMED_BYTES], text));
+    report_set(report, DONE, CAUSE_NONE, "%s: %s; %s%s", self->backups[backup].name,
+        numbers[LIMIT_IS_PAUSED] ? "paused" : "not paused", rate_text(numbers[LIMIT_BYTES], text),
+        hours);
+}
+
+static void
+answer(struct journal *self, uint64_t request, unsigned backup)
+{
+    struct report report;
+
+    describe(self, backup, &report);
+    journal_answer(self, request, DONE, &report);
+}
+
+static void
+change(uint64_t numbers[LIMIT_NUMBERS], const struct message_set_limit *m)
+{
+    if (m->action == LIMIT_RATE) {
+        numbers[LIMIT_BYTES] = m->rate;
+    } else if (m->action == LIMIT_TIMED_RATE) {
+        numbers[LIMIT_TIMED_BYTES] = m->rate;
+        numbers[LIMIT_FROM] = m->from_minute;
+        numbers[LIMIT_TO] = m->to_minute;
+    } else {
+        numbers[LIMIT_IS_PAUSED] = m->action == LIMIT_PAUSE;
+    }
+}
+
+void
+on_set_limit(void *arg, struct envelope *envelope)
+{
+    const struct message_set_limit *m = &envelope_message(envelope)->set_limit;
+    struct journal *self = arg;
+    struct limit_request *asked;
+    struct report report;
+    unsigned backup;
+
+    if (!journal_find_receiver(self, m->request, m->backup, &backup))
+        return;
+    if (m->action == LIMIT_DESCRIBE) {
+        answer(self, m->request, backup);
+        return;
+    }
+    change(self->feeds[backup].limits, m);
+    limits_save(self, backup);
+    limits_send(self, backup);
+    self->has_new_limits = true;
+    describe(self, backup, &report);
+    LOG(INFO, "limits_changed", "to=%s", log_quote(report.text));
+    asked = memory_new(sizeof *asked);
+    *asked = (struct limit_request){ .request = m->request,
+        .serial = self->conf->backups[backup].serial,
+        .until_ms = clock_ms() + CLOSING_MS,
+        .answer = report };
+    LL_APPEND(self->limit_requests, asked);
+    journal_touch(self);
+    offload_soon(self);
+}
+
+void
+limits_committed(struct journal *self)
+{
+    self->has_new_limits = false;
+}
+
+uint64_t
+limits_answer(struct journal *self)
+{
+    while (self->limit_requests && !self->has_new_limits) {
+        struct limit_request *asked = self->limit_requests;
+        const unsigned b = conf_index_of(self->conf, asked->serial);
+
+        if (b < self->backup_count && limits_is_paused(self, b) &&
+            self->feeds[b].session.number > 0 && clock_ms() < asked->until_ms)
+            return asked->until_ms;
+        journal_answer(self, asked->request, DONE, &asked->answer);
+        self->limit_requests = asked->next;
+        free(asked);
+    }
+    return UINT64_MAX;
+}

@@ -1,0 +1,293 @@
+/*
+ * offers - rows on their way to a backup.
+ *
+ *     in turn        the rows after the last offered position, as far as the window allows
+ *     out of turn    a new change, with its content if that is small; a row that a client waits
+ *                    for; a failed path that the backup asks for; a suspect
+ *
+ * Each way has its own window, so a long fill delays no new write. Every OFFER has the row of that
+ * moment. So the order of arrival is right for each path, whichever way the rows take.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "actors/encryption/form.h"
+#include "base/clock.h"
+
+enum {
+    PAGE_ROWS = 256,    /* in one turn of the journal */
+    IN_TURN_MAX = 2048, /* more rows only lengthen a flush */
+    CHECKS_MAX = 256,
+    RESENT_MAX = 65536, /* only a hostile worker asks for so many rows */
+};
+
+struct offer *
+feed_offer_at(const struct feed *feed, uint64_t position)
+{
+    struct offer *offer;
+
+    HASH_FIND(hh, feed->session.offers, &position, sizeof position, offer);
+    return offer;
+}
+
+/* ---- one row ------------------------------------------------------------------------------- */
+
+static bool
+is_ruled_out(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    return row->kind != MKDIR && row->kind != REMOVE &&
+        plan_rule(self->conf, b, row->path, row->size);
+}
+
+/* A row from before the scan of a restored primary has no file. A copy stays, as missing. */
+bool
+feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const bool is_older = row->seq < self->feeds[b].standing.older_seq &&
+        (self->backups[b].is_fresh || !self->migration.is_on);
+
+    return row->kind != REMOVE &&
+        (is_older || row->position <= self->lost_position || is_ruled_out(self, b, row));
+}
+
+void
+feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
+    struct bytes *packed)
+{
+    const struct form form = form_of(self->conf, b);
+    const bool is_file = row->kind != MKDIR && row->kind != REMOVE;
+    struct fingerprint version = { .size = row->size };
+    struct attributes attributes;
+    const uint64_t label = form_attributes(&form, row->path, row->attributes, &attributes);
+
+    memcpy(version.hash, row->hash, sizeof row->hash);
+    form_hash(&form, row->path, &version);
+    message_append(&(struct message){ .tag = ITEM,
+                       .item = { .path = view_of(row->path),
+                           .position = row->position,
+                           .seq = row->seq,
+                           .changed_ns = row->changed_ns,
+                           .kind = is_file                            ? PUT
+                               : row->kind == REMOVE && row->seq == 0 ? (uint64_t) NO_ROW
+                                                                      : row->kind,
+                           .size = is_file ? row->size : 0,
+                           .mode = row->mode,
+                           .mtime_ns = row->mtime_ns,
+                           .hash = is_file ? content_hash_view(version.hash) : view_of(""),
+                           .attributes = attributes_view(&attributes),
+                           .label = label,
+                           .excluded = feed_excludes(self, b, row) } },
+        packed);
+}
+
+static struct offer *
+note_offer(struct feed *feed, uint64_t position, bool is_in_turn, size_t bytes)
+{
+    struct offer *offer = feed_offer_at(feed, position);
+
+    if (!offer) {
+        offer = memory_new(sizeof *offer);
+        offer->position = position;
+        HASH_ADD(hh, feed->session.offers, position, sizeof position, offer);
+    }
+    offer->unanswered++;
+    offer->bytes += bytes;
+    offer->is_in_turn |= is_in_turn;
+    feed->session.bytes += bytes;
+    ++*(is_in_turn ? &feed->session.in_turn : &feed->session.out_of_turn);
+    feed->session.has_batch = true;
+    return offer;
+}
+
+/* A failed row may still wait for the content of any earlier rename. */
+static void
+send_offer(struct journal *self, unsigned b, const struct catalog_row *row, struct message_offer m,
+    bool is_in_turn, struct body *take)
+{
+    struct feed *feed = &self->feeds[b];
+    struct bytes item = { NULL, 0, 0 };
+
+    feed_pack_item(self, b, row, &item);
+    note_offer(feed, row->position, is_in_turn, take ? body_view(take).length : 0)->counts =
+        feed_counts(self, b, row);
+    m.session = feed->session.number;
+    m.item = bytes_view(&item);
+    m.appended = row->is_append;
+    m.moved = catalog_was_moved(self->catalog, row->path,
+        feed->failed > 0 ? 0 : feed->standing.complete_seq);
+    m.evicts = self->migration.is_on && row->position > self->lost_position &&
+        (is_ruled_out(self, b, row) || !feed_excludes(self, b, row));
+    feed_post(self, b, (struct message){ .tag = OFFER, .offer = m }, take);
+    bytes_free(&item);
+}
+
+/* ---- out of turn --------------------------------------------------------------------------- */
+
+/* settle.c is about to hash the file. After one attempt, the backup fails and tells the reason. */
+static bool
+awaits_hash(const struct journal *self, const struct catalog_row *row)
+{
+    return row->kind != MKDIR && row->kind != REMOVE && content_hash_view(row->hash).length == 0 &&
+        row->position > self->settling.tried_position;
+}
+
+/* Only content that the backup pulls keeps to a rate. */
+static bool
+has_room_for(const struct journal *self, unsigned b, const struct op *op, bool is_awaited)
+{
+    const uint64_t link_bytes = self->conf->settings.transfer_window_bytes / 2;
+    const uint64_t bytes = self->feeds[b].session.bytes + body_view(&op->body).length;
+
+    return self->feeds[b].rate == 0 && bytes <= self->conf->settings.backup_window_bytes &&
+        (is_awaited || bytes <= link_bytes || !backup_has_worker(&self->conf->backups[b]));
+}
+
+bool
+feed_offer_now(struct journal *self, unsigned b, const struct catalog_row *row, const struct op *op,
+    bool is_awaited)
+{
+    const struct feed_session *session = &self->feeds[b].session;
+    const struct form form = form_of(self->conf, b);
+    struct message_offer m = { .awaited = is_awaited };
+    struct body content;
+
+    if (!session->is_open || awaits_hash(self, row) ||
+        session->out_of_turn >= self->conf->settings.backup_in_flight * (is_awaited ? 2 : 1) ||
+        (!is_awaited && HASH_COUNT(session->offers) >= AHEAD_MAX))
+        return false;
+    body_init(&content);
+    m.inlined = op && op->kind == PUT && !op->stage && strcmp(op->path, row->path) == 0 &&
+        !feed_excludes(self, b, row) && has_room_for(self, b, op, is_awaited) &&
+        form_content(&form, row->path, &op->body, op->is_encrypted, &content);
+    send_offer(self, b, row, m, false, &content);
+    return true;
+}
+
+void
+on_resend(void *arg, struct envelope *envelope)
+{
+    const struct message_resend *m = &envelope_message(envelope)->resend;
+    struct journal *self = arg;
+    struct catalog_row row;
+    unsigned b;
+    char *path;
+
+    if (!feed_find(self, m->backup, m->session, &b) ||
+        m->session != self->feeds[b].session.number || path_flaw(m->path) ||
+        self->feeds[b].session.out_of_turn > RESENT_MAX + 2 * self->conf->settings.backup_in_flight)
+        return;
+    path = view_dup(m->path);
+    if (catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR &&
+        content_hash_view(row.hash).length == 0)
+        settle_soon(self);
+    send_offer(self, b, &row, (struct message_offer){ .resent = true }, false, NULL);
+    free(path);
+}
+
+void
+feed_suspect(struct journal *self, unsigned b, const char *path)
+{
+    struct feed *feed = &self->feeds[b];
+    struct suspect *suspect;
+    struct catalog_row row;
+
+    catalog_row_get(self->catalog, path, &row);
+    if (!self->backups[b].receives || journal_is_changing(self, path) || feed_lacks(self, b, &row))
+        return;
+    suspect = memory_new(sizeof *suspect + strlen(path) + 1);
+    strcpy(suspect->path, path);
+    suspect->position = row.position;
+    HASH_ADD_KEYPTR(hh, feed->suspects, suspect->path, strlen(path), suspect);
+}
+
+/* The offered suspects are at the front. A newer row needs no proof of the old copy. */
+static void
+offer_suspects(struct journal *self, unsigned b)
+{
+    struct feed *feed = &self->feeds[b];
+    struct catalog_row row;
+
+    for (struct suspect *suspect = feed->suspects; suspect && feed->session.checks < CHECKS_MAX;
+         suspect = suspect->hh.next) {
+        if (suspect->is_offered)
+            continue;
+        suspect->is_offered = true;
+        feed->session.checks++;
+        catalog_row_get(self->catalog, suspect->path, &row);
+        send_offer(self, b, &row,
+            (struct message_offer){ .checks = row.position == suspect->position }, false, NULL);
+    }
+}
+
+/* ---- in turn ------------------------------------------------------------------------------- */
+
+struct page {
+    struct journal *journal;
+    unsigned backup;
+    size_t rows;
+    bool is_last;
+};
+
+static bool
+has_window(const struct journal *self, const struct feed *feed)
+{
+    return feed->session.in_turn < IN_TURN_MAX &&
+        feed->session.in_turn < self->conf->settings.backup_in_flight;
+}
+
+static bool
+offer_in_turn(void *context, const struct catalog_row *row)
+{
+    struct page *page = context;
+    struct journal *self = page->journal;
+    struct feed *feed = &self->feeds[page->backup];
+
+    page->is_last = page->rows < PAGE_ROWS && has_window(self, feed) && !awaits_hash(self, row);
+    if (!page->is_last)
+        return false;
+    if (!feed_offer_at(feed, row->position))
+        send_offer(self, page->backup, row, (struct message_offer){ .awaited = false }, true, NULL);
+    feed->session.offered = row->position;
+    feed->session.has_batch = true;
+    page->rows++;
+    return true;
+}
+
+static void
+feed_work(struct journal *self, unsigned b)
+{
+    struct feed_session *session = &self->feeds[b].session;
+    const uint64_t head = catalog_head(self->catalog), seq = journal_done_seq(self);
+    struct page page = { self, b,
+        .is_last = session->offered >= head || has_window(self, &self->feeds[b]) };
+
+    offer_suspects(self, b);
+    if (page.is_last && session->offered < head)
+        catalog_rows_after(self->catalog, session->offered, offer_in_turn, &page);
+    if (page.rows == PAGE_ROWS)
+        host_wake_at(self->host, clock_ms());
+    if (catalog_is_broken(self->catalog, &(struct report){ .cause = CAUSE_NONE }))
+        return;
+    if (page.is_last && (session->offered < head || session->offered_seq < seq)) {
+        session->offered = session->offered < head ? head : session->offered;
+        session->offered_seq = seq;
+        session->has_batch = true;
+    }
+    if (session->has_batch)
+        feed_post(self, b,
+            (struct message){ .tag = OFFERED,
+                .offered = { .session = session->number,
+                    .position = session->offered,
+                    .is_last = page.is_last,
+                    .seq = seq,
+                    .at_ms = clock_ms() } },
+            NULL);
+    session->has_batch = false;
+}
+
+void
+feeds_work(struct journal *self)
+{
+    for (unsigned b = 0; b < self->backup_count && !self->is_broken; b++)
+        if (self->feeds[b].session.is_open)
+            feed_work(self, b);
+}

@@ -1,0 +1,580 @@
+/*
+ * places - which place follows the catalog, and from which cursor.
+ *
+ * The cursor belongs to the place. The cursor is valid while its series is valid:
+ *
+ *     event                                           the place
+ *     --------------------------------------------    ----------------------------------------
+ *     a restart, a pause, a snapshot, another disk    goes on from its own cursor
+ *     a new catalog, a takeover, a restore            begins a new series: all rows again, as
+ *     `knarr accept`; a damaged manifest                comparisons, and then a search for
+ *     the catalog has dropped a missed tombstone        files without a row
+ *
+ * Each disk has its own row in the table of backups, so its failed paths and its redirected content
+ * stay with the disk. The disk in use has the name of the backup.
+ */
+#include "actors/journal/recovery_internal.h"
+
+#include "actors/encryption/form.h"
+#include "actors/place/judge.h"
+#include "base/clock.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LINEAGE "lineage" /* a number in the catalog: part of every series */
+
+enum {
+    NAME_BYTES = 48,
+    PASS_BITS = 20,           /* of a series: differ for each pass of one place */
+    DISK_AWAY_S = 90 * 86400, /* another disk keeps tombstones this long */
+    KNOWNS_BYTES_MAX = 512 << 10,
+    SINCE = offsetof(struct standing, since) / sizeof(uint64_t),
+    CURSOR = offsetof(struct standing, cursor) / sizeof(uint64_t),
+    STANDING_NUMBERS = sizeof(struct standing) / sizeof(uint64_t),
+};
+
+void
+feed_post(struct journal *self, unsigned backup, struct message message, struct body *take)
+{
+    char name[MAILBOX_NAME_BYTES];
+
+    message.assign.backup = self->conf->backups[backup].serial; /* the same field in all messages */
+    host_post(self->host, backup_mailbox(&self->conf->backups[backup], name), &message, take);
+}
+
+bool
+feed_find(const struct journal *self, uint64_t serial, uint64_t session, unsigned *backup)
+{
+    *backup = conf_index_of(self->conf, serial);
+    return *backup < self->backup_count && self->feeds[*backup].assignment > 0 &&
+        session >> SESSION_BITS == self->feeds[*backup].assignment >> SESSION_BITS;
+}
+
+/* ---- numbers in the catalog ---------------------------------------------------------------- */
+
+static const char *
+number_name(uint32_t id, size_t number, char name[NAME_BYTES])
+{
+    static const char *const names[STANDING_NUMBERS + 1] = { "series", "since", "cursor", "saved",
+        "complete", "complete_seq", "listed", "seen", "older_seq", "older_files", "accepted" };
+
+    snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
+    return name;
+}
+
+static struct standing
+load_standing(struct catalog *catalog, uint32_t id)
+{
+    uint64_t numbers[STANDING_NUMBERS];
+    struct standing standing;
+    char name[NAME_BYTES];
+
+    for (size_t i = 0; i < STANDING_NUMBERS; i++)
+        numbers[i] = catalog_number(catalog, number_name(id, i, name));
+    memcpy(&standing, numbers, sizeof standing);
+    return standing;
+}
+
+static void
+save_standing(struct journal *self, unsigned b)
+{
+    uint64_t numbers[STANDING_NUMBERS];
+    char name[NAME_BYTES];
+
+    if (self->feeds[b].session.is_open)
+        self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    memcpy(numbers, &self->feeds[b].standing, sizeof numbers);
+    for (size_t i = 0; i < STANDING_NUMBERS; i++)
+        catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
+}
+
+/* The time makes the number differ from the numbers of other catalogs. */
+static void
+renew(struct catalog *catalog, const char *name)
+{
+    catalog_note_number(catalog, name, catalog_number(catalog, name) + clock_wall_ns());
+}
+
+void
+feeds_compare_all(struct catalog *catalog)
+{
+    renew(catalog, LINEAGE);
+}
+
+static uint64_t
+series_of(struct journal *self, unsigned b)
+{
+    char name[NAME_BYTES];
+
+    return (catalog_number(self->catalog, LINEAGE) +
+               catalog_number(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name)))
+        << PASS_BITS;
+}
+
+static bool
+is_valid(struct journal *self, unsigned b, uint64_t series)
+{
+    return series != 0 && series >> PASS_BITS == series_of(self, b) >> PASS_BITS;
+}
+
+bool
+journal_is_pending(struct catalog *catalog, const char *name, const char *path,
+    struct catalog_row *row)
+{
+    struct catalog_backup backup;
+    struct catalog_failed failed;
+    char number[NAME_BYTES];
+
+    catalog_row_get(catalog, path, row);
+    return row->seq > 0 && catalog_backup_find(catalog, name, &backup) &&
+        ((row->position > catalog_number(catalog, number_name(backup.id, CURSOR, number)) &&
+             row->position > catalog_number(catalog, number_name(backup.id, SINCE, number))) ||
+            catalog_failed_get(catalog, backup.id, path, &failed));
+}
+
+static bool
+count_row(void *context, const struct catalog_row *row)
+{
+    *(uint64_t *) context += row->kind != MKDIR || row->mtime_ns != 0;
+    return true;
+}
+
+uint64_t
+journal_count_pending(struct catalog *catalog, uint32_t backup)
+{
+    const struct standing standing = load_standing(catalog, backup);
+    uint64_t count = catalog_failed_keep(catalog, backup, EVERY_SESSION);
+
+    catalog_outline_after(catalog, standing.cursor, count_row, &count);
+    return count > 0 ? count : standing.listed != standing.series;
+}
+
+/* ---- the table of backups ------------------------------------------------------------------ */
+
+enum outcome
+feed_name(struct journal *self, unsigned b, struct report *report)
+{
+    struct catalog_backup row = { 0 };
+    enum outcome outcome = DONE;
+
+    if (!catalog_backup_find(self->catalog, self->backups[b].name, &row)) {
+        snprintf(row.name, sizeof row.name, "%s", self->backups[b].name);
+        snprintf(row.place_id, sizeof row.place_id, "%s", self->backups[b].place_id);
+        outcome = catalog_backup_add(self->catalog, &row, report);
+    }
+    self->ids[b] = row.id;
+    return outcome;
+}
+
+struct older {
+    struct journal *journal;
+    unsigned backup;
+};
+
+static bool
+count_older(void *context, const struct catalog_row *row)
+{
+    const struct older *older = context;
+    struct journal *self = older->journal;
+
+    self->feeds[older->backup].standing.older_files += row->kind != MKDIR && row->kind != REMOVE &&
+        !plan_rule(self->conf, older->backup, row->path, row->size);
+    return true;
+}
+
+/* A lazy cache begins at the end of the catalog. */
+static void
+begin_series(struct journal *self, unsigned b)
+{
+    struct standing *standing = &self->feeds[b].standing;
+    const uint64_t pass =
+        (standing->series + 1 + clock_ns() / 1000 % (1 << (PASS_BITS - 1))) % (1 << PASS_BITS);
+
+    standing->series = series_of(self, b) | pass;
+    standing->since = catalog_head(self->catalog);
+    standing->cursor = standing->saved = standing->complete = standing->complete_seq = 0;
+    self->feeds[b].behind_ms = self->feeds[b].counts.older = self->feeds[b].backlog.valid_ms = 0;
+}
+
+static void
+begin_cache(struct journal *self, unsigned b)
+{
+    struct standing *standing = &self->feeds[b].standing;
+
+    begin_series(self, b);
+    standing->listed = standing->series;
+    standing->older_files = standing->older_seq = 0;
+    if (self->backups[b].refills)
+        return;
+    standing->cursor = standing->saved = standing->complete = standing->since;
+    standing->older_seq = journal_done_seq(self) + 1;
+}
+
+/* A retired backup was accepted, or is configured again. */
+enum outcome
+feed_load(struct journal *self, unsigned b, struct report *report)
+{
+    const struct journal_backup *backup = &self->backups[b];
+    const bool leaves_older = !backup->has_history && !backup->serves_reads;
+    struct feed *feed = &self->feeds[b];
+    struct standing *standing = &feed->standing;
+    struct catalog_backup row = { 0 };
+    char name[NAME_BYTES];
+    bool is_new;
+
+    catalog_backup_find(self->catalog, backup->name, &row);
+    *standing = load_standing(self->catalog, self->ids[b]);
+    is_new = row.retired || standing->series == 0;
+    if (is_new || !backup->receives || (standing->older_seq > 0 && !leaves_older))
+        renew(self->catalog, number_name(self->ids[b], STANDING_NUMBERS, name));
+    if (is_new || !leaves_older)
+        standing->older_files = standing->older_seq = 0;
+    if (is_new && leaves_older && !(self->redo && self->redo->forgot)) {
+        standing->older_seq = journal_done_seq(self) + 1;
+        catalog_outline_after(self->catalog, 0, count_older, &(struct older){ self, b });
+    }
+    feed->failed = catalog_failed_keep(self->catalog, self->ids[b],
+        is_valid(self, b, standing->series) && !backup->is_fresh ? EVERY_SESSION : 0);
+    if (backup->is_fresh)
+        begin_cache(self, b);
+    else if (!is_valid(self, b, standing->series))
+        begin_series(self, b);
+    limits_load(self, b);
+    row.retired = false;
+    return catalog_backup_note(self->catalog, &row, report);
+}
+
+struct leaving {
+    struct journal *journal;
+    struct catalog_backup rows[BACKUPS_MAX];
+    unsigned count;
+};
+
+static void
+find_leaving(void *context, const struct catalog_backup *row)
+{
+    struct leaving *leaving = context;
+    const struct journal *self = leaving->journal;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->ids[b] == row->id)
+            return;
+    if (!row->retired && leaving->count < BACKUPS_MAX)
+        leaving->rows[leaving->count++] = *row;
+}
+
+/* A backup that is no longer configured is compared if it returns. */
+enum outcome
+feeds_retire_others(struct journal *self, struct report *report)
+{
+    struct leaving leaving = { .journal = self };
+    enum outcome outcome = DONE;
+
+    catalog_backups(self->catalog, find_leaving, &leaving);
+    for (unsigned i = 0; i < leaving.count && outcome == DONE; i++) {
+        leaving.rows[i].retired = true;
+        catalog_failed_keep(self->catalog, leaving.rows[i].id, 0);
+        outcome = catalog_backup_note(self->catalog, &leaving.rows[i], report);
+        LOG(WARN, "backup_left_out", "backup=%s", leaving.rows[i].name);
+    }
+    return outcome;
+}
+
+enum outcome
+journal_retire_disk(struct catalog *catalog, struct catalog_backup *row, struct report *report)
+{
+    char retired[sizeof row->name];
+
+    snprintf(retired, sizeof retired, "%.100s retired as %u", row->name, row->id);
+    memcpy(row->name, retired, sizeof row->name);
+    row->retired = true;
+    return catalog_backup_note(catalog, row, report);
+}
+
+static bool
+is_disk_of(const struct catalog_backup *row, const char *backup)
+{
+    char retired[sizeof row->name];
+
+    snprintf(retired, sizeof retired, "%.100s retired as %u", backup, row->id);
+    return row->retired && row->place_id[0] && strcmp(row->name, retired) == 0;
+}
+
+struct horizon {
+    struct journal *journal;
+    uint64_t position;
+};
+
+static void
+lower_horizon(void *context, const struct catalog_backup *row)
+{
+    struct horizon *horizon = context;
+    struct journal *self = horizon->journal;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const bool is_in_use = row->id == self->ids[b];
+        struct standing standing;
+
+        if (!self->backups[b].receives || (!is_in_use && !is_disk_of(row, self->backups[b].name)))
+            continue;
+        standing = load_standing(self->catalog, row->id);
+        if (standing.saved < horizon->position &&
+            (is_in_use || clock_wall_ns() / 1000000000 < standing.seen_s + DISK_AWAY_S))
+            horizon->position = standing.saved;
+    }
+}
+
+void
+feeds_save(struct journal *self)
+{
+    struct horizon horizon = { self, self->pending_position };
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        save_standing(self, b);
+    catalog_backups(self->catalog, lower_horizon, &horizon);
+    catalog_forget_passed(self->catalog, horizon.position);
+}
+
+/* ---- ASSIGN -------------------------------------------------------------------------------- */
+
+struct knowns {
+    struct bytes packed;
+    const char *backup;
+    char after[PATH_BYTES_MAX + 2];
+};
+
+static void
+add_known(struct knowns *knowns, enum known_kind kind, struct view name, const char *place)
+{
+    message_append(&(struct message){ .tag = KNOWN, .known = { kind, name, view_of(place) } },
+        &knowns->packed);
+}
+
+static void
+add_disk(void *context, const struct catalog_backup *row)
+{
+    struct knowns *knowns = context;
+
+    if (is_disk_of(row, knowns->backup))
+        add_known(knowns, KNOWN_DISK, view_of(""), row->place_id);
+}
+
+/* The first path below an account leads on behind all its paths. */
+static void
+add_account(void *context, const struct catalog_row *row)
+{
+    struct knowns *knowns = context;
+    const size_t length = 1 + strcspn(row->path + 1, "/");
+
+    strcpy(knowns->after, row->path);
+    if (row->path[length] && row->path[length + 1] != '\xff')
+        strcpy(knowns->after + length, "/\xff");
+    if (!row->path[length] && row->kind == MKDIR)
+        add_known(knowns, KNOWN_ACCOUNT, view_of(row->path + 1), "");
+}
+
+static void
+pack_knowns(struct journal *self, unsigned backup, struct body *body)
+{
+    struct knowns knowns = { .backup = self->backups[backup].name };
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        struct catalog_backup row = { .place_id = "" };
+
+        catalog_backup_find(self->catalog, self->backups[b].name, &row);
+        add_known(&knowns, self->backups[b].is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
+            view_of(self->backups[b].name), row.place_id);
+    }
+    catalog_backups(self->catalog, add_disk, &knowns);
+    while (knowns.packed.length < KNOWNS_BYTES_MAX &&
+        catalog_rows(self->catalog, "/", knowns.after, 1, add_account, &knowns) > 0)
+        ;
+    body_take(body, &knowns.packed);
+}
+
+static void
+forget_offers(struct feed *feed)
+{
+    struct offer *offer, *next;
+
+    HASH_ITER(hh, feed->session.offers, offer, next)
+    {
+        HASH_DEL(feed->session.offers, offer);
+        free(offer);
+    }
+    for (struct suspect *suspect = feed->suspects; suspect; suspect = suspect->hh.next)
+        suspect->is_offered = false;
+    feed->session = (struct feed_session){ .number = 0 };
+}
+
+void
+feed_fini(struct feed *feed)
+{
+    struct suspect *suspect, *next;
+
+    forget_offers(feed);
+    HASH_ITER(hh, feed->suspects, suspect, next)
+    {
+        HASH_DEL(feed->suspects, suspect);
+        free(suspect);
+    }
+}
+
+void
+feed_end_session(struct journal *self, unsigned b)
+{
+    if (self->feeds[b].session.is_open)
+        self->feeds[b].standing.seen_s = clock_wall_ns() / 1000000000;
+    forget_offers(&self->feeds[b]);
+    offload_lose_backup(self, b);
+}
+
+void
+feed_assign(struct journal *self, unsigned b)
+{
+    const struct journal_backup *backup = &self->backups[b];
+    struct feed *feed = &self->feeds[b];
+    struct bytes guard = { NULL, 0, 0 };
+    char marker[MARKER_TEXT_BYTES];
+    struct body knowns;
+
+    feed_end_session(self, b);
+    feed->assignment = ((self->epoch << 16) + ++self->assignments) << SESSION_BITS | 1;
+    feed->heard_ms = clock_ms();
+    feed->is_unheard = backup->receives;
+    if (form_of(self->conf, b).encrypts)
+        cipher_encrypt(self->conf->keys, PLACE_GUARD, view_of(""), &guard);
+    pack_knowns(self, b, &knowns);
+    feed_post(self, b,
+        (struct message){ .tag = ASSIGN,
+            .assign = { .session = feed->assignment,
+                .name = view_of(backup->name),
+                .receives = backup->receives,
+                .careless = self->primary.is_careless,
+                .guard = bytes_view(&guard),
+                .mixed = self->conf->keys && self->conf->allows_plain,
+                .marker = { marker,
+                    self->marker && self->marker->id[0] ? marker_print(self->marker, marker)
+                                                        : 0 } } },
+        &knowns);
+    bytes_free(&guard);
+    limits_send(self, b);
+}
+
+void
+on_returned(void *arg, struct envelope *envelope)
+{
+    struct journal *self = arg;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->feeds[b].assignment > 0 &&
+            view_is(envelope_message(envelope)->returned.backup, self->backups[b].name) &&
+            backup_has_worker(&self->conf->backups[b]))
+            feed_assign(self, b);
+}
+
+/* ---- FOLLOW -------------------------------------------------------------------------------- */
+
+/* Another disk of this backup has come, or the backup had another name. */
+static void
+change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
+    struct catalog_backup *other)
+{
+    struct feed *feed = &self->feeds[b];
+    struct report report;
+
+    save_standing(self, b);
+    memcpy(other->name, row->name, sizeof other->name);
+    other->retired = false;
+    if (journal_retire_disk(self->catalog, row, &report) != DONE ||
+        catalog_backup_note(self->catalog, other, &report) != DONE)
+        journal_break(self, &report);
+    LOG(INFO, "place_changed", "backup=%s place=%s", other->name, other->place_id);
+    self->ids[b] = other->id;
+    feed->backlog.valid_ms = feed->behind_ms = 0;
+    if (row->place_id[0])
+        limits_save(self, b);
+    if (feed_load(self, b, &report) != DONE)
+        journal_break(self, &report);
+    limits_send(self, b);
+    offload_change_disk(self, b);
+}
+
+static void
+note_place(struct journal *self, unsigned b, struct view place)
+{
+    struct catalog_backup row, other;
+    char id[PLACE_ID_BYTES];
+    struct report report;
+
+    snprintf(id, sizeof id, "%.*s", VIEW(place));
+    if (!id[0] || !catalog_backup_find(self->catalog, self->backups[b].name, &row) ||
+        strcmp(row.place_id, id) == 0)
+        return;
+    if (catalog_backup_by_place(self->catalog, id, &other) && other.retired) {
+        change_disk(self, b, &row, &other);
+        return;
+    }
+    memcpy(row.place_id, id, sizeof id);
+    if (catalog_backup_note(self->catalog, &row, &report) != DONE)
+        journal_break(self, &report);
+}
+
+static void
+take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
+{
+    struct standing *standing = &self->feeds[b].standing;
+    const uint64_t forgotten = catalog_forgotten(self->catalog);
+
+    if (is_valid(self, b, m->series) && m->cursor < standing->saved)
+        LOG(WARN, "backup_set_back", "backup=%s", self->backups[b].name);
+    if (!is_valid(self, b, m->series) || (m->cursor < forgotten && m->since < forgotten)) {
+        const bool has_begun =
+            standing->saved == 0 && standing->since >= forgotten; /* at feed_load() */
+        const uint64_t since = standing->since;
+
+        standing->series = m->series;
+        begin_series(self, b);
+        standing->since = has_begun ? since : standing->since;
+        return;
+    }
+    if (m->cursor < standing->complete)
+        standing->complete = standing->complete_seq = self->feeds[b].behind_ms = 0;
+    standing->series = m->series;
+    standing->since = m->since;
+    standing->saved = m->cursor;
+    if (m->cursor < standing->cursor) /* a higher cursor counts only with its failed paths */
+        standing->cursor = m->cursor;
+}
+
+void
+on_follow(void *arg, struct envelope *envelope)
+{
+    const struct message_follow *m = &envelope_message(envelope)->follow;
+    struct journal *self = arg;
+    struct standing *standing;
+    unsigned b;
+
+    if (!feed_find(self, m->backup, m->session, &b) || !self->backups[b].receives)
+        return;
+    standing = &self->feeds[b].standing;
+    feed_end_session(self, b);
+    note_place(self, b, m->place);
+    if (!self->backups[b].is_fresh)
+        take_cursor(self, b, m);
+    if (!self->is_finishing)
+        journal_touch(self);
+    self->feeds[b].session = (struct feed_session){ .number = m->session,
+        .offered = standing->saved,
+        .has_batch = true };
+    feed_post(self, b,
+        (struct message){ .tag = FEED,
+            .feed = { .session = m->session,
+                .series = standing->series,
+                .since = standing->since,
+                .cursor = standing->saved,
+                .lists = standing->listed != standing->series && !self->has_unknown_maps } },
+        NULL);
+}

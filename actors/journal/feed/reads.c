@@ -1,0 +1,151 @@
+/*
+ * reads - a backup may answer a read if the path is not pending there.
+ *
+ * Every change that a client has seen has its row, or is still among the changes in progress. So
+ * such a copy is as new as any version that a client has seen. A client may also allow an older
+ * copy. Its age counts from the last moment at which the backup had all rows.
+ *
+ * A backup that receives no changes is managed by its operator. Its files are meant to be served.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+
+static bool
+is_at_or_below(const char *path, const char *tree)
+{
+    return strcmp(path, tree) == 0 || path_is_under(view_of(path), view_of(tree));
+}
+
+/*
+ * The seq before the path's first change that is recorded but not yet applied. The primary may show
+ * that change at any moment.
+ */
+static uint64_t
+settled_seq(const struct journal *self, const char *path)
+{
+    for (const struct op *op = self->ops; op; op = op->hh.next) /* in seq order */
+        if (is_at_or_below(path, op->path) || (op->to && is_at_or_below(path, op->to)))
+            return op->seq - 1;
+    return self->next_seq - 1;
+}
+
+static bool
+is_made(const struct journal *self, uint64_t seq)
+{
+    const struct op *op;
+
+    HASH_FIND(hh, self->ops, &seq, sizeof seq, op);
+    return seq < self->next_seq && !op;
+}
+
+/* The oldest change that the copy may lack. */
+static void
+find_age(struct journal *self, unsigned b, const char *path, struct message_stale *stale)
+{
+    const struct feed *feed = &self->feeds[b];
+    struct catalog_failed failed;
+
+    if (feed->failed > 0 && catalog_failed_get(self->catalog, self->ids[b], path, &failed)) {
+        if (failed.since_seq > 0 && failed.since_ns <= clock_wall_ns())
+            *stale = (struct message_stale){ b, 1 + (clock_wall_ns() - failed.since_ns) / 1000000,
+                failed.since_seq - 1 };
+    } else if (feed->behind_ms > 0) {
+        *stale = (struct message_stale){ b, 1 + clock_ms() - feed->behind_ms,
+            feed->standing.complete_seq };
+    }
+}
+
+/* A held file, or an old copy of an excluded file, is no version of the primary's file. */
+static bool
+may_serve(struct journal *self, unsigned b, const struct message_route *m,
+    const struct catalog_row *row, struct bytes *stales)
+{
+    struct message stale = { .tag = STALE, .stale = { b, UINT64_MAX, 0 } };
+
+    if (self->backups[b].receives) {
+        if (limits_is_paused(self, b) || catalog_is_held(self->catalog, self->ids[b], row->path) ||
+            (row->kind != REMOVE && plan_rule(self->conf, b, row->path, row->size)) ||
+            (row->position == 0 && (feed_is_filling(self, b) || self->has_unknown_maps)))
+            return false;
+        if (m->stale_ms == 0 && (!self->feeds[b].session.is_open || feed_down_by(self, b)))
+            return false;
+        if (!feed_lacks(self, b, row))
+            return true;
+        find_age(self, b, row->path, &stale.stale);
+        if (stale.stale.stale_ms > m->stale_ms)
+            return false;
+    }
+    if (stale.stale.seq < m->min_seq)
+        return false;
+    message_append(&stale, stales);
+    return true;
+}
+
+void
+on_route(void *arg, struct envelope *envelope)
+{
+    const struct message_route *m = &envelope_message(envelope)->route;
+    struct journal *self = arg;
+    char *path = view_dup(m->path);
+    struct message_routed routed = { .request = m->request,
+        .seq = settled_seq(self, path),
+        .ahead = m->min_seq > 0 && !is_made(self, m->min_seq) };
+    const bool is_settled = routed.seq == self->next_seq - 1;
+    struct bytes stales = { NULL, 0, 0 };
+    struct fingerprint wanted;
+    struct catalog_row row;
+    struct body body;
+
+    catalog_row_get(self->catalog, path, &row);
+    wanted = row_fingerprint(&row);
+    routed.wanted = is_settled ? fingerprint_view(&wanted) : view_of("");
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!self->backups[b].serves_reads)
+            continue;
+        if ((is_settled || m->stale_ms > 0 || !self->backups[b].receives) &&
+            may_serve(self, b, m, &row, &stales))
+            routed.copies |= UINT64_C(1) << b;
+        else
+            routed.refused |= UINT64_C(1) << b;
+    }
+    body_take(&body, &stales);
+    host_post(self->host, "router", &(struct message){ .tag = ROUTED, .routed = routed }, &body);
+    free(path);
+}
+
+/* ---- damage -------------------------------------------------------------------------------- */
+
+/* A file that a scan has found may be too damaged for a hash. Its time then selects the copy. */
+size_t
+reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t serials[])
+{
+    struct catalog_row row;
+    size_t count = 0;
+
+    catalog_row_get(self->catalog, path, &row);
+    for (unsigned is_last_resort = 0; is_last_resort <= has_hash; is_last_resort++)
+        for (unsigned b = 0; b < self->backup_count; b++) {
+            const bool is_current = self->backups[b].receives && self->feeds[b].session.is_open &&
+                !feed_down_by(self, b) && !journal_is_changing(self, path) &&
+                ((!has_hash && row.seq == 0) || !feed_lacks(self, b, &row));
+
+            if (is_current != is_last_resort)
+                serials[count++] = self->conf->backups[b].serial;
+        }
+    return count;
+}
+
+/* A read has skipped the backup's damaged copy. */
+void
+on_mend(void *arg, struct envelope *envelope)
+{
+    const struct message_mend *m = &envelope_message(envelope)->mend;
+    struct journal *self = arg;
+    const unsigned backup = conf_index_of(self->conf, m->backup);
+    char *path = view_dup(m->path);
+
+    if (backup < self->backup_count)
+        feed_suspect(self, backup, path);
+    free(path);
+}

@@ -1,0 +1,550 @@
+/*
+ * waits - clients that wait for backups, and their answers.
+ *
+ * A backup has acknowledged in either of two cases:
+ *
+ *     narrow   The wait has a few rows, which go first. The backup has applied each of these rows,
+ *              or a later row of the same path.
+ *     wide     The backup has applied the whole catalog as of the wait, or of a later moment. No
+ *              path in the wait's trees has failed.
+ *
+ * The cursor alone proves nothing, because a later change moves a row behind the cursor. After a
+ * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
+ */
+#include "actors/journal/journal_internal.h"
+
+#include "base/clock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <utlist.h>
+
+enum { NARROW_ROWS = 64, TREES_MAX = 16 };
+
+struct need {
+    struct need *next;
+    uint64_t position;
+    uint64_t pending; /* backups */
+    char path[];
+};
+
+struct wait {
+    struct wait *prev, *next;
+    uint64_t request, seq;
+    uint64_t targets, excluded, pending, hopeless; /* sets of backups */
+    uint64_t required, deadline_ms;
+    char *file; /* after the change, for the policies; or NULL */
+    uint64_t size;
+    struct need *rows, *trees;
+    size_t row_count, tree_count;
+    bool is_wide;
+    enum { OF_CHANGE, OF_NUMBER, OF_TREE } kind; /* a COMMIT, or an AWAIT with or without a seq */
+    uint64_t after, position; /* the end of the catalog before the change, and after it */
+};
+
+static uint64_t
+count_of(uint64_t set)
+{
+    return (uint64_t) __builtin_popcountll(set);
+}
+
+/* Without any target, the number stays as it is, so a required copy counts as missing. */
+static uint64_t
+required_of(uint64_t acks, uint64_t targets)
+{
+    return acks < count_of(targets) || targets == 0 ? acks : count_of(targets);
+}
+
+static void
+add_need(struct need **list, const char *path, uint64_t position, uint64_t pending)
+{
+    struct need *need = memory_new(sizeof *need + strlen(path) + 1);
+
+    strcpy(need->path, path);
+    need->position = position;
+    need->pending = pending;
+    LL_APPEND(*list, need);
+}
+
+static void
+wait_free(struct journal *self, struct wait *wait)
+{
+    struct need *need, *next;
+
+    DL_DELETE(self->waits, wait);
+    LL_CONCAT(wait->rows, wait->trees);
+    LL_FOREACH_SAFE(wait->rows, need, next)
+    {
+        free(need);
+    }
+    free(wait->file);
+    free(wait);
+}
+
+void
+waits_free(struct journal *self)
+{
+    while (self->waits)
+        wait_free(self, self->waits);
+}
+
+static struct wait *
+wait_new(struct journal *self, uint64_t request, uint64_t seq, uint64_t targets,
+    uint64_t timeout_ms)
+{
+    struct wait *wait = memory_new(sizeof *wait);
+
+    *wait = (struct wait){ .request = request,
+        .seq = seq,
+        .targets = targets,
+        .pending = targets,
+        .deadline_ms = targets == 0 ? 0
+            : timeout_ms > 0        ? clock_ms() + timeout_ms
+                                    : UINT64_MAX,
+        .position = catalog_head(self->catalog) };
+    DL_APPEND(self->waits, wait);
+    return wait;
+}
+
+/* ---- progress ------------------------------------------------------------------------------ */
+
+/* The failed paths in the way of one wait. */
+struct obstacle {
+    struct journal *journal;
+    const struct wait *wait;
+    bool is_found;
+    size_t count;
+    struct report report; /* an empty text: the paths only wait for other paths */
+};
+
+static bool
+note_obstacle(void *context, const struct catalog_failed *failed)
+{
+    struct obstacle *obstacle = context;
+    const struct wait *wait = obstacle->wait;
+    struct catalog_row row;
+
+    if (wait->kind == OF_NUMBER) {
+        catalog_row_get(obstacle->journal->catalog, failed->path, &row);
+        if (wait->seq < failed->since_seq || wait->seq > row.seq)
+            return true;
+    }
+    obstacle->is_found = true;
+    if (failed->failures > 0 && failed->position > wait->after)
+        report_set(&obstacle->report, RETRY, failed->cause, "%s", failed->reason);
+    return !obstacle->report.text[0] && ++obstacle->count < NARROW_ROWS;
+}
+
+static struct obstacle
+find_obstacle(struct journal *self, const struct wait *wait, unsigned b)
+{
+    struct obstacle obstacle = { .journal = self, .wait = wait };
+    struct catalog_failed failed;
+
+    if (self->feeds[b].failed == 0)
+        return obstacle;
+    for (const struct need *row = wait->rows; row; row = row->next)
+        if (catalog_failed_get(self->catalog, self->ids[b], row->path, &failed))
+            note_obstacle(&obstacle, &failed);
+    for (const struct need *tree = wait->trees; tree && wait->is_wide; tree = tree->next)
+        catalog_failed_each(self->catalog, self->ids[b], tree->path, note_obstacle, &obstacle);
+    return obstacle;
+}
+
+static bool
+has_passed(struct journal *self, const struct wait *wait, unsigned b)
+{
+    const struct feed *feed = &self->feeds[b];
+
+    if (wait->kind == OF_NUMBER)
+        return feed->standing.complete_seq >= wait->seq &&
+            feed->standing.complete >= wait->position;
+    return feed->standing.complete >= wait->position &&
+        (wait->kind == OF_CHANGE ||
+            ((!feed->is_unheard || limits_is_paused(self, b)) && !feed->suspects &&
+                !feed_is_filling(self, b) && !offload_is_pruning(self, b) &&
+                !catalog_has_doubts(self->catalog)));
+}
+
+/* Only another name or size would help. No repair of the backup can remove these causes. */
+static bool
+is_for_good(enum cause cause)
+{
+    return cause == CAUSE_INVALID_PATH || cause == CAUSE_TOO_LARGE || cause == CAUSE_UNSUPPORTED;
+}
+
+static void
+review(struct journal *self, struct wait *wait, unsigned b)
+{
+    const uint64_t backup = UINT64_C(1) << b;
+    uint64_t lacking = wait->is_wide ? backup : 0;
+
+    for (const struct need *row = wait->rows; row; row = row->next)
+        lacking |= row->pending & backup;
+    wait->hopeless &= ~backup;
+    if (lacking && (wait->pending & backup) && has_passed(self, wait, b)) {
+        const struct obstacle obstacle = find_obstacle(self, wait, b);
+
+        lacking = obstacle.is_found;
+        wait->hopeless |= is_for_good(obstacle.report.cause) ? backup : 0;
+    }
+    if (!lacking)
+        wait->pending &= ~backup;
+}
+
+void
+waits_review(struct journal *self, unsigned b)
+{
+    for (struct wait *wait = self->waits; wait; wait = wait->next)
+        review(self, wait, b);
+}
+
+void
+waits_note_applied(struct journal *self, unsigned b, const char *path, uint64_t position)
+{
+    for (struct wait *wait = self->waits; wait; wait = wait->next)
+        for (struct need *row = wait->rows; row; row = row->next)
+            if ((row->pending >> b & 1) && position >= row->position &&
+                strcmp(row->path, path) == 0)
+                row->pending &= ~(UINT64_C(1) << b);
+}
+
+static bool
+concerns(const struct wait *wait, const char *path)
+{
+    for (const struct need *tree = wait->trees; tree; tree = tree->next)
+        if (path_overlaps(view_of(tree->path), view_of(path)))
+            return true;
+    return false;
+}
+
+void
+waits_note_moved(struct journal *self, const char *path)
+{
+    for (struct wait *wait = self->waits; wait; wait = wait->next)
+        if (concerns(wait, path))
+            wait->position = catalog_head(self->catalog);
+}
+
+static void
+follow_rename(struct journal *self, const struct op *op)
+{
+    for (struct wait *wait = self->waits; wait; wait = wait->next)
+        if (concerns(wait, op->path) && wait->tree_count <= TREES_MAX) {
+            wait->is_wide = true;
+            add_need(&wait->trees, ++wait->tree_count > TREES_MAX ? "/" : op->to, 0, 0);
+        }
+}
+
+/* ---- answers ------------------------------------------------------------------------------- */
+
+static const char *
+describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct report *report)
+{
+    const char *rule =
+        wait->excluded >> b & 1 ? plan_rule(self->conf, b, wait->file, wait->size) : NULL;
+
+    *report = (struct report){ .cause = CAUSE_NONE };
+    if (wait->excluded >> b & 1) {
+        report_set(report, DONE, CAUSE_NONE, "%s", rule ? rule : "a rule before the last reload");
+        return "excluded";
+    }
+    if (!(wait->pending >> b & 1))
+        return "acked";
+    if (limits_is_paused(self, b)) {
+        limits_reason(self, b, report);
+        return "paused";
+    }
+    if (feed_down_by(self, b))
+        *report = self->feeds[b].down;
+    else
+        *report = find_obstacle(self, wait, b).report;
+    return report->text[0] && wait->required > 0 ? "failed" : "pending";
+}
+
+/* "...; a: acked; b: pending; c: failed: no space" */
+static void
+send_answer(struct journal *self, const struct wait *wait)
+{
+    const uint64_t acked = count_of(wait->targets & ~wait->pending);
+    const bool is_late = acked < wait->required;
+    struct bytes copies = { NULL, 0, 0 };
+    char text[REPORT_TEXT_BYTES] = "";
+    size_t used = sizeof text;
+    struct report why;
+    struct body body;
+
+    if (is_late)
+        used = (size_t) snprintf(text, sizeof text,
+            "sync write quorum failed: %" PRIu64 "/%" PRIu64 " backups succeeded (required %" PRIu64
+            ")",
+            acked, count_of(wait->targets), wait->required);
+    if (is_late && wait->seq > 0)
+        used += (size_t) snprintf(text + used, sizeof text - used,
+            "; the primary has the change as seq %" PRIu64, wait->seq);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const char *name = self->backups[b].name, *state;
+
+        if (!((wait->targets | wait->excluded) >> b & 1))
+            continue;
+        state = describe_copy(self, wait, b, &why);
+        message_append(
+            &(struct message){ .tag = COPY,
+                .copy = { view_of(name), view_of(state), why.cause, view_of(why.text) } },
+            &copies);
+        if (used < sizeof text)
+            used += (size_t) snprintf(text + used, sizeof text - used, "; %s: %s%s%s", name, state,
+                why.text[0] ? ": " : "", why.text);
+    }
+    body_take(&body, &copies);
+    host_post(self->host, "router",
+        &(struct message){ .tag = COMMITTED,
+            .committed = { .request = wait->request,
+                .outcome = is_late ? RETRY : DONE,
+                .cause = is_late ? CAUSE_QUORUM : CAUSE_NONE,
+                .reason = view_of(text),
+                .seq = wait->seq,
+                .is_final = true,
+                .required = wait->required,
+                .acked = acked } },
+        &body);
+}
+
+/* A pause may last for days, so no client waits for a paused backup. */
+uint64_t
+waits_answer(struct journal *self)
+{
+    uint64_t now = clock_ms(), due = UINT64_MAX, paused = 0;
+    struct wait *wait, *next;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        paused |= (uint64_t) limits_is_paused(self, b) << b;
+    DL_FOREACH_SAFE(self->waits, wait, next)
+    {
+        const uint64_t possible = wait->targets & ~(wait->pending & (wait->hopeless | paused));
+
+        if (count_of(wait->targets & ~wait->pending) < wait->required &&
+            count_of(possible) >= wait->required && now < wait->deadline_ms) {
+            due = wait->deadline_ms < due ? wait->deadline_ms : due;
+            continue;
+        }
+        send_answer(self, wait);
+        wait_free(self, wait);
+    }
+    return due;
+}
+
+/* ---- a change ------------------------------------------------------------------------------ */
+
+struct beginning {
+    struct journal *journal;
+    struct wait *wait;
+    const struct op *op;
+    uint64_t in_step; /* backups that have got every row so far */
+};
+
+static bool
+offer_new_row(void *context, const struct catalog_row *row)
+{
+    struct beginning *beginning = context;
+    struct journal *self = beginning->journal;
+    struct wait *wait = beginning->wait;
+
+    wait->is_wide = wait->row_count++ == NARROW_ROWS;
+    if (wait->is_wide)
+        return false;
+    if (wait->required > 0)
+        add_need(&wait->rows, row->path, row->position, wait->targets);
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!feed_offer_now(self, b, row, beginning->op,
+                wait->required > 0 && (wait->targets >> b & 1)))
+            beginning->in_step &= ~(UINT64_C(1) << b);
+        if (beginning->in_step >> b & 1)
+            self->feeds[b].session.offered = row->position;
+    }
+    return true;
+}
+
+static void
+count_change(struct journal *self, struct wait *wait, const struct op *op, unsigned b)
+{
+    struct feed *feed = &self->feeds[b];
+
+    if (feed->standing.complete >= wait->after && !feed_is_filling(self, b))
+        feed->behind_ms = clock_ms();
+    if (op->targets >> b & 1) {
+        feed->counts.changes++;
+    } else if (self->backups[b].receives && wait->file &&
+        plan_rule(self->conf, b, wait->file, op->size)) {
+        wait->excluded |= UINT64_C(1) << b;
+        feed->counts.excluded++;
+    }
+}
+
+void
+waits_begin(struct journal *self, const struct op *op, uint64_t position)
+{
+    struct beginning beginning = { .journal = self, .op = op };
+    struct wait *wait;
+
+    if (op->kind == RENAME)
+        follow_rename(self, op);
+    beginning.wait = wait = wait_new(self, op->request, op->seq, op->targets, op->timeout_ms);
+    wait->required = required_of(op->acks, op->targets);
+    wait->after = position;
+    wait->size = op->size;
+    if (op->inode == 0 && op->kind != MKDIR && op->kind != REMOVE_TREE && op->kind != STUB)
+        wait->file = view_dup(view_of(op->to ? op->to : op->path));
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        beginning.in_step |= (uint64_t) (self->feeds[b].session.offered >= position) << b;
+        count_change(self, wait, op, b);
+    }
+    if (self->backup_count > 0)
+        catalog_rows_after(self->catalog, position, offer_new_row, &beginning);
+    if (wait->required == 0) {
+        send_answer(self, wait);
+        wait_free(self, wait);
+        return;
+    }
+    wait->is_wide |= wait->row_count == 0; /* the catalog has failed */
+    add_need(&wait->trees, op->path, 0, 0);
+    if (op->to)
+        add_need(&wait->trees, op->to, 0, 0);
+    host_post(self->host, "router",
+        &(struct message){ .tag = COMMITTED,
+            .committed = { .request = op->request, .seq = op->seq, .required = wait->required } },
+        NULL);
+}
+
+/* ---- `knarr sync wait` --------------------------------------------------------------------- */
+
+/* A single file goes first. */
+static void
+await_file(struct journal *self, struct wait *wait, const struct catalog_row *row)
+{
+    uint64_t lacking = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (!(wait->targets >> b & 1) || !feed_lacks(self, b, row))
+            continue;
+        lacking |= UINT64_C(1) << b;
+        if (row->position > self->feeds[b].session.offered &&
+            !feed_offer_at(&self->feeds[b], row->position))
+            feed_offer_now(self, b, row, NULL, true);
+    }
+    add_need(&wait->rows, row->path, row->position, lacking);
+}
+
+static bool
+note_any(void *context, const struct catalog_row *row)
+{
+    (void) row;
+    *(bool *) context = true;
+    return false;
+}
+
+/* A backup that lacks only other paths has acknowledged. */
+static bool
+lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const struct catalog_row *top)
+{
+    const struct feed *feed = &self->feeds[b];
+    bool lacks = !top->path[1] || feed->suspects || feed_lacks(self, b, top) ||
+        find_obstacle(self, wait, b).is_found;
+
+    if (!lacks && feed->standing.cursor < wait->position)
+        catalog_outline_below(self->catalog, top->path, feed->standing.cursor, note_any, &lacks);
+    return lacks;
+}
+
+static void
+await_path(struct journal *self, struct wait *wait, const char *path)
+{
+    struct catalog_row row;
+
+    wait->kind = wait->seq > 0 ? OF_NUMBER : OF_TREE;
+    wait->position = wait->seq > 0 ? 0 : wait->position;
+    wait->required = count_of(wait->targets);
+    wait->is_wide =
+        !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_doubted;
+    add_need(&wait->trees, path, 0, 0);
+    if (!wait->is_wide)
+        await_file(self, wait, &row);
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (wait->is_wide && !lacks_tree(self, wait, b, &row))
+            wait->pending &= ~(UINT64_C(1) << b);
+        else
+            review(self, wait, b);
+}
+
+/* The set of backups for a name; 0 for an unknown name. */
+static uint64_t
+named(const struct journal *self, struct view name)
+{
+    uint64_t set = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->backups[b].receives && (name.length == 0 || view_is(name, self->backups[b].name)))
+            set |= UINT64_C(1) << b;
+    return set;
+}
+
+void
+on_await(void *arg, struct envelope *envelope)
+{
+    const struct message_await *m = &envelope_message(envelope)->await;
+    struct journal *self = arg;
+    uint64_t set = named(self, m->backup);
+    struct report report;
+    char *path;
+
+    if (m->backup.length > 0 && set == 0) {
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'",
+            VIEW(m->backup));
+        journal_answer(self, m->request, REFUSED, &report);
+        return;
+    }
+    if (m->seq >= self->next_seq) {
+        report_set(&report, REFUSED, CAUSE_NOT_FOUND,
+            "there is no change %" PRIu64 " yet; the last one is %" PRIu64, m->seq,
+            self->next_seq - 1);
+        journal_answer(self, m->request, REFUSED, &report);
+        return;
+    }
+    path = view_dup(m->seq == 0 && m->path.length > 0 ? m->path : view_of("/"));
+    await_path(self, wait_new(self, m->request, m->seq, set, m->timeout_ms), path);
+    free(path);
+}
+
+/* Make the wait expire now. */
+void
+on_give_up(void *arg, struct envelope *envelope)
+{
+    const struct message_give_up *m = &envelope_message(envelope)->give_up;
+    struct journal *self = arg;
+    struct wait *wait;
+
+    DL_SEARCH_SCALAR(self->waits, wait, request, m->request);
+    if (wait)
+        wait->deadline_ms = 0;
+}
+
+/* ---- a reload ------------------------------------------------------------------------------ */
+
+/* A new rule may take the file from an awaited backup, and a removal is no acknowledgement. */
+void
+waits_renumber(struct journal *self)
+{
+    for (struct wait *wait = self->waits; wait; wait = wait->next) {
+        wait->targets = reload_renumber(self, wait->targets);
+        wait->excluded = reload_renumber(self, wait->excluded);
+        wait->pending = reload_renumber(self, wait->pending);
+        wait->hopeless = reload_renumber(self, wait->hopeless);
+        for (struct need *row = wait->rows; row; row = row->next)
+            row->pending = reload_renumber(self, row->pending);
+        for (unsigned b = 0; b < self->backup_count && wait->file; b++)
+            if ((wait->targets >> b & 1) && plan_rule(self->conf, b, wait->file, wait->size))
+                wait->excluded |= UINT64_C(1) << b;
+        wait->targets &= ~wait->excluded;
+        wait->required = required_of(wait->required, wait->targets);
+    }
+}

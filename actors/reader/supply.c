@@ -1,0 +1,364 @@
+#include "actors/reader/supply.h"
+
+#include "actors/backup/backup.h"
+#include "actors/backup/item.h"
+#include "actors/encryption/form.h"
+#include "actors/policy/plan.h"
+#include "actors/reader/content.h"
+#include "actors/reader/transfers.h"
+#include "backends/blocking.h"
+#include "backends/request.h"
+#include "transport/link.h"
+
+#include <uthash.h>
+
+enum { SUPPLIES_MAX = 2048 }; /* for one backup, which runs fewer jobs */
+
+struct supply {
+    UT_hash_handle hh;
+    struct supply_key {
+        uint64_t backup, ticket;
+    } key;
+    struct supplies *all;
+    struct conf *conf; /* held */
+    unsigned backup;
+    struct form form;
+    struct item wanted;
+    enum pull_kind kind;
+    struct fiber *fiber;
+    uint64_t offset, end; /* in the bytes that are read */
+    uint64_t size;        /* of the stored file */
+    uint64_t credit;
+    bool has_news, is_cancelled;
+    struct entry entry;
+    struct content_hash *plain, *stored; /* or NULL */
+    struct decryptor *decryptor;         /* if the primary's bytes pass */
+    struct encryptor *encryptor;
+};
+
+struct supplies {
+    struct host *host;
+    struct conf *conf; /* held */
+    const struct backend_kind *kind;
+    struct backend **primary;
+    struct fibers fibers;
+    struct supply *by_key;
+    size_t counts[BACKUPS_MAX]; /* by slot */
+};
+
+/* ---- sending ------------------------------------------------------------------------------- */
+
+static void
+send_piece(struct supply *self, struct message_piece piece, struct body *take)
+{
+    char name[MAILBOX_NAME_BYTES];
+
+    piece.backup = self->key.backup;
+    piece.ticket = self->key.ticket;
+    host_post(self->all->host, backup_mailbox(&self->conf->backups[self->backup], name),
+        &(struct message){ .tag = PIECE, .piece = piece }, take);
+}
+
+static void
+send_bytes(struct supply *self, struct bytes *take, struct view hash)
+{
+    const size_t most =
+        backup_has_worker(&self->conf->backups[self->backup]) ? PARCEL_BYTES : SIZE_MAX;
+    struct view rest = bytes_view(take);
+    struct body body;
+
+    do {
+        size_t length = rest.length < most ? rest.length : most;
+
+        self->has_news = self->credit > 0 || length == 0 || self->is_cancelled;
+        self->is_cancelled |= !fiber_wait(self->fiber, &self->has_news);
+        if (self->is_cancelled)
+            break;
+        length = length < self->credit ? length : (size_t) self->credit;
+        if (length == take->length)
+            body_take(&body, take);
+        else
+            body_copy(&body, (struct view){ rest.at, length });
+        self->credit -= length;
+        rest = view_after(rest, length);
+        send_piece(self,
+            (struct message_piece){ .size = self->size,
+                .hash = rest.length == 0 ? hash : view_of("") },
+            &body);
+    } while (rest.length > 0);
+    bytes_free(take);
+}
+
+/* ---- reading ------------------------------------------------------------------------------- */
+
+static enum outcome
+refuse(const struct supply *self, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "primary: %s is damaged, or another program has changed the file. Run knarr verify "
+        "--repair",
+        path_excerpt(self->wanted.path).text);
+}
+
+/* The hash decides, so damage in the head keeps no right tail away. A proof asks no backup. */
+static enum outcome
+read_next(struct supply *self, struct reading *reading, struct bytes *into, struct report *report)
+{
+    const uint64_t left = self->end - self->offset;
+    enum outcome outcome;
+
+    reading->path = self->wanted.path;
+    reading->offset = self->offset;
+    reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
+    into->length = 0;
+    reading->into = bytes_more(into, reading->length + 1);
+    outcome = blocking_read((struct blocking){ self->all->kind, *self->all->primary, self->fiber },
+        reading, report);
+    into->length = outcome == DONE ? reading->got : 0;
+    if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "%s is missing on the primary, though no client removed the file. Run knarr verify "
+            "--repair, or knarr rm",
+            path_excerpt(reading->path).text);
+    if (outcome != DONE)
+        return outcome;
+    if (self->entry.version != 0 && reading->entry.version != self->entry.version &&
+        (self->decryptor || reading->entry.size <= self->entry.size))
+        return report_set(report, RETRY, CAUSE_BUSY, "%s was replaced during its transfer",
+            path_excerpt(reading->path).text);
+    self->entry = reading->entry;
+    return DONE;
+}
+
+/* The first bytes show whether the primary's stored bytes may pass. */
+static enum outcome
+read_first(struct supply *self, struct reading *reading, struct bytes *read, struct report *report)
+{
+    const uint64_t size = self->wanted.row.size;
+    enum outcome outcome;
+
+    reading->takes_encrypted =
+        self->form.encrypts && self->kind == PULL_CONTENT && self->conf->primary.is_encrypted;
+    self->end = reading->takes_encrypted ? cipher_encrypted_size(LAYOUT_SEGMENTS, size)
+        : self->kind == PULL_PRESENCE    ? 0
+                                         : size;
+    outcome = read_next(self, reading, read, report);
+    if (outcome != DONE || !reading->takes_encrypted)
+        return outcome;
+    if (reading->encrypted_size > 0 && reading->encrypted_size <= self->end &&
+        reading->entry.size == size && form_fits(&self->form, reading->path, bytes_view(read))) {
+        self->decryptor = decryptor_new(self->form.keys, reading->path);
+        self->end = reading->encrypted_size;
+        return DONE;
+    }
+    reading->takes_encrypted = false;
+    self->end = size;
+    return read_next(self, reading, read, report);
+}
+
+/* Hash the plain content, and leave the stored form in `bytes`. False: not the wanted version. */
+static bool
+convert(struct supply *self, struct bytes *bytes, bool is_last)
+{
+    struct fingerprint found = { .size = self->wanted.row.size };
+    struct bytes other = { NULL, 0, 0 }, *plain = self->decryptor ? &other : bytes;
+    struct report untold;
+    bool is_right = !self->decryptor ||
+        (decryptor_add(self->decryptor, bytes_view(bytes), &other, &untold) == DONE &&
+            (!is_last || decryptor_end(self->decryptor, &other, &untold) == DONE));
+
+    content_hash_add(self->plain, plain->at, plain->length);
+    if (is_last) {
+        content_hash_result(self->plain, found.hash);
+        form_hash(&self->form, self->wanted.path, &found);
+        is_right &= view_equal(content_hash_view(found.hash), self->wanted.row.hash);
+    }
+    if (self->stored && !self->decryptor) {
+        if (!self->encryptor)
+            self->encryptor = encryptor_new(self->form.keys, self->wanted.path,
+                form_layout(&self->form, found.size), &other);
+        encryptor_add(self->encryptor, bytes_view(bytes), &other);
+        if (is_last)
+            encryptor_end(&self->encryptor, &other);
+    }
+    if (plain->at)
+        explicit_bzero(plain->at, plain->length);
+    bytes_free(plain);
+    if (!self->decryptor)
+        *bytes = other;
+    return is_right;
+}
+
+static enum outcome
+pass_on(struct supply *self, struct bytes *read, struct report *report)
+{
+    uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
+    const bool is_last = (self->offset += read->length) >= self->end;
+
+    if ((read->length == 0 && !is_last) || (self->plain && !convert(self, read, is_last)))
+        return refuse(self, report);
+    if (self->stored)
+        content_hash_add(self->stored, read->at, read->length);
+    if (self->stored && is_last)
+        content_hash_result(self->stored, hash);
+    if (self->kind == PULL_CONTENT && (read->length > 0 || is_last))
+        send_bytes(self, read, content_hash_view(hash));
+    return DONE;
+}
+
+static enum outcome
+supply_file(struct supply *self, struct bytes *read, struct report *report)
+{
+    const struct message_item *row = &self->wanted.row;
+    const bool is_content = self->kind == PULL_CONTENT;
+    struct reading reading = { .proof = PROVE_NEVER,
+        .shows_damage = !is_content || self->offset > 0 };
+    enum outcome outcome = read_first(self, &reading, read, report);
+
+    if (outcome != DONE || self->kind == PULL_PRESENCE)
+        return outcome;
+    if (row->hash.length == 0)
+        return report_set(report, RETRY, CAUSE_BUSY, "%s has no hash yet",
+            path_excerpt(reading.path).text);
+    if (self->entry.size < row->size || (!is_content && self->entry.size != row->size) ||
+        (is_content && plan_rule(self->conf, self->backup, reading.path, self->entry.size)))
+        return refuse(self, report);
+    self->plain = self->form.encrypts || !is_content ? content_hash_new() : NULL;
+    self->stored = self->form.encrypts && is_content ? content_hash_new() : NULL;
+    self->size = self->stored && !self->decryptor
+        ? cipher_encrypted_size(form_layout(&self->form, row->size), row->size)
+        : self->end;
+    outcome = pass_on(self, read, report);
+    while (outcome == DONE && self->offset < self->end && !self->is_cancelled) {
+        fiber_pause(self->fiber);
+        outcome = read_next(self, &reading, read, report);
+        if (outcome == DONE)
+            outcome = pass_on(self, read, report);
+    }
+    return outcome;
+}
+
+static enum outcome
+supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct supplies *all = owner;
+    struct supply *self = arg;
+    struct bytes read = { NULL, 0, 0 };
+    enum outcome outcome = readable_path(self->wanted.row.path, report);
+
+    self->fiber = fiber;
+    if (self->offset >
+            (self->form.encrypts || self->kind != PULL_CONTENT ? 0 : self->wanted.row.size) ||
+        self->wanted.row.size > INT64_MAX)
+        outcome =
+            report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the offset or the size is wrong");
+    if (outcome == DONE)
+        outcome = supply_file(self, &read, report);
+    if ((outcome != DONE || self->kind != PULL_CONTENT) && !self->is_cancelled &&
+        !fiber_is_cancelled(fiber))
+        send_piece(self,
+            (struct message_piece){ .outcome = outcome,
+                .cause = report->cause,
+                .reason = view_of(report->text) },
+            NULL);
+    all->counts[self->key.backup % BACKUPS_MAX]--;
+    HASH_DEL(all->by_key, self);
+    bytes_free(&read);
+    content_hash_free(&self->plain);
+    content_hash_free(&self->stored);
+    decryptor_free(&self->decryptor);
+    encryptor_drop(&self->encryptor);
+    item_fini(&self->wanted);
+    conf_free(&self->conf);
+    free(self);
+    return outcome;
+}
+
+/* ---- all transfers ------------------------------------------------------------------------- */
+
+static void
+begin(struct supplies *all, const struct message_pull *m)
+{
+    const struct conf *conf = all->conf;
+    struct view item = m->item;
+    struct supply *self;
+
+    if (conf_index_of(conf, m->backup) == conf->backup_count ||
+        all->counts[m->backup % BACKUPS_MAX] >= SUPPLIES_MAX ||
+        !conf->backups[conf_index_of(conf, m->backup)].receives)
+        return;
+    self = memory_new(sizeof *self);
+    *self = (struct supply){ .key = { m->backup, m->ticket },
+        .all = all,
+        .conf = conf_hold(conf),
+        .backup = conf_index_of(conf, m->backup),
+        .kind = (enum pull_kind) m->kind,
+        .offset = m->offset,
+        .credit = m->credit };
+    self->form = form_of(conf, self->backup);
+    item_next(&item, &self->wanted);
+    all->counts[m->backup % BACKUPS_MAX]++;
+    HASH_ADD(hh, all->by_key, key, sizeof self->key, self);
+    fiber_start(&all->fibers, supply_job, NULL, self);
+}
+
+static void
+wake(struct supply *self, uint64_t credit)
+{
+    self->credit += credit;
+    self->is_cancelled |= credit == 0;
+    self->has_news = true;
+    fiber_wake_later(self->fiber);
+}
+
+void
+supplies_pull(struct supplies *all, const struct message_pull *m)
+{
+    const struct supply_key key = { m->backup, m->ticket };
+    struct supply *self;
+
+    HASH_FIND(hh, all->by_key, &key, sizeof key, self);
+    if (self)
+        wake(self, m->kind == PULL_MORE ? m->credit : 0);
+    else if (m->kind < PULL_MORE)
+        begin(all, m);
+    for (self = all->by_key; self && m->ticket == 0; self = self->hh.next)
+        if (self->key.backup == m->backup)
+            wake(self, 0);
+}
+
+void
+supplies_reconfigure(struct supplies *all)
+{
+    conf_follow(&all->conf);
+    for (struct supply *self = all->by_key; self; self = self->hh.next)
+        if (conf_index_of(all->conf, self->key.backup) == all->conf->backup_count)
+            wake(self, 0);
+}
+
+void
+supplies_settled(struct supplies *all)
+{
+    if (fibers_resume(&all->fibers))
+        host_wake_at(all->host, 0);
+}
+
+struct supplies *
+supplies_new(struct host *host, const struct conf *conf, const struct backend_kind *kind,
+    struct backend **primary)
+{
+    struct supplies *all = memory_new(sizeof *all);
+
+    *all = (struct supplies){ host, conf_hold(conf), kind, primary,
+        .fibers = { .owner = all, .limit = SIZE_MAX } };
+    return all;
+}
+
+void
+supplies_free(struct supplies **all)
+{
+    fibers_cancel(&(*all)->fibers);
+    conf_free(&(*all)->conf);
+    free(*all);
+    *all = NULL;
+}

@@ -1,0 +1,29 @@
+#ifndef ACTORS_READER_SUPPLY_H
+#define ACTORS_READER_SUPPLY_H
+/*
+ * supply - content for backups, in the form that each place stores.
+ *
+ *     the place    the primary's file               the bytes               are checked by
+ *     ---------    -----------------------------    --------------------    --------------
+ *     plain        any                              plain                   the backup
+ *     encrypted    encrypted with the newest key    as on the primary       the supply
+ *     encrypted    any other                        encrypted on the way    the supply
+ *
+ * A PULL names a version by size and hash. A file that has grown since still has that version as
+ * its head. A worker may be hostile, so the configuration decides the form, and a backup gets no
+ * bytes of an excluded file.
+ */
+#include "actors/runtime/actor.h"
+#include "backends/backend.h"
+
+struct conf;
+struct supplies;
+
+struct supplies *supplies_new(struct host *, const struct conf *, const struct backend_kind *,
+    struct backend **primary);
+void supplies_free(struct supplies **); /* after the handle is closed */
+void supplies_pull(struct supplies *, const struct message_pull *);
+void supplies_reconfigure(struct supplies *);
+void supplies_settled(struct supplies *);
+
+#endif

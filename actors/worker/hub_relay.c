@@ -1,0 +1,258 @@
+/*
+ * The messages of a backup at a worker. An ASSIGN tells the hub the name for a serial number.
+ *
+ * A worker may be hostile. So only the messages of a backup pass, and the hub writes the serial
+ * number into each message. Without a worker, messages are dropped: the next session begins at the
+ * cursor. Only an ACCESS always gets an answer.
+ */
+#include "actors/worker/hub_internal.h"
+
+#include "actors/backup/backup.h"
+#include "base/clock.h"
+
+#include <uthash.h>
+#include <utlist.h>
+
+enum { TELL_MS = 2000 };
+
+struct assignment {
+    struct assignment *prev, *next;
+    uint64_t backup, session; /* as in the ASSIGN */
+    uint64_t tell_ms;         /* of the next PROGRESS, while no worker is there */
+    char *name;
+};
+
+/* An ACCESS without its last answer. */
+struct forwarded {
+    UT_hash_handle hh;
+    uint64_t ticket;
+    struct envelope *envelope;
+    char *name;
+    const struct session *session; /* NULL: waits for a worker */
+};
+
+static void
+post(struct outlet *outlet, const struct message *message, struct body *take)
+{
+    message_send(zsock_resolve(outlet->socket), view_of(""), message, take);
+}
+
+static void
+send_worker(struct hub *self, struct session *session, const struct message *message,
+    struct body *take)
+{
+    link_send(&session->link, zsock_resolve(self->workers), &session->peer, message, take);
+}
+
+/* ---- reads --------------------------------------------------------------------------------- */
+
+static void
+forward(struct hub *self, struct forwarded *access, struct session *session)
+{
+    struct message message = *envelope_message(access->envelope);
+
+    access->session = session;
+    message.access.ticket = access->ticket;
+    send_worker(self, session, &message, envelope_body(access->envelope));
+}
+
+static void
+forwarded_free(struct hub *self, struct forwarded *access)
+{
+    HASH_DEL(self->accesses, access);
+    envelope_close(&access->envelope);
+    free(access->name);
+    free(access);
+}
+
+static void
+answer(struct hub *self, struct forwarded *access, struct message_accessed m, struct body *take)
+{
+    const struct view peer = envelope_peer(access->envelope);
+
+    m.backup = envelope_message(access->envelope)->access.backup;
+    m.ticket = envelope_message(access->envelope)->access.ticket;
+    message_send(zsock_resolve(peer.length > 0 ? self->proxies : self->prover.socket), peer,
+        &(struct message){ .tag = ACCESSED, .accessed = m }, take);
+    if (!m.continues)
+        forwarded_free(self, access);
+}
+
+static void
+refuse(struct hub *self, struct forwarded *access, const char *reason)
+{
+    struct report report;
+
+    report_set(&report, RETRY, CAUSE_NETWORK, "%s: %s", access->name, reason);
+    answer(self, access,
+        (struct message_accessed){ .outcome = RETRY,
+            .cause = report.cause,
+            .reason = view_of(report.text) },
+        NULL);
+}
+
+static void
+take_access(struct hub *self, struct envelope **envelope)
+{
+    struct forwarded *access = memory_new(sizeof *access);
+
+    access->ticket = ++self->ticket;
+    access->name = view_dup(envelope_message(*envelope)->access.name);
+    access->envelope = *envelope;
+    *envelope = NULL;
+    HASH_ADD(hh, self->accesses, ticket, sizeof access->ticket, access);
+}
+
+/* ---- assignments --------------------------------------------------------------------------- */
+
+static struct assignment *
+assignment_of(const struct hub *self, const char *name)
+{
+    struct assignment *assignment = self->assignments;
+
+    while (assignment && strcmp(assignment->name, name) != 0)
+        assignment = assignment->next;
+    return assignment;
+}
+
+static void
+assignment_free(struct hub *self, struct assignment *assignment)
+{
+    DL_DELETE(self->assignments, assignment);
+    free(assignment->name);
+    free(assignment);
+}
+
+/* An empty reason: a successor may be starting. */
+static void
+tell_down(struct hub *self, struct assignment *assignment, const char *reason)
+{
+    struct report report = { .cause = CAUSE_NONE };
+
+    if (*reason)
+        report_set(&report, RETRY, CAUSE_NETWORK, "%s: %s", assignment->name, reason);
+    assignment->tell_ms = *reason ? clock_ms() + TELL_MS : 0;
+    post(&self->journal,
+        &(struct message){ .tag = PROGRESS,
+            .progress = { .backup = assignment->backup,
+                .session = assignment->session,
+                .state = PLACE_CLOSED,
+                .reason = view_of(report.text) } },
+        NULL);
+}
+
+/* ---- both directions ----------------------------------------------------------------------- */
+
+void
+relay_to_worker(struct hub *self, struct envelope **envelope)
+{
+    const struct message *message = envelope_message(*envelope);
+    const struct message_assign *m = &message->assign;
+    struct assignment *assignment;
+    struct session *session;
+
+    if (message->tag == ACCESS) {
+        take_access(self, envelope);
+        return;
+    }
+    DL_SEARCH_SCALAR(self->assignments, assignment, backup, m->backup);
+    if (!assignment && message->tag == ASSIGN) {
+        assignment = memory_new(sizeof *assignment);
+        *assignment = (struct assignment){ .backup = m->backup, .name = view_dup(m->name) };
+        DL_PREPEND(self->assignments, assignment);
+    }
+    session = assignment ? session_for(self, assignment->name) : NULL;
+    if (session && message->tag == ASSIGN)
+        session->is_assigned = true;
+    if (session && session->is_assigned)
+        send_worker(self, session, message, envelope_body(*envelope));
+    if (message->tag == ASSIGN && m->session == 0)
+        assignment_free(self, assignment);
+    else if (message->tag == ASSIGN)
+        assignment->session = m->session;
+}
+
+static void
+pass_on(struct hub *self, const struct session *session, struct message message, struct body *take)
+{
+    const struct assignment *assignment =
+        session->is_assigned ? assignment_of(self, session->backup) : NULL;
+    struct forwarded *access = NULL;
+
+    if (message.tag == ACCESSED)
+        HASH_FIND(hh, self->accesses, &message.accessed.ticket, sizeof self->ticket, access);
+    if (access && access->session == session)
+        answer(self, access, message.accessed, take);
+    if (!assignment)
+        return;
+    message.progress.backup = assignment->backup;
+    if (message.tag == FOLLOW || message.tag == PROGRESS || message.tag == RESEND)
+        post(&self->journal, &message, take);
+    else if (message.tag == PULL || message.tag == PROVE)
+        post(message.tag == PULL ? &self->reader : &self->prover, &message, NULL);
+}
+
+void
+relay_to_server(struct hub *self, struct session *session, struct parcel *parcel)
+{
+    struct envelope *envelope = parcel_open(parcel);
+
+    if (envelope)
+        pass_on(self, session, *envelope_message(envelope), envelope_body(envelope));
+    envelope_close(&envelope);
+}
+
+void
+relay_end(struct hub *self, const struct session *session, const char *reason)
+{
+    struct assignment *assignment = assignment_of(self, session->backup);
+    struct forwarded *access, *next;
+
+    HASH_ITER(hh, self->accesses, access, next)
+    {
+        if (access->session == session)
+            refuse(self, access, reason);
+    }
+    if (!assignment)
+        return;
+    tell_down(self, assignment, is_vacant(self, session->backup) ? "" : reason);
+    post(&self->reader,
+        &(struct message){ .tag = PULL,
+            .pull = { .backup = assignment->backup, .kind = PULL_CANCEL } },
+        NULL);
+}
+
+/* The server's own reads follow the ASSIGN, because the backup must first judge its place. */
+void
+relay_tick(struct hub *self)
+{
+    struct forwarded *access, *next;
+    char reason[REASON_BYTES];
+
+    HASH_ITER(hh, self->accesses, access, next)
+    {
+        struct session *session = access->session ? NULL : session_for(self, access->name);
+
+        if (session &&
+            (session->is_assigned || envelope_message(access->envelope)->access.by_command)) {
+            forward(self, access, session);
+        } else if (!session && !access->session && !is_vacant(self, access->name)) {
+            keys_explain(self, access->name, reason);
+            refuse(self, access, reason);
+        }
+    }
+    for (struct assignment *a = self->assignments; a; a = a->next)
+        if (clock_ms() >= a->tell_ms && !session_for(self, a->name) && !is_vacant(self, a->name)) {
+            keys_explain(self, a->name, reason);
+            tell_down(self, a, reason);
+        }
+}
+
+void
+relay_free(struct hub *self)
+{
+    while (self->accesses)
+        forwarded_free(self, self->accesses);
+    while (self->assignments)
+        assignment_free(self, self->assignments);
+}

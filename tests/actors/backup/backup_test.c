@@ -1,0 +1,443 @@
+/* The four rules of backup.h, in a directory. The test acts as the journal and the reader. */
+
+#include "actors/backup/backup.h"
+
+#include "actors/backup/manifest.h"
+#include "base/clock.h"
+#include "base/fault/fault.h"
+#include "base/memory.h"
+#include "tests/check.h"
+
+#include <sys/file.h>
+
+#define WORKSPACE "7d1c1e5a-0000-4000-8000-000000000001"
+
+enum { PATIENCE_MS = 20000, HOUR_MS = 3600000, ROWS_MAX = 16, SERIES = 7 };
+
+static char place[64];
+static struct actor *backup;
+static struct inbox *server;
+static zsock_t *mouth; /* sends to the backup */
+static struct report report;
+
+/* The messages of the backup so far. */
+static struct heard {
+    uint64_t session, followed, cursor, saved;
+    uint64_t pull;   /* the ticket of an unanswered PULL */
+    uint64_t failed; /* the position of a failed path of an earlier session */
+    struct {
+        bool has_ended;
+        enum outcome outcome;
+    } rows[ROWS_MAX]; /* by position */
+    bool is_open, is_down, was_accessed;
+    enum outcome access;
+    char read[8];
+} heard;
+static uint64_t deadline_ms;
+
+/* ---- the server ----------------------------------------------------------------------------- */
+
+static void
+say(struct message message, struct view bytes)
+{
+    struct body body;
+
+    body_copy(&body, bytes);
+    check(message_send(zsock_resolve(mouth), view_of(""), &message, &body));
+    deadline_ms = clock_ms() + PATIENCE_MS;
+}
+
+static void
+on_progress(const struct message_progress *progress, struct view results)
+{
+    struct message m;
+
+    heard.is_open = progress->state == PLACE_OPEN;
+    heard.is_down = progress->reason.length > 0;
+    heard.cursor = progress->cursor;
+    heard.saved = progress->saved;
+    while (message_next(&results, &m)) {
+        if (m.result.kind == RESULT_FAILED)
+            heard.failed = m.result.position;
+        heard.rows[m.result.position].has_ended = m.result.kind == RESULT_ROW;
+        heard.rows[m.result.position].outcome = m.result.outcome;
+    }
+}
+
+static void
+hear(void)
+{
+    struct envelope *envelope = inbox_wait(server, -1, PATIENCE_MS);
+    const struct message *m;
+
+    check(envelope && clock_ms() < deadline_ms);
+    m = envelope_message(envelope);
+    if (m->tag == FOLLOW) {
+        heard = (struct heard){ .session = m->follow.session, .followed = m->follow.cursor };
+        say((struct message){ .tag = FEED,
+                .feed = { .session = heard.session, .series = SERIES, .cursor = heard.followed } },
+            view_of(""));
+    }
+    if (m->tag == PULL && m->pull.kind == PULL_CONTENT)
+        heard.pull = m->pull.ticket;
+    if (m->tag == ACCESSED) {
+        heard.was_accessed = true;
+        heard.access = m->accessed.outcome;
+        snprintf(heard.read, sizeof heard.read, "%.*s", VIEW(body_view(envelope_body(envelope))));
+    }
+    if (m->tag == PROGRESS)
+        on_progress(&m->progress, body_view(envelope_body(envelope)));
+    envelope_close(&envelope);
+}
+
+static void
+start(void)
+{
+    struct bytes known = { NULL, 0, 0 };
+
+    heard = (struct heard){ .session = 0 };
+    server = inbox_open("server");
+    backup = actor_start(&backup_actor, "backup/0",
+        &(struct backup_args){ .kind = backend_kind_find("local"),
+            .backend = { .name = "b1", .place = place },
+            .indexes = "",
+            .relay = "server",
+            .piece_bytes = 4096 },
+        &report);
+    mouth = zsock_new_push(">inproc://knarr/backup/0");
+    check(backup && mouth);
+    message_append(&(struct message){ .tag = KNOWN, .known.name = view_of("b1") }, &known);
+    say((struct message){ .tag = ASSIGN,
+            .assign = { .session = 1,
+                .name = view_of("b1"),
+                .receives = true,
+                .marker = view_of(WORKSPACE "\nworkspace " WORKSPACE "\nrole primary\n"
+                                            "life 8a1f0c2299d3b5e7 0\n") } },
+        bytes_view(&known));
+    bytes_free(&known);
+    say((struct message){ .tag = TUNE,
+            .tune = { .window_bytes = 1 << 20, .interval_ms = HOUR_MS, .quarantine_ms = HOUR_MS } },
+        view_of(""));
+    while (!heard.is_open && !heard.is_down)
+        hear();
+}
+
+static void
+stop(void)
+{
+    actor_stop(&backup);
+    zsock_destroy(&mouth);
+    inbox_close(&server);
+}
+
+/* Without content, the row is a tombstone. */
+static void
+offer(uint64_t position, const char *path, const char *content, struct message_offer m)
+{
+    struct item item = { .row = { .path = view_of(path),
+                             .position = position,
+                             .seq = position,
+                             .kind = content ? PUT : REMOVE,
+                             .mode = 0644,
+                             .mtime_ns = 1000000000 } };
+    struct bytes packed = { NULL, 0, 0 };
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    if (content) {
+        content_hash_of(view_of(content), hash);
+        item.row.hash = content_hash_view(hash);
+        item.row.size = strlen(content);
+    }
+    item_pack(&item, &packed);
+    m.session = heard.session;
+    m.item = bytes_view(&packed);
+    say((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
+    say((struct message){ .tag = OFFERED,
+            .offered = { .session = heard.session, .position = position, .is_last = true } },
+        view_of(""));
+    bytes_free(&packed);
+}
+
+static const struct message_offer plain, inlined = { .inlined = true },
+                                         moved = { .inlined = true, .moved = true };
+
+static enum outcome
+result_of(uint64_t position)
+{
+    while (!heard.rows[position].has_ended)
+        hear();
+    return heard.rows[position].outcome;
+}
+
+/* False: the row has ended without a transfer. */
+static bool
+pulls(uint64_t position, const char *path, const char *content)
+{
+    heard.pull = 0;
+    offer(position, path, content, plain);
+    while (!heard.pull && !heard.rows[position].has_ended)
+        hear();
+    return heard.pull != 0;
+}
+
+static void
+supply(const char *content)
+{
+    say((struct message){ .tag = PIECE,
+            .piece = { .ticket = heard.pull, .size = strlen(content) } },
+        view_of(content));
+}
+
+static enum outcome
+ask(uint64_t kind, const char *path)
+{
+    say((struct message){ .tag = ACCESS,
+            .access = { .kind = kind, .path = view_of(path), .limit = 7 } },
+        view_of(""));
+    for (heard.was_accessed = false; !heard.was_accessed;)
+        hear();
+    return heard.access;
+}
+
+/* ---- the place ------------------------------------------------------------------------------ */
+
+static bool
+shell(const char *what)
+{
+    char *command = memory_print("cd %s && %s", place, what);
+    const bool is_true = system(command) == 0;
+
+    free(command);
+    return is_true;
+}
+
+/* The state that a start after a crash would find. */
+static bool
+manifest_says(const char *path, uint64_t position, enum item_state state)
+{
+    struct blocking reader = { .kind = backend_kind_find("local") };
+    struct manifest manifest = { .index = NULL };
+    struct item item = { .path = NULL };
+    bool is_so;
+
+    check(reader.kind->open(&reader.backend,
+              &(struct backend_args){ .name = "b1", .place = place, .is_reader = true },
+              &report) == DONE);
+    check(manifest_open(&manifest, reader, NULL, &report) == DONE);
+    is_so = manifest_get(&manifest, path, &item) && item.row.position == position &&
+        item.row.state == state;
+    item_fini(&item);
+    manifest_close(&manifest);
+    reader.kind->close(&reader.backend);
+    return is_so;
+}
+
+/* Row 1 is the file /a with the content "old". */
+static void
+begin(void)
+{
+    check(mkdtemp(strcpy(place, "/tmp/knarr-backup-XXXXXX")));
+    start();
+    check(heard.is_open);
+    offer(1, "/a", "old", inlined);
+    check(result_of(1) == DONE && heard.cursor == 1 && shell("grep -qx old a"));
+}
+
+static void
+end(void)
+{
+    stop();
+    fault_plan(NULL);
+    check(shell("rm -r \"$PWD\""));
+}
+
+/* ---- tests ---------------------------------------------------------------------------------- */
+
+static void
+overlapping_rows_keep_their_order_and_other_rows_overtake(void)
+{
+    begin();
+    check(pulls(2, "/d/f", "slow"));
+    offer(3, "/d/f", NULL, plain);
+    offer(4, "/d", "file", inlined);
+    offer(5, "/other", "fast", inlined);
+    check(result_of(5) == DONE && heard.cursor == 1);
+    check(!heard.rows[3].has_ended && !heard.rows[4].has_ended);
+    supply("slow");
+    check(result_of(2) == DONE && result_of(3) == DONE && result_of(4) == DONE);
+    check(heard.cursor == 5 && shell("grep -qx file d"));
+    end();
+}
+
+static void
+the_saved_cursor_passes_a_failed_row_only_with_the_failed_path(void)
+{
+    begin();
+    check(pulls(2, "/b", "new"));
+    supply("bad");
+    while (heard.saved < 2)
+        hear();
+    check(manifest_says("/b", 2, ITEM_FAILED));
+    stop();
+    start();
+    check(heard.followed == 2 && heard.failed == 2);
+    end();
+}
+
+static void
+only_a_copy_with_the_right_hash_replaces_a_transfer(void)
+{
+    begin();
+    check(!pulls(2, "/b", "old") && result_of(2) == DONE && shell("grep -qx old b"));
+    check(shell("printf bad | tee a >b && touch -d @1 a b"));
+    check(pulls(3, "/c", "old"));
+    supply("old");
+    check(result_of(3) == DONE && shell("grep -qx old c"));
+    end();
+}
+
+static void
+the_old_name_stays_while_the_new_name_has_failed(void)
+{
+    begin();
+    offer(2, "/way", "file", inlined);
+    check(!pulls(3, "/way/b", "old") && result_of(3) == RETRY);
+    offer(4, "/a", NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == RETRY && shell("grep -qx old a"));
+    offer(5, "/way", NULL, plain);
+    check(!pulls(6, "/way/b", "old") && result_of(6) == DONE);
+    offer(7, "/a", NULL, (struct message_offer){ .moved = true });
+    check(result_of(7) == DONE && shell("test ! -e a && grep -qx old way/b"));
+    end();
+}
+
+static void
+needed_content_survives_a_new_file_at_its_old_name(void)
+{
+    begin();
+    offer(2, "/way", "file", inlined);
+    check(!pulls(3, "/way/b", "old") && result_of(3) == RETRY);
+    offer(4, "/a", "new", moved);
+    check(result_of(4) == DONE && shell("grep -qx new a"));
+    offer(5, "/way", NULL, plain);
+    check(!pulls(6, "/way/b", "old") && shell("grep -qx old way/b"));
+    end();
+}
+
+static void
+wrong_bytes_never_replace_a_copy(void)
+{
+    static const char *const wrong[] = { "bad", "ne", "newer", "" };
+
+    begin();
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        check(pulls(2 + i, "/a", "new"));
+        supply(wrong[i]);
+        check(result_of(2 + i) != DONE && shell("grep -qx old a"));
+    }
+    end();
+}
+
+static void
+a_row_is_in_the_manifest_before_its_file_changes(void)
+{
+    begin();
+    check(pulls(2, "/a", "new"));
+    check(manifest_says("/a", 2, ITEM_ANNOUNCED) && shell("grep -qx old a"));
+    end();
+}
+
+static void
+a_row_of_an_earlier_session_is_dropped(void)
+{
+    begin();
+    heard.session--;
+    offer(2, "/a", NULL, plain);
+    heard.session++;
+    offer(3, "/b", "new", inlined);
+    check(result_of(3) == DONE && shell("grep -qx old a"));
+    end();
+}
+
+static void
+a_comparison_removes_no_unknown_file(void)
+{
+    begin();
+    check(shell("printf foreign >b"));
+    offer(2, "/b", NULL, (struct message_offer){ .checks = true });
+    check(result_of(2) == DONE && shell("grep -qx foreign b"));
+    end();
+}
+
+static void
+a_place_whose_flush_fails_is_down(void)
+{
+    begin();
+    stop();
+    fault_plan("call=syncfs do=EIO");
+    start();
+    check(heard.is_down && !heard.is_open);
+    end();
+}
+
+static void
+a_place_opens_only_after_its_other_writer_has_ended(void)
+{
+    int other;
+
+    begin();
+    stop();
+    other = open(place, O_RDONLY | O_DIRECTORY);
+    check(other >= 0 && flock(other, LOCK_EX) == 0);
+    start();
+    check(heard.is_down && !heard.session);
+    close(other);
+    while (!heard.is_open)
+        hear();
+    end();
+}
+
+static void
+a_proxy_reads_copies_but_changes_none(void)
+{
+    begin();
+    check(ask(REMOVE, "/a") == REFUSED && ask(ACCESS_READ, "/none") == REFUSED);
+    check(ask(ACCESS_READ, "/a") == DONE && strcmp(heard.read, "old") == 0);
+    end();
+}
+
+static void
+the_place_of_another_workspace_is_not_read(void)
+{
+    begin();
+    stop();
+    check(shell("sed -i 's/^workspace 7/workspace 8/' .knarr-place"));
+    start();
+    check(heard.is_down && ask(ACCESS_READ, "/a") == RETRY && !heard.read[0]);
+    end();
+}
+
+static const struct test tests[] = {
+    { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
+    { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
+    { "overlapping rows keep their order, and other rows overtake",
+        overlapping_rows_keep_their_order_and_other_rows_overtake },
+    { "the saved cursor passes a failed row only with the failed path",
+        the_saved_cursor_passes_a_failed_row_only_with_the_failed_path },
+    { "only a copy with the right hash replaces a transfer",
+        only_a_copy_with_the_right_hash_replaces_a_transfer },
+    { "the old name stays while the new name has failed",
+        the_old_name_stays_while_the_new_name_has_failed },
+    { "needed content survives a new file at its old name",
+        needed_content_survives_a_new_file_at_its_old_name },
+    { "wrong bytes never replace a copy", wrong_bytes_never_replace_a_copy },
+    { "a row is in the manifest before its file changes",
+        a_row_is_in_the_manifest_before_its_file_changes },
+    { "a row of an earlier session is dropped", a_row_of_an_earlier_session_is_dropped },
+    { "a comparison removes no unknown file", a_comparison_removes_no_unknown_file },
+    { "a place whose flush fails is down", a_place_whose_flush_fails_is_down },
+    { "a place opens only after its other writer has ended",
+        a_place_opens_only_after_its_other_writer_has_ended },
+};
+
+TEST_MAIN(tests)

@@ -1,0 +1,327 @@
+/* The manifest in a directory: a new start, damage, and the sweep. */
+
+#include "actors/backup/manifest.h"
+
+#include "base/memory.h"
+#include "tests/check.h"
+
+#include <inttypes.h>
+
+#define SEGMENTS "place" MANIFEST_DIRECTORY
+
+enum { SERIES = 7 };
+
+static char directory[64], root[80], index_directory[80];
+static struct blocking place;
+static struct manifest manifest;
+static struct item found;
+static struct report report;
+
+static void
+run(const char *what)
+{
+    char *command = memory_print("cd %s && %s", directory, what);
+
+    check(system(command) == 0);
+    free(command);
+}
+
+static void
+reopen_after(const char *command)
+{
+    manifest_close(&manifest);
+    run(command);
+    check(manifest_open(&manifest, place, index_directory, &report) == DONE);
+}
+
+static void
+begin(void)
+{
+    check(mkdtemp(strcpy(directory, "/tmp/knarr-manifest-XXXXXX")));
+    snprintf(root, sizeof root, "%s/place", directory);
+    snprintf(index_directory, sizeof index_directory, "%s/index", directory);
+    place.kind = backend_kind_find("local");
+    check(place.kind->open(&place.backend,
+              &(struct backend_args){ .name = "b1", .place = root, .is_careless = true },
+              &report) == DONE);
+    reopen_after("mkdir index");
+    check(manifest.head.series == 0);
+    manifest.head.series = SERIES;
+}
+
+static void
+end(void)
+{
+    item_fini(&found);
+    manifest_close(&manifest);
+    place.kind->close(&place.backend);
+    run("rm -r \"$PWD\"");
+}
+
+static char *
+path_of(uint64_t file)
+{
+    static char path[32];
+
+    snprintf(path, sizeof path, "/%06" PRIu64, file);
+    return path;
+}
+
+static void
+note(uint64_t file, uint64_t position, enum item_state state)
+{
+    struct item item = { .path = path_of(file),
+        .row = { .position = position,
+            .seq = position,
+            .state = state,
+            .hash = view_of("the 32 bytes of the file's hash.") } };
+
+    item.row.path = view_of(item.path);
+    item.copy = item_copy(&item, (struct fingerprint){ .size = 1, .hash = { 1 } });
+    if (state == ITEM_ANNOUNCED)
+        manifest_announce(&manifest, &item);
+    else
+        manifest_put(&manifest, &item, 0);
+}
+
+/* As in rounds.c. Returns the bytes of the segment. */
+static uint64_t
+run_round(void)
+{
+    const uint64_t before = manifest.unsaved_bytes;
+
+    manifest_begin_sweep(&manifest);
+    check(manifest_write(&manifest, place, 1, &report) == DONE);
+    manifest_sweep(&manifest, false);
+    manifest_seal(&manifest);
+    manifest_flushed(&manifest);
+    return manifest.unsaved_bytes - before;
+}
+
+/* Segment n has file n and cursor n. */
+static void
+write_segments(uint64_t first, uint64_t last)
+{
+    for (uint64_t n = first; n <= last; n++) {
+        note(n, n, ITEM_APPLIED);
+        manifest_seal(&manifest);
+        manifest_flushed(&manifest);
+        manifest.head.cursor = n;
+        run_round();
+    }
+}
+
+static void
+save(void)
+{
+    check(manifest_save(&manifest, &report) == DONE);
+    manifest_tidy(&manifest, place, 1);
+}
+
+static bool
+has(uint64_t file)
+{
+    return manifest_get(&manifest, path_of(file), &found);
+}
+
+static bool
+ends_at(uint64_t last)
+{
+    for (uint64_t n = 1; n <= last; n++)
+        if (!has(n) || found.copy.seq != n)
+            return false;
+    return !has(last + 1) && manifest.head.series == SERIES && manifest.head.cursor == last;
+}
+
+static void
+a_start_with_an_index_reads_only_the_later_segments(void)
+{
+    begin();
+    write_segments(1, 3);
+    save();
+    write_segments(4, 5);
+    reopen_after("rm " SEGMENTS "/*2");
+    check(ends_at(5));
+    end();
+}
+
+static void
+a_lost_index_is_built_again(void)
+{
+    begin();
+    write_segments(1, 3);
+    save();
+    reopen_after("rm index/*");
+    check(ends_at(3));
+    end();
+}
+
+static void
+a_torn_last_segment_is_written_again(void)
+{
+    for (int has_index = 0; has_index < 2; has_index++) {
+        begin();
+        write_segments(1, 2);
+        if (has_index)
+            save();
+        write_segments(3, 4);
+        reopen_after("truncate -s -5 " SEGMENTS "/*4");
+        check(ends_at(3));
+        write_segments(4, 5);
+        reopen_after("rm index/*");
+        check(ends_at(5));
+        end();
+    }
+}
+
+static void
+a_gap_ends_the_series_until_a_sweep_is_complete(void)
+{
+    static const char *const damages[] = {
+        "rm " SEGMENTS "/*3",
+        "truncate -s 0 " SEGMENTS "/*3",
+        "sed -i s/hash/HASH/ " SEGMENTS "/*3",
+        "cp " SEGMENTS "/*2 " SEGMENTS "/*3",
+    };
+
+    for (size_t i = 0; i < sizeof damages / sizeof *damages; i++) {
+        begin();
+        write_segments(1, 1);
+        save();
+        write_segments(2, 5);
+        reopen_after(damages[i]);
+        check(manifest.head.series == 0 && has(2) && !has(3) && has(5));
+        manifest.head.series = SERIES;
+        run_round();
+        save();
+        reopen_after("true"); /* during the sweep */
+        check(manifest.head.series == 0);
+        manifest.head.series = SERIES;
+        note(3, 3, ITEM_APPLIED);
+        run_round();
+        run_round();
+        reopen_after("rm index/*");
+        check(ends_at(5));
+        end();
+    }
+}
+
+static void
+the_index_follows_a_place_that_was_set_back(void)
+{
+    begin();
+    write_segments(1, 2);
+    write_segments(9, 9);
+    save();
+    reopen_after("cp -a index other && rm " SEGMENTS "/*3");
+    check(ends_at(2) && !has(9));
+    write_segments(3, 3);
+    reopen_after("rm -r index && mv other index"); /* knows another third segment */
+    check(ends_at(3) && !has(9));
+    end();
+}
+
+/* Returns the bytes of the largest segment. */
+static uint64_t
+sweep(uint64_t count)
+{
+    uint64_t most = 0;
+
+    begin();
+    for (uint64_t n = 1; n < count; n++)
+        note(n, n, ITEM_APPLIED);
+    write_segments(count, count);
+    manifest.has_secrets = true;
+    while (manifest.head.first == 1) {
+        const uint64_t bytes = run_round();
+
+        most = bytes > most ? bytes : most;
+        note(1, 1, ITEM_APPLIED);
+        check(manifest.head.number < count);
+    }
+    save();
+    reopen_after("rm index/* && test ! -e " SEGMENTS "/0000000000000001");
+    check(ends_at(count));
+    end();
+    return most;
+}
+
+static void
+a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number(void)
+{
+    check(sweep(5000) < sweep(500) * 11 / 10);
+}
+
+static void
+a_result_is_written_only_after_the_flush_of_its_file(void)
+{
+    begin();
+    note(1, 1, ITEM_ANNOUNCED);
+    note(1, 1, ITEM_APPLIED);
+    manifest_seal(&manifest);
+    run_round();
+    reopen_after("true");
+    check(has(1) && found.row.state == ITEM_ANNOUNCED && !found.copy.exists);
+    end();
+}
+
+static void
+an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement(void)
+{
+    begin();
+    write_segments(1, 1);
+    note(1, 8, ITEM_ANNOUNCED);
+    note(2, 2, ITEM_APPLIED);
+    note(2, 9, ITEM_ANNOUNCED);
+    run_round();
+    run_round();
+    reopen_after("true");
+    for (uint64_t n = 1; n <= 2; n++) {
+        check(has(n) && found.row.state == ITEM_ANNOUNCED && found.row.position == 7 + n);
+        check(found.copy.exists && found.copy.seq == n);
+    }
+    end();
+}
+
+static void
+garbage_is_an_empty_manifest(void)
+{
+    begin();
+    write_segments(1, 3);
+    save();
+    reopen_after("cd " SEGMENTS " && for f in * redone x ffffffffffffffff; do seq 99 >$f; done");
+    check(manifest.head.series == 0 && !has(1));
+    end();
+}
+
+static void
+an_illegal_path_is_dropped_despite_a_right_checksum(void)
+{
+    begin();
+    manifest_announce(&manifest, &(struct item){ .row.path = view_of("/../out") });
+    run_round();
+    reopen_after("true");
+    check(!manifest_get(&manifest, "/../out", &found));
+    end();
+}
+
+static const struct test tests[] = {
+    { "a start with an index reads only the later segments",
+        a_start_with_an_index_reads_only_the_later_segments },
+    { "a lost index is built again", a_lost_index_is_built_again },
+    { "a torn last segment is written again", a_torn_last_segment_is_written_again },
+    { "a gap ends the series until a sweep is complete",
+        a_gap_ends_the_series_until_a_sweep_is_complete },
+    { "the index follows a place that was set back", the_index_follows_a_place_that_was_set_back },
+    { "a sweep keeps all items, and its segments do not grow with their number",
+        a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number },
+    { "a result is written only after the flush of its file",
+        a_result_is_written_only_after_the_flush_of_its_file },
+    { "an announcement keeps the copy, and a late result keeps the announcement",
+        an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement },
+    { "garbage is an empty manifest", garbage_is_an_empty_manifest },
+    { "an illegal path is dropped despite a right checksum",
+        an_illegal_path_is_dropped_despite_a_right_checksum },
+};
+
+TEST_MAIN(tests)

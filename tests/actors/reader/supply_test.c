@@ -1,0 +1,106 @@
+/* The bytes that a backup gets for a PULL. The backup may be hostile. */
+
+#include "actors/backup/backup.h"
+#include "actors/backup/item.h"
+#include "actors/encryption/form.h"
+#include "conf/conf.h"
+#include "tests/actors/support/reader_place.h"
+#include "tests/check.h"
+
+#define PATH "/default/resources/a.txt"
+#define CONTENT_TEXT "one\ntwo\n"
+
+static struct inbox *backups[2];
+static struct view got; /* the bytes of the last PIECE */
+
+static void
+begin(void)
+{
+    begin_reader();
+    backups[PLAIN_BACKUP] = inbox_open("backup/0");
+    backups[ENCRYPTED_BACKUP] = inbox_open("backup/1");
+}
+
+static void
+end(void)
+{
+    end_reader();
+    inbox_close(&backups[PLAIN_BACKUP]);
+    inbox_close(&backups[ENCRYPTED_BACKUP]);
+}
+
+/* Ask for the version with this content. A proof guesses only the bytes from the offset on. */
+static enum outcome
+pull(unsigned backup, enum pull_kind kind, const char *path, const char *content, uint64_t offset)
+{
+    static uint64_t ticket;
+    const struct form form = form_of(reader_conf, backup);
+    struct fingerprint version = { .size = strlen(content) };
+    struct bytes item = { NULL, 0, 0 };
+
+    content_hash_of(view_of(kind == PULL_PROOF ? content + offset : content), version.hash);
+    form_hash(&form, path, &version);
+    item_pack(&(struct item){ .row = { .path = view_of(path),
+                                  .size = version.size,
+                                  .hash = content_hash_view(version.hash) } },
+        &item);
+    tell_reader(&(struct message){ .tag = PULL,
+        .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096 } });
+    bytes_free(&item);
+    check(hear(backups[backup])->tag == PIECE && envelope_message(heard)->piece.ticket == ticket);
+    got = body_view(envelope_body(heard));
+    check(envelope_message(heard)->piece.outcome == DONE || got.length == 0);
+    return envelope_message(heard)->piece.outcome;
+}
+
+static void
+a_backup_gets_no_bytes_of_an_excluded_or_internal_file(void)
+{
+    begin();
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 4) == DONE && view_is(got, "two\n"));
+    for (enum pull_kind kind = PULL_CONTENT; kind <= PULL_PROOF; kind++) {
+        check(pull(PLAIN_BACKUP, kind, "/default/resources/a-b.md", "TWO\n", 0) ==
+            (kind == PULL_CONTENT ? REFUSED : DONE));
+        check(got.length == 0);
+        check(pull(PLAIN_BACKUP, kind, "/default/resources/.knarr-place", "two\n", 0) == REFUSED);
+        check(pull(PLAIN_BACKUP, kind, "/default/.." PATH, CONTENT_TEXT, 0) == REFUSED);
+    }
+    end();
+}
+
+static void
+an_encrypted_backup_never_gets_plain_bytes(void)
+{
+    struct bytes plain = { NULL, 0, 0 };
+
+    begin();
+    check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 0) == DONE);
+    check(!memmem(got.at, got.length, CONTENT_TEXT, strlen(CONTENT_TEXT)));
+    check(cipher_decrypt(reader_conf->keys, PATH, got, &plain, &reader_report) == DONE);
+    check(view_is(bytes_view(&plain), CONTENT_TEXT));
+    check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 4) == REFUSED);
+    check(pull(ENCRYPTED_BACKUP, PULL_CONTENT, PATH, "one\nTWO\n", 0) == REFUSED);
+    check(pull(ENCRYPTED_BACKUP, PULL_PROOF, PATH, CONTENT_TEXT, 0) == DONE && got.length == 0);
+    bytes_free(&plain);
+    end();
+}
+
+/* Otherwise, a worker could guess an excluded file byte by byte, from its end. */
+static void
+a_proof_confirms_no_guess_of_a_part_of_a_file(void)
+{
+    begin();
+    check(pull(PLAIN_BACKUP, PULL_PROOF, "/default/resources/a-b.md", "T", 0) == REFUSED);
+    check(pull(PLAIN_BACKUP, PULL_PROOF, "/default/resources/a-b.md", "???\n", 3) == REFUSED);
+    end();
+}
+
+static const struct test tests[] = {
+    { "a backup gets no bytes of an excluded or internal file",
+        a_backup_gets_no_bytes_of_an_excluded_or_internal_file },
+    { "an encrypted backup never gets plain bytes", an_encrypted_backup_never_gets_plain_bytes },
+    { "a proof confirms no guess of a part of a file",
+        a_proof_confirms_no_guess_of_a_part_of_a_file },
+};
+
+TEST_MAIN(tests)
