@@ -276,7 +276,7 @@ struct backend_args {
     uint64_t keep_days;
 
     struct bucket *bucket;     /* s3 */
-    struct proxy_route *route; /* proxy: see actors/place/proxy.h; or NULL */
+    struct proxy_route *route; /* proxy: see actors/prover/proxy.h; or NULL */
     struct encrypted_args encrypted;
     const struct backend_kind *wraps; /* tiered: the kind that stores the files that are here */
     struct fallback *fallback;        /* tiered: if NULL, reads of stubs end with ELSEWHERE */

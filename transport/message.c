@@ -228,11 +228,11 @@ message_pack(const struct message *message, void *into, size_t size)
     return room.used;
 }
 
-/* A peer with a different protocol version may have more fields, and must get a refusal. */
+/* Another version of a protocol or format may have more fields, and must get a refusal. */
 static bool
 may_have_more(enum message_tag tag)
 {
-    return tag == GREET || tag == HAIL || tag == ADMIT;
+    return tag == GREET || tag == HAIL || tag == ADMIT || tag == SEGMENT;
 }
 
 /* Find the tag for a name and a number of fields, or MESSAGE_TAGS. */

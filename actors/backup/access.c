@@ -1,5 +1,5 @@
 /*
- * access - lookups, reads and listings of the stored files, for a proxy (actors/place/proxy.h).
+ * access - lookups, reads and listings of the stored files, for a proxy (actors/prover/proxy.h).
  *
  * A backup that is paused or down opens its place only for the moment of a request. So a disk can
  * be unmounted during a pause, and a read-only disk still answers.
@@ -7,8 +7,6 @@
  * A command may also change the marker, the guard and the doctor's test files, and no other path.
  */
 #include "actors/backup/backup_internal.h"
-
-#include "actors/place/proxy.h"
 
 enum { READ_BYTES_MAX = 4 << 20, NAMES_MAX = 256 };
 
@@ -67,6 +65,27 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         backup_post(self, "prover", message, &body);
     } while (m->continues);
     access_free(self, access);
+}
+
+/* Append a FOUND. The attributes may be NULL. */
+static void
+found_pack(const char *name, const struct entry *entry, const struct attributes *attributes,
+    struct bytes *packed)
+{
+    message_append(&(struct message){ .tag = FOUND,
+                       .found = { .name = view_of(name),
+                           .is_directory = entry->is_directory,
+                           .mode = entry->mode,
+                           .size = entry->size,
+                           .mtime_ns = entry->mtime_ns,
+                           .version = entry->version,
+                           .is_dated_late = entry->is_dated_late,
+                           .has_no_mode = entry->has_no_mode,
+                           .least_ns = entry->least_ns,
+                           .most_ns = entry->most_ns,
+                           .lacks_attributes = attributes && attributes->are_unsupported,
+                           .attributes = attributes ? attributes_view(attributes) : view_of("") } },
+        packed);
 }
 
 static enum outcome

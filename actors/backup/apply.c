@@ -39,7 +39,8 @@ is_comparison(const struct job *job)
 
     if (job->offer.checks || (job->old.copy.exists && row->seq <= job->old.copy.seq))
         return true;
-    if (job->offer.evicts && row->seq == job->old.row.seq)
+    if (job->offer.evicts && row->kind != REMOVE && row->seq == job->old.row.seq &&
+        (job->old.row.state == ITEM_APPLIED || !job->old.copy.exists))
         return true;
     return head->compares &&
         (row->position <= head->since || row->seq == 0 ||

@@ -272,8 +272,10 @@ on_tune(void *arg, struct envelope *envelope)
     if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
         self->tune.window_bytes = self->args.window_bytes;
     rate_set(&self->pulls.rate, m->rate);
-    if (m->paused)
-        end_session_cleanly(self);
+    if (!m->paused)
+        return;
+    end_session_cleanly(self);
+    self->down.text[0] = '\0';
 }
 
 static void

@@ -4,7 +4,7 @@
  * The state of a backup, shared by
  *
  *     backup.c    the actor: a session begins and ends
- *     claim.c  the marker: is this place ours?
+ *     claim.c     the marker: is this place ours?
  *     jobs.c      the rows under way, and their order
  *     rounds.c    segment, flush, PROGRESS
  *     apply.c     makes one path equal to its row

@@ -106,6 +106,13 @@ manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, si
         catalog_items(self->index, &search, found);
 }
 
+void
+manifest_find_wanting(struct manifest *self, struct view hash, size_t limit, struct bytes *found)
+{
+    catalog_items(self->index,
+        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = limit }, found);
+}
+
 bool
 manifest_wants(struct manifest *self, struct view hash, const char *except)
 {
@@ -113,8 +120,7 @@ manifest_wants(struct manifest *self, struct view hash, const char *except)
     struct item item = { .path = NULL };
     bool is_wanted = false;
 
-    catalog_items(self->index,
-        &(struct item_search){ ITEMS_WANTING, .number = number_of(hash), .limit = 2 }, &found);
+    manifest_find_wanting(self, hash, 2, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
         is_wanted |= strcmp(item.path, except) != 0;
     bytes_free(&found);
@@ -385,7 +391,10 @@ read_segment(struct blocking place, uint64_t number, struct segment *segment, st
     return DONE;
 }
 
-/* An announcement says nothing about the copy. A result may follow the next row's announcement. Returns the bytes of valid items. */
+/*
+ * An announcement says nothing about the copy. A result may follow the next row's announcement.
+ * Returns the bytes of valid items.
+ */
 static size_t
 replay_items(struct manifest *self, struct view items)
 {

@@ -54,8 +54,10 @@ bool manifest_get(struct manifest *, const char *path, struct item *); /* as ite
 /* Append up to `limit` items whose copies may have this content, from this change on. */
 void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, size_t limit,
     struct bytes *found);
-bool manifest_wants(struct manifest *, struct view hash,
-    const char *except); /* a failed path does */
+/* Append up to `limit` unfinished items whose rows may have this hash. */
+void manifest_find_wanting(struct manifest *, struct view hash, size_t limit, struct bytes *found);
+/* True if such an item exists at another path. */
+bool manifest_wants(struct manifest *, struct view hash, const char *except);
 
 void manifest_announce(struct manifest *, const struct item *);
 /* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */

@@ -11,6 +11,7 @@
 #include "transport/link.h"
 
 #include <uthash.h>
+#include <utlist.h>
 
 enum { SUPPLIES_MAX = 2048 }; /* for one backup, which runs fewer jobs */
 
@@ -19,6 +20,7 @@ struct supply {
     struct supply_key {
         uint64_t backup, ticket;
     } key;
+    struct supply *prev, *next; /* in `waiting` */
     struct supplies *all;
     struct conf *conf; /* held */
     unsigned backup;
@@ -29,7 +31,7 @@ struct supply {
     uint64_t offset, end; /* in the bytes that are read */
     uint64_t size;        /* of the stored file */
     uint64_t credit;
-    bool has_news, is_cancelled;
+    bool has_news, is_cancelled, may_read;
     struct entry entry;
     struct content_hash *plain, *stored; /* or NULL */
     struct decryptor *decryptor;         /* if the primary's bytes pass */
@@ -43,6 +45,8 @@ struct supplies {
     struct backend **primary;
     struct fibers fibers;
     struct supply *by_key;
+    struct supply *waiting;     /* for a connection to the primary's bucket */
+    uint64_t reads;             /* under way */
     size_t counts[BACKUPS_MAX]; /* by slot */
 };
 
@@ -100,6 +104,33 @@ refuse(const struct supply *self, struct report *report)
         path_excerpt(self->wanted.path).text);
 }
 
+/* Backups get half of the connections to a bucket, so that clients do not wait behind a fill. */
+static enum outcome
+read_in_turn(struct supply *self, struct reading *reading, struct report *report)
+{
+    struct supplies *all = self->all;
+    const struct bucket *bucket = self->conf->primary.bucket;
+    enum outcome outcome;
+    struct supply *next;
+
+    self->may_read =
+        !bucket || fiber_is_cancelled(self->fiber) || 2 * all->reads < bucket->connections;
+    all->reads += self->may_read;
+    if (!self->may_read)
+        DL_APPEND(all->waiting, self);
+    fiber_wait(self->fiber, &self->may_read);
+    outcome =
+        blocking_read((struct blocking){ all->kind, *all->primary, self->fiber }, reading, report);
+    next = fiber_is_cancelled(self->fiber) ? NULL : all->waiting; /* all jobs end together */
+    all->reads -= !next;
+    if (next) {
+        DL_DELETE(all->waiting, next);
+        next->may_read = true;
+        fiber_wake_later(next->fiber);
+    }
+    return outcome;
+}
+
 /* The hash decides, so damage in the head keeps no right tail away. A proof asks no backup. */
 static enum outcome
 read_next(struct supply *self, struct reading *reading, struct bytes *into, struct report *report)
@@ -112,13 +143,12 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
     into->length = 0;
     reading->into = bytes_more(into, reading->length + 1);
-    outcome = blocking_read((struct blocking){ self->all->kind, *self->all->primary, self->fiber },
-        reading, report);
+    outcome = read_in_turn(self, reading, report);
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "%s is missing on the primary, though no client removed the file. Run knarr verify "
-            "--repair, or knarr rm",
+            "--repair, or write the file again",
             path_excerpt(reading->path).text);
     if (outcome != DONE)
         return outcome;

@@ -17,7 +17,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/place/proved.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "backends/backend.h"
 #include "base/clock.h"
 
@@ -245,7 +245,6 @@ copies_read(struct request *r, const struct message_read_copy *m)
                 .path = view_of(r->path),
                 .offset = m->offset,
                 .length = m->length,
-                .named = true,
                 .content_id = m->content_id },
         });
 }

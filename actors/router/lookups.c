@@ -517,8 +517,7 @@ on_repair(void *arg, struct envelope *envelope)
     send_journal(r->router,
         &(struct message){
             .tag = ENQUEUE,
-            .enqueue = { r->number, m->path, m->backup, m->size < INT64_MAX ? m->size : 0,
-                m->compares },
+            .enqueue = { r->number, m->path, m->backup },
         },
         NULL);
 }

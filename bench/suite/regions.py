@@ -39,9 +39,9 @@ def command(programs, place, *words):
 class Far:
     """A server at home, whose only backup is far away, and not there before the `with` in it."""
 
-    def __init__(self, bench, net, place):
-        self.net, self.place, self.programs = net, place, bench.programs
-        self.server = Server(bench.programs, place, backups=0, items=[FAR], knarr={
+    def __init__(self, programs, net, place):
+        self.net, self.place, self.programs = net, place, programs
+        self.server = Server(programs, place, backups=0, items=[FAR], knarr={
             'worker_endpoint': f'tcp://{net.address("home")}:{PORT}', 'worker_curve_dir': os.path.join(place, 'keys')})
 
     def __enter__(self):
@@ -89,7 +89,7 @@ def by_backlog(bench, net, source, count, size, again=False):
     """What was written while the worker was away, from when it dials to when it has all.
     `again`: and then the same once more, now that it is there, from when the server has it."""
     def run(_):
-        with Far(bench, net, bench.image.directory(bench.unique('far'))) as far:
+        with Far(bench.programs, net, bench.image.directory(bench.unique('far'))) as far:
             worker = far.worker()  # it was there before
             far.server.load('fill', 'first', count=1, drains='yes')
             worker.terminate()

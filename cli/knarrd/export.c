@@ -3,7 +3,7 @@
 #include "actors/journal/journal.h"
 #include "actors/openviking/redirectmap.h"
 #include "actors/openviking/state.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "backends/tiered/tiered.h"
 #include "base/memory.h"
 #include "cli/knarr/output/text.h"

@@ -7,7 +7,7 @@
 
 #include "cli/knarrd/export.h"
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/names/uri.h"

@@ -4,9 +4,9 @@
 
 #include "cli/knarrd/verify.h"
 
-#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
+#include "actors/prover/proxy.h"
 #include "backends/backend.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"

@@ -1,6 +1,6 @@
 /* A proxy believes only answers that fit the request. The test acts as a worker that lies. */
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 
 #include "tests/check.h"
 
@@ -88,7 +88,7 @@ a_read_takes_no_more_bytes_than_were_asked_for(void)
     struct bytes entry = { NULL, 0, 0 };
 
     begin();
-    found_pack("", &(struct entry){ .size = 4 }, NULL, &entry);
+    message_append(&(struct message){ .tag = FOUND, .found.size = 4 }, &entry);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         char into[16] = "";
         struct reading reading = { .path = "/f", .into = into, .length = 4, .ended = on_read };
@@ -127,7 +127,7 @@ a_listing_takes_only_legal_names_in_order(void)
         struct bytes names = { NULL, 0, 0 };
 
         for (const char *const *name = rows[i]; *name; name++)
-            found_pack(*name, &(struct entry){ .size = 1 }, NULL, &names);
+            message_append(&(struct message){ .tag = FOUND, .found.name = view_of(*name) }, &names);
         proxy_kind.list(proxy, &listing);
         check(answer((struct message_accessed){ .more = true }, bytes_view(&names)) ==
             (i == 0 ? DONE : RETRY));

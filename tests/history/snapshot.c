@@ -13,6 +13,8 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#define MOVED ".knarr-moved"
+
 void
 hash_print(const void *bytes, size_t length, char hash[33])
 {
@@ -72,7 +74,19 @@ snapshot_skips(const char *name)
     for (size_t i = 0; i < sizeof whole / sizeof *whole; i++)
         if (strcmp(name, whole[i]) == 0)
             return true;
-    return strncmp(name, ".knarr", 6) == 0;
+    return strncmp(name, ".knarr", 6) == 0 && strcmp(name, MOVED) != 0;
+}
+
+bool
+snapshot_is_moved(const char *path)
+{
+    return strncmp(path, "/" MOVED, sizeof MOVED) == 0;
+}
+
+const char *
+snapshot_owner(const char *path)
+{
+    return snapshot_is_moved(path) ? "/default/resources" : path;
 }
 
 static bool
@@ -93,7 +107,7 @@ decrypt(struct view *bytes, struct bytes *plain, const char *path)
     if (!file || !cipher_is_encrypted(*bytes))
         return;
     if ((!keys && keys_read(file, &keys, &report) != DONE) ||
-        cipher_decrypt(keys, path, *bytes, plain, &report) != DONE) {
+        cipher_decrypt(keys, snapshot_owner(path), *bytes, plain, &report) != DONE) {
         fprintf(stderr, "%s: %s\n", path, report.text);
         return;
     }

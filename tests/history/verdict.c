@@ -18,6 +18,7 @@ const char *const rule_names[RULES] = {
     [RULE_DIFFERS] = "H5 differs",
     [RULE_STALE] = "I4 stale",
     [RULE_COUNTERS] = "I10 counters",
+    [RULE_DESTROYED] = "I13 destroyed",
 };
 
 void

@@ -24,6 +24,7 @@ enum rule {
     RULE_DIFFERS,   /* H5: an idle backup differs from the primary */
     RULE_STALE,     /* I4: a read returned an older version than allowed */
     RULE_COUNTERS,  /* I10: counters do not add up */
+    RULE_DESTROYED, /* I13: a backup has lost content that no client has replaced or removed */
     RULES
 };
 

@@ -5,6 +5,8 @@
 
     story.py PROGRAMS [PART OF A SENTENCE]
 
+With KNARR_STORY_WORKERS=1, every backup in a directory is at a worker of its own.
+
 Every process that this starts, it ends.  A wait polls a condition with a deadline
 that only what hangs will meet: a busy machine may take a hundred times as long as
 an idle one, so no sentence hangs on how many seconds something took.
@@ -25,6 +27,7 @@ import traceback
 # How long one step may take.
 PATIENCE_SECONDS = int(os.environ.get("KNARR_STORY_PATIENCE", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
+AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
 END_SECONDS = 20
 DISK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../services/disk")
 LOG_BYTES = 6000  # of its end, told with a failure
@@ -46,6 +49,11 @@ class LeftOut(Exception):
 def needs_root():
     if os.geteuid() != 0:
         raise LeftOut("needs root")
+
+
+def needs_no_worker(reason):
+    if AT_WORKERS:
+        raise LeftOut("not at a worker: " + reason)
 
 
 def until(condition, what, seconds=PATIENCE_SECONDS):
@@ -75,6 +83,42 @@ def has(text, *parts):
         assert part in text, "%r is not in:\n%s" % (part, text)
 
 
+class Workers:
+    """The workers for KNARR_STORY_WORKERS. They run while the server or a command runs."""
+
+    OWN = ("backend", "local", "flaky", "keep_days")  # the settings that move to the worker
+
+    def __init__(self, place):
+        self.place = place
+        self.wanted = []  # the text of each configuration
+        self.running = {}  # by that text
+
+    def take(self, items):
+        """Returns the items for the server."""
+        taken = [item for item in items if "local" in item or item.get("flaky", {}).get("place", "").startswith("local:")]
+        self.wanted = [json.dumps({"server": "ipc://" + self.place.path("data/.knarr/workers.sock"), "backup": {
+            key: item[key] for key in ("name", *self.OWN) if key in item}}) for item in taken]
+        return [{**{key: item[key] for key in item if key not in self.OWN}, "backend": "remote"} if item in taken else item
+                for item in items]
+
+    def start(self):
+        place = self.place
+        self.stop(spared=self.wanted)
+        for text in set(self.wanted) - set(self.running):
+            conf = place.path("worker-%s.conf" % json.loads(text)["backup"]["name"])
+            replace(conf, text)
+            self.running[text] = subprocess.Popen(
+                [os.path.join(place.programs, "knarr-worker"), "--config", conf], cwd=place.directory,
+                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=place.log,
+                env={**place.environment(), **place.server_environment}, **place.as_user)
+
+    def stop(self, how=signal.SIGTERM, spared=()):
+        for text, worker in list(self.running.items()):
+            if text not in spared or worker.poll() is not None:
+                self.running.pop(text).send_signal(how)
+                end_gently(worker)
+
+
 class Place:
     def __init__(self, programs, directory):
         self.programs = programs
@@ -82,6 +126,7 @@ class Place:
         self.conf = os.path.join(directory, "ov.conf")
         self.servers = []
         self.clients = []
+        self.workers = Workers(self)
         self.server_environment = {}
         self.as_user = {}  # or nobody(): servers are not root
         self.before = []  # a command that runs the server
@@ -109,6 +154,8 @@ class Place:
                     "read_patience_ms": PATIENCE_SECONDS * 1000, **(knarr or {})}
         if items is None:
             items = [backup("b1", self.path("b1"))]
+        if AT_WORKERS:
+            items = self.workers.take(items)
         both = {**self.primary, "knarr": settings, **(agfs or {})}
         if items:
             both["backups"] = {"retry_interval_ms": 50, "retry_backoff_base_ms": 10,
@@ -133,6 +180,7 @@ class Place:
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log,
             env={**self.environment(), **self.server_environment}, **self.as_user)
         self.servers.append(server)
+        self.workers.start()
         return server
 
     def nobody(self):
@@ -167,6 +215,7 @@ class Place:
                 server.kill()
                 server.wait()
             server.stdout.close()
+            self.workers.stop(how)
 
     def said(self):
         """All that servers and workers have logged."""
@@ -178,10 +227,16 @@ class Place:
     # ---- its clients -----------------------------------------------------------------------
 
     def run(self, *words, stdin=None, name="knarr", patience=PATIENCE_SECONDS, **more):
-        return subprocess.run(
-            [os.path.join(self.programs, name), *words], cwd=self.directory, input=stdin,
-            stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
-            timeout=patience, env=self.environment(), **more)
+        if not self.servers or "reload" in words:
+            self.workers.start()
+        try:
+            return subprocess.run(
+                [os.path.join(self.programs, name), *words], cwd=self.directory, input=stdin,
+                stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
+                timeout=patience, env=self.environment(), **more)
+        finally:
+            if not self.servers:
+                self.workers.stop()
 
     def knarr(self, *words, code=0, stdin=None, name="knarr"):
         """Standard output as text; the exit status must be as told."""
@@ -265,6 +320,7 @@ class Place:
         for server in self.servers:
             end_gently(server)
             server.stdout.close()
+        self.workers.stop()
         self.log.close()
         for path in self.disks:
             subprocess.run([DISK, "off", path], check=True)

@@ -57,7 +57,9 @@ feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row 
     const bool is_file = row->kind != MKDIR && row->kind != REMOVE;
     struct fingerprint version = { .size = row->size };
     struct attributes attributes;
-    const uint64_t label = form_attributes(&form, row->path, row->attributes, &attributes);
+    const bool is_excluded = feed_excludes(self, b, row);
+    const uint64_t label =
+        form_attributes(&form, row->path, is_excluded ? view_of("") : row->attributes, &attributes);
 
     memcpy(version.hash, row->hash, sizeof row->hash);
     form_hash(&form, row->path, &version);
@@ -75,7 +77,7 @@ feed_pack_item(const struct journal *self, unsigned b, const struct catalog_row 
                            .hash = is_file ? content_hash_view(version.hash) : view_of(""),
                            .attributes = attributes_view(&attributes),
                            .label = label,
-                           .excluded = feed_excludes(self, b, row) } },
+                           .excluded = is_excluded } },
         packed);
 }
 

@@ -320,6 +320,8 @@ lower_horizon(void *context, const struct catalog_backup *row)
         if (!self->backups[b].receives || (!is_in_use && !is_disk_of(row, self->backups[b].name)))
             continue;
         standing = load_standing(self->catalog, row->id);
+        if (standing.cursor < standing.saved) /* the failed paths have not come yet */
+            standing.saved = standing.cursor;
         if (standing.saved < horizon->position &&
             (is_in_use || clock_wall_ns() / 1000000000 < standing.seen_s + DISK_AWAY_S))
             horizon->position = standing.saved;

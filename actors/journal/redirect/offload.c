@@ -354,6 +354,24 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
         NULL);
 }
 
+/* The file is no longer missing. Backups have passed over a row from before a restore. */
+static void
+note_mended(struct journal *self, const char *path)
+{
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position) {
+        row.position = 0;
+        catalog_row_put(self->catalog, &row);
+    }
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        catalog_held_delete(self->catalog, self->ids[b], path);
+        feed_post(self, b, (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) },
+            NULL);
+    }
+    journal_touch(self);
+}
+
 /* The store fetches the content. */
 static struct offload_task *
 send_recall(struct journal *self, const char *path, bool is_stub, bool is_damaged)
@@ -438,11 +456,8 @@ offload_flushed(struct journal *self, const struct message_flushed *m)
         for (unsigned b = 0; b < self->backup_count && task->rewrites; b++)
             feed_suspect(self, b, task->path); /* a copy may have the old encryption */
     }
-    for (unsigned b = 0; b < self->backup_count && task->is_mend && m->outcome == DONE; b++) {
-        catalog_held_delete(self->catalog, self->ids[b], task->path); /* no longer missing */
-        feed_post(self, b,
-            (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(task->path) }, NULL);
-    }
+    if (task->is_mend && m->outcome == DONE)
+        note_mended(self, task->path);
     send_recalled(self, task->request, m->outcome, m->cause, m->reason);
     offload_task_end(self, task);
     offload_soon(self);

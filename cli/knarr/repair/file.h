@@ -91,7 +91,7 @@ void inspect_copy(struct knarr *, const char *path, const char *backup, uint64_t
 /* `backup` NULL: `path` is a URI, and the primary answers. */
 struct attributes_seen inspect_attributes(struct knarr *, const char *path, const char *backup);
 /* REMEDY_COPY, REMEDY_COMPARE or REMEDY_HOLD; or REMEDY_MEND with the backup "". */
-enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup, enum remedy,
+enum knarr_outcome order_copy(struct knarr *, const struct file *, const char *backup,
     struct knarr_result *);
 /*
  * REMEDY_WRITE.  `source`: the name of the backup with file.right.  DONE: the primary has the file.

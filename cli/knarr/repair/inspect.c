@@ -243,14 +243,11 @@ inspect_attributes(struct knarr *knarr, const char *path, const char *backup)
 /* ---- remedies ---------------------------------------------------------------------------- */
 
 enum knarr_outcome
-order_copy(struct knarr *knarr, const struct file *file, const char *backup, enum remedy remedy,
+order_copy(struct knarr *knarr, const struct file *file, const char *backup,
     struct knarr_result *result)
 {
     const struct message request = { .tag = REPAIR,
-        .repair = { .path = view_of(file->path),
-            .backup = view_of(backup),
-            .size = file->right ? file->right->size : 0,
-            .compares = remedy == REMEDY_COMPARE || remedy == REMEDY_MEND } };
+        .repair = { .path = view_of(file->path), .backup = view_of(backup) } };
 
     return pages_ask(knarr, &request, result);
 }

@@ -259,7 +259,7 @@ mend_copy(struct repair *self, const struct copy *copy, const struct knarr_resul
 
     if (written->outcome == KNARR_DONE && copy->remedy != REMEDY_NONE &&
         copy->remedy != REMEDY_WRITE && copy->backup != ON_PRIMARY)
-        order_copy(self->call->knarr, file, name_of(self, copy->backup), copy->remedy, &result);
+        order_copy(self->call->knarr, file, name_of(self, copy->backup), &result);
     if (copy->remedy == REMEDY_NONE) {
         print_finding(self, &order, &self->left, copy->advice);
     } else if (written->outcome != KNARR_DONE || result.outcome != KNARR_DONE) {
@@ -301,7 +301,7 @@ mend(struct repair *self, const char *path, uint64_t suspected)
     }
     self->skipped += (file->record.pending & suspected) != 0;
     if (needs(file, REMEDY_MEND))
-        order_copy(self->call->knarr, file, "", REMEDY_MEND, &written);
+        order_copy(self->call->knarr, file, "", &written);
     else if (needs(file, REMEDY_WRITE))
         written.outcome = write_again(self, &written);
     for (const struct copy *copy = file->copies; copy < file->copies + file->count; copy++)

@@ -6,9 +6,9 @@
 
 #include "actors/openviking/metafile.h"
 #include "actors/openviking/redirectmap.h"
-#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
 #include "actors/policy/plan.h"
+#include "actors/prover/proxy.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"

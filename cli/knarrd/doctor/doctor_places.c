@@ -4,7 +4,7 @@
 
 #include "cli/knarrd/doctor/doctor_checks.h"
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"
 #include "cli/knarrd/places/child.h"

@@ -8,8 +8,8 @@
 #include "cli/knarrd/keys/keyring.h"
 
 #include "actors/place/aside.h"
-#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
+#include "actors/prover/proxy.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "cli/knarrd/ask.h"

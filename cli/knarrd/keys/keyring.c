@@ -1,6 +1,6 @@
 #include "cli/knarrd/keys/keyring.h"
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"

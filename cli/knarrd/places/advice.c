@@ -1,7 +1,7 @@
 #include "cli/knarrd/places/advice.h"
 
-#include "actors/place/proxy.h"
 #include "actors/place/walk.h"
+#include "actors/prover/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"

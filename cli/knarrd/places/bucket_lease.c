@@ -1,6 +1,6 @@
 #include "cli/knarrd/places/bucket_lease.h"
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"

@@ -2,7 +2,7 @@
 
 #include "actors/journal/journal.h"
 #include "actors/openviking/redirectmap.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/log.h"
 #include "base/memory.h"

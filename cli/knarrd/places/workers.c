@@ -1,6 +1,6 @@
 #include "cli/knarrd/places/workers.h"
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 

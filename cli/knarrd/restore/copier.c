@@ -83,6 +83,12 @@ enum {
     FAILURES_MAX = 16, /* in a row: the source is gone */
 };
 
+static const char *
+source_path(const struct copier *copier, const char *path)
+{
+    return copier->content ? copier->content : path;
+}
+
 static struct copy *
 copy_of(void *member, size_t offset)
 {
@@ -259,7 +265,8 @@ read_piece(struct copy *copy)
 
     if (!copy->piece)
         copy->piece = memory_resize(NULL, size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES);
-    copy->reading = (struct reading){ .path = copy->path,
+    copy->reading = (struct reading){ .path = source_path(copy->all->copier, copy->path),
+        .owner = copy->path,
         .offset = copy->given,
         .into = copy->piece,
         .length = size < PIECE_BYTES ? (size_t) size + 1 : PIECE_BYTES,
@@ -311,7 +318,8 @@ look_here(struct copy *copy)
 {
     struct copier_side *source = &copy->all->copier->source;
 
-    copy->here = (struct lookup){ .path = copy->path, .ended = on_looked_here };
+    copy->here = (struct lookup){ .path = source_path(copy->all->copier, copy->path),
+        .ended = on_looked_here };
     copy->next = compare;
     copy->is_waiting = true;
     source->kind->lookup(source->backend, &copy->here);
@@ -529,7 +537,8 @@ copier_run(struct copier *self, struct report *report)
 
     all->copier = self;
     all->report = report;
-    outcome = backend_look(self->listed.kind, self->listed.backend, self->start, &entry, report);
+    outcome = backend_look(self->listed.kind, self->listed.backend, source_path(self, self->start),
+        &entry, report);
     walk_init(walk, self->listed.kind, self->listed.backend, self->start, view_of(""));
     if (outcome != DONE)
         all->outcome = outcome;

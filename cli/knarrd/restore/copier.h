@@ -26,6 +26,7 @@ struct copier {
     struct copier_side listed; /* the source again, for the walk */
     bool is_encrypted;         /* the source may have encrypted files */
     const char *start;         /* copy files at and below this path */
+    const char *content;       /* the source has the file `start` under this name; or NULL */
     bool is_whole;             /* existing directories get the source's mode and time, too */
     bool takes_foreign;        /* also copy entries at the top that are no accounts */
     /* Called by copier_count() for each foreign entry that is left out; may be NULL. */

@@ -1,7 +1,7 @@
 #include "cli/knarrd/restore/restore_internal.h"
 
 #include "actors/journal/journal.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -173,6 +173,8 @@ copy_whole(struct restore *self, struct report *report)
         outcome = copier_run(&self->copier, report);
     progress_end(&self->progress);
     if (outcome == DONE)
+        outcome = restore_moved(self, self->backup, &self->copier, report);
+    if (outcome == DONE)
         restore_from_others(self);
     if (outcome == DONE) /* again, with the highest change that came back */
         outcome = restore_mark(self, &self->conf->primary, report);
@@ -191,6 +193,8 @@ copy_more(struct restore *self, struct report *report)
     if (outcome == DONE)
         outcome = copier_run(&self->copier, report);
     progress_end(&self->progress);
+    if (outcome == DONE)
+        outcome = restore_moved(self, self->backup, &self->copier, report);
     if (outcome == DONE && self->options->is_newer && !self->options->uri &&
         self->copier.failed == 0) /* otherwise the backup still has newer files */
         outcome = restore_catch_up(self, report);

@@ -9,7 +9,7 @@
  * Afterwards, the workspace has one backup less.
  */
 
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/restore/restore_internal.h"
@@ -128,6 +128,8 @@ restore_in_place(struct restore *self, struct report *report)
         outcome = check_primary(self, report);
     if (outcome == DONE)
         outcome = restore_settle(self->conf, self->backup, report);
+    if (outcome == DONE)
+        outcome = restore_moved(self, self->backup, NULL, report);
     if (outcome == DONE)
         restore_look_at_others(self);
     if (outcome == DONE)

@@ -98,6 +98,10 @@ void restore_name_better_others(struct restore *);
 /* A client removed the file, and the removal has not reached the backup yet. */
 bool restore_is_removed(const struct restore *, const struct conf_backend *, const char *path);
 
+/* restore_moved.c: call after copier_run(). Warns of content that is left out; NULL copies no file. */
+enum outcome restore_moved(struct restore *, const struct conf_backend *, struct copier *,
+    struct report *);
+
 /* restore_redirects.c: the content stays on this backup, or on other backups in the catalog. */
 bool restore_is_redirected(const struct restore *, const struct conf_backend *, const char *path,
     const struct entry *);

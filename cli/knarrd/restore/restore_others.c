@@ -354,6 +354,8 @@ merge_from(struct restore *self, const struct restore_source *source)
 
     if (outcome == DONE)
         outcome = copier_run(&copier, &report);
+    if (outcome == DONE)
+        outcome = restore_moved(self, source->backup, &copier, &report);
     restore_close(&copier.source);
     restore_close(&copier.listed);
     print_merged(&merge, &copier);

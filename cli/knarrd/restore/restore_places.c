@@ -7,7 +7,7 @@
 
 #include "actors/backup/intake.h"
 #include "actors/journal/journal.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "cli/knarrd/places/identity.h"

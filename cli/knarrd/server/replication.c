@@ -8,8 +8,8 @@
  */
 
 #include "actors/backup/backup.h"
-#include "actors/encryption/prover.h"
 #include "actors/journal/journal.h"
+#include "actors/prover/prover.h"
 #include "actors/runtime/mailbox.h"
 #include "backends/tiered/tiered.h"
 #include "base/clock.h"

@@ -35,8 +35,7 @@ enum { AGAIN_MS = 5000 };    /* until the next attempt to reach the primary */
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
 enum { DESCRIPTORS_PER_S3_CONNECTION = 3 }; /* the socket, and libcurl's pair for a wake-up */
-/* Handles with their own connections: the store and the reader; for the primary also the router. */
-enum { BACKUP_HANDLES = 2, PRIMARY_HANDLES = 3 };
+enum { PRIMARY_HANDLES = 3 }; /* with their own connections: store, reader and router */
 
 static enum outcome
 start_primary_store(struct server *s, struct report *report)
@@ -85,7 +84,7 @@ server_descriptors_needed(const struct conf *conf)
     uint64_t needed = DESCRIPTORS + descriptors_of(&conf->primary, PRIMARY_HANDLES);
 
     for (size_t i = 0; i < conf->backup_count; i++)
-        needed += descriptors_of(&conf->backups[i], BACKUP_HANDLES);
+        needed += descriptors_of(&conf->backups[i], 1);
     return needed;
 }
 

@@ -28,6 +28,8 @@
  *  - A backup that is not idle is checked path by path. The backup must show a version that the
  *    primary had, and never an older version than before. The checker may confuse two versions with
  *    the same content.
+ *  - Content that a backup has shown or acknowledged stays on that backup through a rename, under
+ *    any name, until a client replaces or removes the file.
  *  - File modes are compared only between primary and backup. File times are not compared.
  *  - A snapshot must be taken while no client has an operation in progress.
  */

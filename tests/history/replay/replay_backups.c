@@ -200,6 +200,59 @@ check_acks(struct replay *self, const struct node *node, const int64_t *newest, 
     }
 }
 
+/* The path that surely has this file now; or NULL. */
+static const char *
+path_of(const struct world *world, const struct value *file)
+{
+    for (const struct node *node = world->first; node && file->kind == VALUE_FILE;
+         node = node->next_in_world)
+        if (!node->now.is_anything && node->now.count == 1 && node->now.at->value == file)
+            return node->path;
+    return NULL;
+}
+
+static size_t
+count_holders(const struct snapshot *snapshots, size_t count, const struct value *file)
+{
+    size_t holders = 0;
+
+    for (const struct snapshot *copy = snapshots; copy < snapshots + count; copy++) {
+        size_t i = 0;
+
+        while (i < copy->count && !value_is(file, &copy->at[i]))
+            i++;
+        holders += i < copy->count;
+    }
+    return holders;
+}
+
+/* A rename removes no content. So `wanted` backups still have this version, under any name. */
+static void
+check_kept(struct replay *self, const struct node *node, uint32_t version, size_t wanted,
+    const struct snapshot *snapshots, size_t count)
+{
+    const struct value *file = node->versions[version].value;
+    const char *path = may_have_moved(node, version) ? path_of(&self->world, file) : NULL;
+
+    if (path && count_holders(snapshots, count, file) < wanted)
+        verdict_add(self->verdict, RULE_DESTROYED,
+            "%s: a backup had the content at %s, and has it under no name now", path, node->path);
+}
+
+static void
+check_destroyed(struct replay *self, const struct node *node, const struct sighting *seen,
+    size_t count, const struct snapshot *snapshots)
+{
+    for (size_t i = 0; i < count; i++) {
+        const size_t backup = backup_number(self, seen[i].who);
+
+        if (backup < BACKUPS_MAX && node->seen[backup] > 0 && !seen->is_after_cut)
+            check_kept(self, node, node->seen[backup], 1, &snapshots[i], 1);
+        if (acked_version(node, i + 1) > 0)
+            check_kept(self, node, acked_version(node, i + 1), i + 1, snapshots, count);
+    }
+}
+
 void
 replay_see_backups(struct replay *self, const struct sighting *seen, size_t count,
     const struct snapshot *snapshots)
@@ -210,6 +263,7 @@ replay_see_backups(struct replay *self, const struct sighting *seen, size_t coun
     for (struct node *node = self->world.first; node; node = node->next_in_world) {
         if (!*node->path)
             continue;
+        check_destroyed(self, node, seen, count, snapshots);
         for (size_t i = 0; i < count; i++) {
             const struct found *found = snapshot_find(&snapshots[i], node->path);
             newest[i] = seen->is_after_cut ? see_remains(node, found)
@@ -219,7 +273,8 @@ replay_see_backups(struct replay *self, const struct sighting *seen, size_t coun
     }
     for (size_t i = 0; i < count && !seen->is_after_cut; i++)
         for (size_t j = 0; j < snapshots[i].count; j++)
-            if (!world_find(&self->world, snapshots[i].at[j].path))
+            if (!world_find(&self->world, snapshots[i].at[j].path) &&
+                !snapshot_is_moved(snapshots[i].at[j].path))
                 verdict_add(self->verdict, RULE_NEVER_THERE, "%s on %s: nothing explains it",
                     snapshots[i].at[j].path, seen[i].who);
 }
@@ -231,6 +286,8 @@ replay_see_busy(struct replay *self, const char *backup, const struct snapshot *
         const struct found *found = &copy->at[i];
         const struct node *node = world_find(&self->world, found->path);
 
+        if (snapshot_is_moved(found->path))
+            continue;
         if (!node ||
             (version_find(node, found, (int64_t) node->version_count - 1, 0) < 0 &&
                 see_begun(node, found, false) < 0))
@@ -261,6 +318,6 @@ replay_compare(struct replay *self, const struct snapshot *primary, const char *
             differ(self, backup, a->path, "its mode is another");
     }
     for (size_t i = 0; i < copy->count; i++)
-        if (!snapshot_find(primary, copy->at[i].path))
+        if (!snapshot_find(primary, copy->at[i].path) && !snapshot_is_moved(copy->at[i].path))
             differ(self, backup, copy->at[i].path, "it is there and not on the primary");
 }

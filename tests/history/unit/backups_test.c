@@ -55,6 +55,39 @@ a_backup_never_loses_what_it_had(void)
     check(trial.verdict.counts[RULE_WENT_BACK] == 1);
 }
 
+/* The backup has /a, and then a client renames /a to /b. `kept` is the later name there; or NULL. */
+static size_t
+destroyed_by_rename(const char *kept, bool is_acked)
+{
+    trial_begin();
+    says("b 10 1 0 put 20 /a -");
+    says(is_acked ? "e 11 1 done 1 1 1 none" : "e 11 1 done 1 0 0 none");
+    says("b 20 2 0 rename 0 /a /b");
+    says("e 21 2 done 2 0 0 none");
+    trial_replay();
+    if (!is_acked) {
+        hold_payload(COPY(0), "/a", 1, 20);
+        trial_see_backups(15, 1);
+    }
+    if (kept)
+        hold_payload(COPY(0), kept, 1, 20);
+    trial_see_backups(100, 1);
+    trial_end();
+    check(trial.verdict.total == trial.verdict.counts[RULE_DESTROYED]);
+    return trial.verdict.total;
+}
+
+static void
+a_rename_destroys_no_copy(void)
+{
+    for (int is_acked = false; is_acked <= true; is_acked++) {
+        check(destroyed_by_rename("/a", is_acked) == 0);
+        check(destroyed_by_rename("/b", is_acked) == 0);
+        check(destroyed_by_rename("/.knarr-moved/0123", is_acked) == 0);
+        check(destroyed_by_rename(NULL, is_acked) == 1);
+    }
+}
+
 static void
 a_backup_never_holds_what_the_primary_never_had(void)
 {
@@ -527,6 +560,7 @@ static const struct test tests[] = {
         writes_that_nobody_answered_come_in_any_order_until_the_primary_tells },
     { "what was answered does not come again", what_was_answered_does_not_come_again },
     { "of a crowd a backup may show any outcome", of_a_crowd_a_backup_may_show_any_outcome },
+    { "a rename destroys no copy", a_rename_destroys_no_copy },
     { "a backup at rest equals the primary", a_backup_at_rest_equals_the_primary },
 };
 

@@ -67,8 +67,8 @@ look_read(struct keys *keys, unsigned place, const char *path, struct bytes *con
     bool is_there = read_stored(place, path, keys ? &stored : content);
 
     if (is_there && keys)
-        is_there = cipher_decrypt(keys, path, (struct view){ stored.at, stored.length }, content,
-                       &report) == DONE;
+        is_there = cipher_decrypt(keys, snapshot_owner(path),
+                       (struct view){ stored.at, stored.length }, content, &report) == DONE;
     bytes_free(&stored);
     return is_there;
 }

@@ -167,7 +167,7 @@ def late_write(place):
 def past_refused(place):
     """Such a path would be pending for ever."""
     begin(place)
-    same(ask(place, "REPAIR", "/.knarr-at/1778580123000000000/default/resources/a", "b1", 4, 0)[0][3], "invalid_path")
+    same(ask(place, "REPAIR", "/.knarr-at/1778580123000000000/default/resources/a", "b1")[0][3], "invalid_path")
     place.in_sync()
 
 

@@ -273,7 +273,7 @@ def only_the_backup_has(place, *names):
 
 
 def pruned(place):
-    """With a server and without: the same list, and then the files are gone."""
+    """The command needs the server. After `--yes`, the listed files are gone."""
     two(place)
     fill(place)
     whole = tree(place.path("b"))
@@ -281,36 +281,35 @@ def pruned(place):
     listed = json.loads(place.knarr("prune", "b", "--json"))
     same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "held"), (ROOT + "x", "held")])
     same(place.stop(), 0)
+    has(place.refused("prune", "b", "--yes"), "is the server running?")
+    place.start()
+    place.in_sync()
     same(json.loads(place.knarr("prune", "b", "--json")), listed)
     has(place.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
-    owner = str(os.geteuid() or 65534)  # root prunes for another user
-    for directory in "data", "b":
-        subprocess.run(["chown", "-R", owner, place.path(directory)], check=True)
     has(place.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
-    same(tree(place.path("b")), whole)
-    same(subprocess.run(["find", place.path("data"), place.path("b"), "!", "-user", owner], capture_output=True,
-                        check=True).stdout, b"")
-    has(place.knarr("prune", "b"), "'b' has no file that the primary does not have")
-    only_the_backup_has(place, "x")
-    has(place.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
     place.in_sync()
     same(tree(place.path("b")), whole)
+    has(place.knarr("prune", "b"), "'b' has no file that the primary does not have")
 
 
 def pruned_with_care(place):
-    """Without a server: what came to the primary meanwhile stays, and nothing is removed at another place."""
+    """A file that a client has written meanwhile stays, and another place loses no file."""
     two(place)
     fill(place)
     only_the_backup_has(place, "x", "y")
+    place.write(ROOT + "x", "now the primary has it", "--wait")
     same(place.stop(), 0)
-    shutil.copy(place.path("b/default/resources/x"), place.path("data/viking/default/resources/x"))
     os.rename(place.path("b"), place.path("away"))
-    has(place.refused("prune", "b", "--yes"), "no files of 'b'", "Is its disk mounted?")
     shutil.copytree(place.path("c"), place.path("b"))
-    has(place.refused("prune", "b", "--yes"), "another place than that of 'b'")
-    shutil.rmtree(place.path("b"))
+    other = shutil.copy(place.path("away/default/resources/y"), place.path("b/default/resources"))
+    place.start()
+    has(place.refused("prune", "b", "--yes"), "'b' is not open now")
+    same(os.path.exists(other), True)
+    os.rename(place.path("b"), place.path("other"))
     os.rename(place.path("away"), place.path("b"))
+    place.write(ROOT + "z", "the disk is back", "--wait")
     has(place.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
+    place.in_sync()
     same(os.path.exists(place.path("b/default/resources/x")), True)
     same(os.path.exists(place.path("b/default/resources/y")), False)
 

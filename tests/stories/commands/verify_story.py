@@ -42,7 +42,7 @@ def labelled(place, service):
 
 
 def misnamed(place, service):
-    """The hash is that of what is there: who finds that other bytes came than those that were promised tells none."""
+    """Another program changes the primary's file before the upload. The bucket gets no object with these bytes."""
     with Proxy(service) as proxy:
         place.configure([store(proxy, s3=PARTS)])
         place.start()
@@ -53,9 +53,10 @@ def misnamed(place, service):
             file.write(b"y")
         proxy.judge = lambda method, path: None
         place.start()
-        place.in_sync()
-        same(content(service, "large") == b"y" + b"x" * (12 * MIB - 1), True)
-        same("knarr-sha256" in labels(service, "large"), False)
+        until(lambda: "another program has changed" in place.status("store")["reason"], "the path fails")
+        same(service.ask("HEAD", "/%s/openviking/default/resources/large" % service.bucket)[0], 404)
+        place.knarr("put", "-", ROOT + "large", "--wait", stdin=b"y" * 12 * MIB)
+        same(content(service, "large") == b"y" * 12 * MIB, True)
         same(notes(service), [])
 
 
@@ -137,7 +138,7 @@ def compared(place, service):
             has(place.knarr("prune", name, "--yes"), count)
         place.in_sync()
         same(told(place), {"store": ["extra /default/resources/d/f "],
-                           "b1": ["different /default/resources/e/a mode"], "cache": []})
+                           "b1": [], "cache": []})
 
 
 def each_byte(place, service):

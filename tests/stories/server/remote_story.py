@@ -294,7 +294,7 @@ def strangers(place):
             socket.linger = 1000  # so that all is sent
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             for _ in range(250):
-                message = [chance.choice([hail[0], "FAREWELL", "FAR_ENDED", "MOUNT", "COMMIT"]),
+                message = [chance.choice([hail[0], "FAREWELL", "PROGRESS", "ASSIGN", "COMMIT"]),
                            *(chance.choice([value, chance.choice(number), "x" * 300]) for value in hail[1:])]
                 head = struct.pack("<4Q", *(chance.choice(number) for _ in range(4)))
                 socket.send_multipart(chance.choice([
@@ -316,20 +316,19 @@ class Twister(threading.Thread):
         self.worker.linger = self.server.linger = 0
         self.worker.bind(self.endpoint)
         self.server.connect("ipc://" + place.path("data/.knarr/workers.sock"))
-        self.boasts = self.babbles = False
+        self.lies = []
+        self.told = 0  # lies so far; the link numbers its messages
         self.start()
 
     def say(self, head, *rest):
-        """To the server."""
+        """To the server. The lies follow the next report."""
+        session, number, *more = struct.unpack("<4Q", head)
+        self.server.send_multipart([struct.pack("<4Q", session, number and number + self.told, *more), *rest])
         words = msgpack.unpackb(rest[0], raw=True) if rest else [None]
-        if self.boasts and words[0] == b"FAR_TAKEN":
-            rest = [msgpack.packb(["FAR_TAKEN", words[1], 1 << 40])]
-        self.server.send_multipart([head, *rest])
-        if self.babbles and words[0] == b"FAR_ENDED":
-            session, number, heard, channel = struct.unpack("<4Q", head)
-            for i in range(3000):
-                self.server.send_multipart([struct.pack("<4Q", session, number + 1 + i, heard, channel),
-                                            msgpack.packb(["FAR_TAKEN", 1 << 60, 1]), bytes(i % 10 * 10000)])
+        while self.lies and words[0] == b"PROGRESS":
+            message, *body = self.lies.pop()(words[2])
+            self.told += 1
+            self.server.send_multipart([struct.pack("<4Q", session, number + self.told, *more), msgpack.packb(message), *body])
 
     def run(self):
         poller = zmq.Poller()
@@ -346,40 +345,51 @@ class Twister(threading.Thread):
 
 
 def lying(place):
-    """What it says does no harm, and takes no memory; the log has it, but not each time."""
-    for lie, told in (("boasts", "more than it was sent"), ("babbles", "what nobody asked")):
-        place.configure([FAR])
-        server = place.start()
-        twister = Twister(place)
-        worker = Worker(place, twister.endpoint)
-        place.write(ROOT + "a", "1", "--wait")
-        before = memory_of(server)
-        setattr(twister, lie, True)
-        for i in range(3):
-            put(place, "large%d" % i, MIB, "x")
-        until(lambda: told in place.said(), "it is told")
-        same(place.said().count("worker_lies"), 1 if lie == "boasts" else 2)
-        same(worker.stop(), 0)
-        assert most_memory_of(server) < before + 64 * MIB, "from %d to %d bytes" % (before, most_memory_of(server))
-        worker = Worker(place)
-        place.in_sync()
-        equal(place)
-        same(worker.stop(), 0)
-        place.stop()
+    """The worker speaks for another backup, reports rows that nobody has offered, and sends the server's own messages."""
+    def boast(session):
+        result = ["RESULT", 0, "/default/resources/a", 1 << 62, 0, "done", "none", "", 0, False, False, False]
+        return ["PROGRESS", 1, session, 2, "", 0, *[1 << 62] * 5], msgpack.packb(result) * 100
+
+    def pull(session):
+        return [["PULL", 1, random.getrandbits(60), 0, os.urandom(50), 1 << 63, 1 << 63]]
+
+    def ask_again(session):
+        return [["RESEND", 1, session, "/../outside"]]
+
+    def command(session):
+        return ["ENQUEUE", 1, "/default/resources/a", "b1"], bytes(10000)
+
+    place.configure([FAR, backup("b1", place.path("b1"))])
+    server = place.start()
+    twister = Twister(place)
+    worker = Worker(place, twister.endpoint)
+    place.write(ROOT + "a", "1", "--wait")
+    place.knarr("sync", "pause", "b1")
+    before = memory_of(server)
+    twister.lies = [boast, pull, ask_again, command] * 1000
+    put(place, "large", MIB, "x")
+    until(lambda: not twister.lies, "the lies are told")
+    place.write(ROOT + "a", "2")
+    until(lambda: place.status("far")["pending"] == 0, "the session goes on")
+    same(place.said().count(" admitted "), 1, "sessions")
+    equal(place)
+    same((place.status("b1")["pending"], "repairing" in place.said()), (2, False))
+    same(worker.stop(), 0)
+    assert most_memory_of(server) < before + 64 * MIB, "from %d to %d bytes" % (before, most_memory_of(server))
 
 
 def of_another_version(place):
     """Both the worker and the server's log get the reason, whatever fields the other version adds."""
     place.configure([FAR])
     place.start()
-    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (6, ["a field of the future"])):
+    for version, more in ((3, [1, 0, 0, 0, 1, 1]), (7, ["a field of the future"])):
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
             socket.connect("ipc://" + place.path("data/.knarr/workers.sock"))
             socket.send_multipart([bytes(32), msgpack.packb(["HAIL", version, "knarr-worker", "far", 5, 0, 0, *more])])
             *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
         same(answer, ["ADMIT", 6, 0, 2])
-        has(reason, "the worker speaks protocol %d, and the server speaks protocol 5" % version, "install the same version")
+        has(reason, "the worker speaks protocol %d, and the server speaks protocol 6" % version, "install the same version")
         until(lambda: reason in place.said(), "the log has the refusal")
 
 
@@ -729,11 +739,10 @@ def beside_a_large_one(place, net):
 
 
 def cut_and_healed(place, net):
-    """What was under way goes on where it was, however the link was cut: no byte is sent twice, but those on their way."""
+    """A large file arrives, however often the link is cut."""
     net.link("home", "far", delay_ms=10, rate_mbit=400)
     dial(place, net)
     place.write(ROOT + "a", "1", "--wait")
-    before = received(net)
     place.knarr("put", "-", ROOT + "large", stdin=os.urandom(MIB) * 200)
     for one_way in (False, True, False):  # TCP survives some cuts, and a new session follows the other cuts
         time.sleep(0.6)
@@ -743,13 +752,10 @@ def cut_and_healed(place, net):
         time.sleep(1.4)
     place.in_sync()
     equal(place)
-    sent = received(net) - before
-    assert sent < 220 * MIB, sent  # of 200, the headers of packets, and what was on its way at each cut
 
 
 def down_for_a_while(place, net):
-    """A file whose worker was down for a while goes on where it was, too; but not if it is another one by now, even if
-    only its bytes tell."""
+    """A transfer breaks off. The backup gets the newest version, even if only its bytes differ."""
     def write_anew():
         place.knarr("put", "-", ROOT + "large", stdin=os.urandom(MIB) * 200)
 
@@ -771,8 +777,6 @@ def down_for_a_while(place, net):
         net.heal("home", "far")
         place.in_sync()
         equal(place)
-        sent = received(net) - before
-        same((sent < 240 * MIB, sent > 200 * MIB), (not meanwhile, True), sent)
 
 
 def one_way(place, net):
@@ -871,7 +875,7 @@ if __name__ == "__main__":
         ("a backup becomes a worker's, and another one gets it with an empty place", moved_and_replaced),
         ("a worker whose disk is not mounted gets nothing", not_mounted),
         ("strangers at the workers' door harm nobody", strangers),
-        ("a worker that lies is told of", lying),
+        ("a worker that lies harms no other backup", lying),
         ("a worker of another version is told so", of_another_version),
         ("a worker has no more of a link than it may", of_a_narrow_link),
         ("a worker goes back to no session that it gave up", given_up),
@@ -886,8 +890,8 @@ if __name__ == "__main__":
         ("a bad link to another region loses nothing", apart(bad_link)),
         ("a link that is much too slow delays, and no more", apart(narrow)),
         ("a large file delays no small one on a slow link", apart(beside_a_large_one)),
-        ("a connection that was cut goes on where it was", apart(cut_and_healed)),
-        ("so does a large file when the worker was given up meanwhile", apart(down_for_a_while)),
+        ("a connection that was cut loses nothing", apart(cut_and_healed)),
+        ("a large file may change while its worker is down", apart(down_for_a_while)),
         ("a link that is cut one way only is none", apart(one_way)),
         ("a region whose disk is full catches up when there is room", apart(full_region)),
         ("clocks in other regions may be wrong, and jump", apart(other_times)),

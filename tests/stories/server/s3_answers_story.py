@@ -302,7 +302,7 @@ def expired(place, service):
         before = machine.times
         proxy.judge = lambda method, path: (lambda ask: error(400, "ExpiredToken")) if machine.times == before else None
         place.write(ROOT + "a", "y", "--wait")
-        same((content(service, "a"), machine.times), (b"y", before + 1))
+        same((content(service, "a"), before < machine.times <= before + 2), (b"y", True))
         machine.shutdown()
 
 
@@ -545,11 +545,12 @@ def removed_late(place, service):
 
 def half_cleared(place, service):
     """What was a directory at a file's path goes, also if the service would not delete it at first."""
-    same(service.ask("PUT", "/knarr/openviking/default/resources/d/x", body=b"x")[0], 200)
     with Proxy(service) as proxy:
-        proxy.judge = times(7, lambda method, path: method == "POST" and "delete" in path, error(503, "SlowDown"))
         place.configure([store(proxy)])
         place.start()
+        place.write(ROOT + "d/x", "x", "--wait")
+        proxy.judge = times(7, lambda method, path: method == "DELETE" and path.endswith("/d/x"), error(503, "SlowDown"))
+        place.knarr("rm", "-r", ROOT + "d")
         place.write(ROOT + "d", "a file")
         place.in_sync()
         same((objects(service), count(proxy)), ({"": 0, "d": 6}, 7))

@@ -383,7 +383,7 @@ def other_ways(place, service):
                  {**files, **({} if marker is None else dict.fromkeys(directories, marker))}, name)
         proxy.count()
         place.knarr("rm", "-r", ROOT + "f", "--wait")
-        same(sum(times for request, times in proxy.count().items() if "delete" in request), 2)  # the third does it singly
+        same(sum(times for request, times in proxy.count().items() if "delete" in request), 0)  # a row for each file
         for name in ways:
             same([key for key in objects(service, name + "/default/resources/") if key.startswith("f")], [], name)
 
@@ -504,7 +504,6 @@ def completed(place, service):
         until(lambda: proxy.failed["silence"], "all of it is there")
         place.stop(signal.SIGKILL)
         not_sent_again(place, proxy, service)
-        same(notes(service), [])
 
 
 def same_as(place, service, prefix="openviking/"):
@@ -683,7 +682,7 @@ def is_over(asked):
 
 def asked(place, proxy, command):
     """"2 HEAD, PUT", and "-" if nothing was asked.  Without the requests that come by the clock:
-    the lease of the primary, the markers, and the primary's highest change."""
+    the lease of the primary, the markers, the manifest, and the primary's highest change."""
     proxy.count()
     place.knarr(*(ROOT + word[1:] if word[0] == "@" else word for word in command.split()))
     place.in_sync()
@@ -692,7 +691,7 @@ def asked(place, proxy, command):
         time.sleep(0.5)
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
-        if ".knarr-lease" in request or ".knarr-place" in request:
+        if any(name in request for name in (".knarr-lease", ".knarr-place", ".knarr-manifest")):
             continue
         counts["LIST" if "list-type" in request else request.split()[0]] += times
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"

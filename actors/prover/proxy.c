@@ -1,4 +1,4 @@
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 
 #include "actors/backup/backup.h"
 #include "actors/worker/hub.h"
@@ -47,26 +47,6 @@ proxy_reach(const char *hub)
 }
 
 /* ---- entries ------------------------------------------------------------------------------- */
-
-void
-found_pack(const char *name, const struct entry *entry, const struct attributes *attributes,
-    struct bytes *packed)
-{
-    message_append(&(struct message){ .tag = FOUND,
-                       .found = { .name = view_of(name),
-                           .is_directory = entry->is_directory,
-                           .mode = entry->mode,
-                           .size = entry->size,
-                           .mtime_ns = entry->mtime_ns,
-                           .version = entry->version,
-                           .is_dated_late = entry->is_dated_late,
-                           .has_no_mode = entry->has_no_mode,
-                           .least_ns = entry->least_ns,
-                           .most_ns = entry->most_ns,
-                           .lacks_attributes = attributes && attributes->are_unsupported,
-                           .attributes = attributes ? attributes_view(attributes) : view_of("") } },
-        packed);
-}
 
 static bool
 found_next(struct view *packed, struct view *name, struct entry *entry,

@@ -1,4 +1,4 @@
-#include "actors/encryption/prover.h"
+#include "actors/prover/prover.h"
 
 #include "actors/backup/backup.h"
 #include "actors/backup/item.h"
@@ -6,7 +6,7 @@
 #include "actors/place/place.h"
 #include "actors/place/proof.h"
 #include "actors/place/proved.h"
-#include "actors/place/proxy.h"
+#include "actors/prover/proxy.h"
 #include "actors/reader/browse.h"
 #include "actors/reader/content.h"
 #include "backends/encrypted/encrypted.h"

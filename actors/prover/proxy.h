@@ -32,7 +32,4 @@ void proxy_reach(const char *hub);
 /* Find a kind by name: "remote", or a kind of backends/. NULL if unknown. */
 const struct backend_kind *place_kind(const char *name);
 
-/* Append a FOUND. The attributes may be NULL. */
-void found_pack(const char *name, const struct entry *, const struct attributes *, struct bytes *);
-
 #endif
