@@ -123,6 +123,17 @@ foreach(release bookworm trixie) # Debian 12 and 13
              ${CMAKE_SOURCE_DIR}/tests/install/quickstart_story.py ${CMAKE_BINARY_DIR} ${release})
 endforeach()
 
+# The stories about backups again, with every backup at a worker (tests/stories/support.py).
+function(worker_stories tier)
+  foreach(name ${ARGN})
+    file(GLOB script ${stories}/*/${name}_story.py)
+    story(at_workers/${name} ${tier} env KNARR_STORY_WORKERS=1 /usr/bin/python3 ${script} ${programs})
+  endforeach()
+endfunction()
+worker_stories(quick cursor replica)
+worker_stories(long append attributes catalog clock damage disk encryption file_system limits migrate outage pause
+               places policy read redirect redirect_map reload repair restore restore_others times versions)
+
 set(sweep ${stories}/faults/crash_sweep ${programs} --jobs 4)
 busy_story(crash_sweep quick ${sweep} --kills 150)
 busy_story(crash_sweep_more long ${sweep} --kills 600)

@@ -228,7 +228,7 @@ message_pack(const struct message *message, void *into, size_t size)
     return room.used;
 }
 
-/* Another version of a protocol or format may have more fields, and must get a refusal. */
+/* A different version of a protocol or format may have more fields, and must get a refusal. */
 static bool
 may_have_more(enum message_tag tag)
 {

@@ -179,19 +179,23 @@ change(struct backup *self, struct access *access, const struct message_access *
     return outcome;
 }
 
-/* An unmounted disk has no directory. That must not look like a missing file. */
+/* An unmounted disk has no directory. Only the check of a place may take that for "not found". */
 static enum outcome
-open_for_now(struct backup *self, struct fiber *fiber, bool by_command, struct report *report)
+open_for_now(struct backup *self, struct fiber *fiber, const struct message_access *m,
+    struct report *report)
 {
     struct backend_args args = self->args.backend;
 
     args.is_reader = true;
     if (!self->backend && self->args.kind->open(&self->backend, &args, report) != DONE) {
         self->backend = NULL;
+        if (m->by_command && cause_is_absent(report->cause) &&
+            (may_change(m->path) || view_is(m->path, "/")))
+            return REFUSED;
         report->cause = CAUSE_NETWORK;
         return RETRY;
     }
-    if (!by_command && claim_check_reader(self, fiber, report) != DONE)
+    if (!m->by_command && claim_check_reader(self, fiber, report) != DONE)
         return RETRY;
     if (!self->claim || (self->assigned.receives && !self->claim->is_foreign))
         backup_settle(self);
@@ -207,8 +211,8 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     enum outcome outcome = fiber_is_cancelled(fiber) ? RETRY : DONE;
 
     access->found.length = access->body.length = 0;
-    if (outcome == DONE && self->phase == CLOSED)
-        outcome = open_for_now(self, fiber, m->by_command, report);
+    if (outcome == DONE && self->phase == CLOSED && m->kind >= ACCESS_LOOKUP)
+        outcome = open_for_now(self, fiber, m, report);
     if (outcome == DONE && m->kind < ACCESS_LOOKUP)
         outcome = change(self, access, m, report);
     else if (outcome == DONE && m->kind == ACCESS_LIST)
@@ -229,7 +233,10 @@ on_access(void *arg, struct envelope *envelope)
     const struct message_access *m = &envelope_message(envelope)->access;
     struct access *access = memory_new(sizeof *access);
     struct backup *self = arg;
+    struct report report;
 
+    if (m->by_command && self->phase == FOLLOWING && claim_check_path(self, &report) != DONE)
+        backup_fail(self, &report); /* `accept` must see the new disk */
     access->envelope = envelope_make(envelope_message(envelope), envelope_body(envelope));
     access->path = view_dup(m->path);
     access->after = view_dup(m->after);

@@ -258,7 +258,8 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct body body;
 
     if (!backup_has(self, EXTENDS) || !is_plain(job) || self->args.backend.keep_days > 0 ||
-        head->size >= row->size || job->old.row.mode != row->mode || job->offer.moved)
+        head->size >= row->size || job->old.row.mode != row->mode ||
+        job->old.copy.label != row->label || job->offer.moved)
         return false;
     source.hash = content_hash_new();
     if (prefixes_get(&self->prefixes, job->item.path, head, source.hash))

@@ -48,8 +48,18 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA secure_delete = ON;"
                                "PRAGMA trusted_schema = OFF;";
 
+static const char common_schema[] =
+    "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;";
+
+static const char index_schema[] =
+    "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
+    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB) WITHOUT ROWID;"
+    "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
+    "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
+    "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"
+    "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;";
+
 static const char schema[] =
-    "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
     " place_id TEXT NOT NULL, retired INTEGER NOT NULL);"
     "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
@@ -69,12 +79,6 @@ static const char schema[] =
     "CREATE TABLE failed (path BLOB NOT NULL, backup INTEGER NOT NULL, session, position, size,"
     " since_ns, since_seq, failures, is_quarantined, is_refused, cause, reason,"
     " PRIMARY KEY (path, backup)) WITHOUT ROWID;"
-    "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
-    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB) WITHOUT ROWID;"
-    "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
-    "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
-    "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"
-    "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;"
     "CREATE TABLE held (backup INTEGER NOT NULL, path BLOB NOT NULL, size INTEGER NOT NULL,"
     " is_missing INTEGER NOT NULL, PRIMARY KEY (backup, path)) WITHOUT ROWID;"
     "CREATE TABLE redirected (path BLOB PRIMARY KEY, kept INTEGER NOT NULL, keepers BLOB NOT NULL,"
@@ -331,8 +335,9 @@ static enum outcome
 create(struct catalog *self, struct report *report)
 {
     char *sql = memory_print("BEGIN IMMEDIATE; PRAGMA application_id = %d;"
-                             "PRAGMA user_version = %d; %s COMMIT;",
-        CATALOG_APPLICATION_ID, CATALOG_FORMAT, schema);
+                             "PRAGMA user_version = %d; %s %s COMMIT;",
+        CATALOG_APPLICATION_ID, CATALOG_FORMAT, common_schema,
+        self->is_index ? index_schema : schema);
     enum outcome outcome = execute(self, sql, report);
 
     free(sql);
@@ -364,8 +369,10 @@ prepare(struct catalog *self, struct report *report)
     sqlite3_create_function(self->db, "step", 1, SQLITE_UTF8, self, catalog_step_counter, NULL,
         NULL);
     for (size_t i = 0; i < STATEMENT_COUNT; i++) {
-        int error = sqlite3_prepare_v3(self->db, texts[i], -1, SQLITE_PREPARE_PERSISTENT,
-            &self->statements[i], NULL);
+        const bool is_used =
+            i <= NUMBER_ALL || self->is_index == (i >= ITEM_PUT && i <= ITEM_CLEAR);
+        const int error = sqlite3_prepare_v3(self->db, is_used ? texts[i] : "", -1,
+            SQLITE_PREPARE_PERSISTENT, &self->statements[i], NULL);
 
         if (error != SQLITE_OK)
             return describe(self, error, report);
@@ -386,6 +393,16 @@ make_file(const struct catalog *self, struct report *report)
 }
 
 static enum outcome
+load(struct catalog *self, struct report *report)
+{
+    const enum outcome outcome = catalog_load_held(self, report);
+
+    catalog_load_positions(self);
+    return outcome == DONE ? catalog_run(self, catalog_begin(self, GARBAGE_REOPEN), report)
+                           : outcome;
+}
+
+static enum outcome
 open_all(struct catalog *self, struct report *report)
 {
     enum outcome outcome = strcmp(self->file, IN_MEMORY) == 0 ? DONE : make_file(self, report);
@@ -403,18 +420,14 @@ open_all(struct catalog *self, struct report *report)
         outcome = identify(self, report);
     if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
-    if (outcome == DONE)
+    if (outcome == DONE && !self->is_index)
         outcome = execute(self, tidying, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
-    if (outcome == DONE)
-        catalog_load_positions(self);
-    if (outcome == DONE)
-        outcome = catalog_load_held(self, report);
-    if (outcome == DONE)
-        outcome = catalog_run(self, catalog_begin(self, GARBAGE_REOPEN), report);
+    if (outcome == DONE && !self->is_index)
+        outcome = load(self, report);
     if (outcome == DONE)
         self->checkpoint_seq = catalog_number(self, CHECKPOINT);
     if (outcome == DONE && self->is_broken) {

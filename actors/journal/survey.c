@@ -131,7 +131,12 @@ lag_of(struct journal *self, unsigned b, const struct backlog *backlog)
         return 0;
     if (feed->behind_ms > 0 && feed->failed == 0 && !feed->session.is_open)
         return 1 + clock_ms() - feed->behind_ms;
-    return 1 + (now_ns > backlog->oldest_ns ? (now_ns - backlog->oldest_ns) / 1000000 : 0);
+    if (now_ns < backlog->oldest_ns) /* the clock went back */
+        return 1 +
+            (feed->behind_ms > 0 && feed->failed == 0
+                    ? clock_ms() - feed->behind_ms
+                    : (clock_ns() - self->recovery_began_ns) / 1000000);
+    return 1 + (now_ns - backlog->oldest_ns) / 1000000;
 }
 
 static const char *

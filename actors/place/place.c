@@ -151,6 +151,8 @@ look(const struct backend_kind *kind, struct backend *backend, const struct back
         args->is_primary || place->marker.seq == 0 || place->shape != shape_wanted(args);
     if (outcome == DONE && place->is_empty)
         outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
+    if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && !args->bucket)
+        outcome = DONE; /* a worker without its directory */
     /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
     if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_ENCRYPTED)
         place->shape = SHAPE_UNKNOWN;

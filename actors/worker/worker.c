@@ -261,21 +261,6 @@ run(struct line *self)
     }
 }
 
-/* A wrong directory shows at the start. The server has not checked the marker yet. */
-static enum outcome
-check_place(const struct worker_args *args, struct report *report)
-{
-    struct backend_args trial = args->backend;
-    struct backend *backend;
-    enum outcome outcome;
-
-    trial.is_trial = true;
-    outcome = args->kind->open(&backend, &trial, report);
-    if (outcome == DONE)
-        args->kind->close(&backend);
-    return outcome;
-}
-
 enum outcome
 worker_run(const struct worker_args *args, struct report *report)
 {
@@ -288,14 +273,13 @@ worker_run(const struct worker_args *args, struct report *report)
         .window_bytes = args->rate / WINDOW_PARTS,
         .piece_bytes = PARCEL_BYTES };
     struct line self = { .args = args };
-    struct actor *actor = NULL;
+    struct actor *actor;
 
     if (RAND_bytes((unsigned char *) &self.instance, sizeof self.instance) != 1)
         memory_exhausted();
     snprintf(name, sizeof name, "backup/%" PRIx64, self.instance);
     snprintf(relay, sizeof relay, "worker/%" PRIx64, self.instance);
-    if (check_place(args, report) == DONE)
-        actor = actor_start(&backup_actor, name, &backup, report);
+    actor = actor_start(&backup_actor, name, &backup, report);
     free(indexes);
     if (!actor)
         return REFUSED;

@@ -95,14 +95,15 @@ list(struct fiber *fiber, void *owner, void *arg, struct report *report)
     struct entry made;
 
     listing->has_more = false;
-    if (ends_in_a_stub(self, listing->path))
-        return report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is not a directory",
-            self->name, path_excerpt(listing->path).text);
     if (fiber)
         stubs_list(self, listing->path, listing->after, listing->limit, &lists[STUBS_BEFORE]);
     else
         stubs_hold();
-    outcome = blocking_list(tiered_here(self, fiber), listing, &lists[HERE], report);
+    if (ends_in_a_stub(self, listing->path))
+        outcome = report_set(report, REFUSED, CAUSE_NOT_A_DIRECTORY, "%s: %s is not a directory",
+            self->name, path_excerpt(listing->path).text);
+    else
+        outcome = blocking_list(tiered_here(self, fiber), listing, &lists[HERE], report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND &&
         stubs_make_directory(self, listing->path, &made))
         outcome = DONE;

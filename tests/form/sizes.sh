@@ -12,6 +12,16 @@ for file in $(tree_files '*.c' '*.h'); do
     ' "$file" || status=1
 done
 
+# A struct of the backup actor with more than 30 fields holds two ideas.
+for file in actors/backup/*.[ch] actors/journal/feed/*.[ch]; do
+    sed -e 's|/\*.*\*/||' -e 's|)(.*);|);|' "$file" | awk -v file="$file" '
+        /^struct .*\{$/ { name = $2; fields = 0 }
+        /^    [^ ]/ { fields += gsub(/[,;]/, "") }
+        /^\};/ { if (name && fields > 30) { print file ": struct " name " has " fields " fields"; bad = 1 } name = "" }
+        END { exit bad }
+    ' || status=1
+done
+
 # A folder past 25 files holds two parts. Folders of data may have more files.
 tree_files '*' | sed 's|^\./||' | grep -v -e '^tests/fuzz/corpus/' -e '^bench/results/' -e __pycache__ |
     sed -e 's|^[^/]*$|./|' -e 's|/[^/]*$||' | sort | uniq -c |

@@ -103,7 +103,7 @@ class Workers:
 
     def start(self):
         place = self.place
-        self.stop(spared=self.wanted)
+        self.stop(signal.SIGKILL, spared=self.wanted)  # a replaced worker may hang
         for text in set(self.wanted) - set(self.running):
             conf = place.path("worker-%s.conf" % json.loads(text)["backup"]["name"])
             replace(conf, text)
@@ -179,6 +179,8 @@ class Place:
             [*self.before, os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log,
             env={**self.environment(), **self.server_environment}, **self.as_user)
+        if all(other.poll() is not None for other in self.servers):
+            self.workers.stop()
         self.servers.append(server)
         self.workers.start()
         return server
@@ -227,7 +229,8 @@ class Place:
     # ---- its clients -----------------------------------------------------------------------
 
     def run(self, *words, stdin=None, name="knarr", patience=PATIENCE_SECONDS, **more):
-        if not self.servers or "reload" in words:
+        is_alone = all(server.args[0].endswith("knarr-worker") for server in self.servers)
+        if is_alone or "reload" in words:
             self.workers.start()
         try:
             return subprocess.run(
@@ -235,7 +238,7 @@ class Place:
                 stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
                 timeout=patience, env=self.environment(), **more)
         finally:
-            if not self.servers:
+            if is_alone:
                 self.workers.stop()
 
     def knarr(self, *words, code=0, stdin=None, name="knarr"):

@@ -189,7 +189,7 @@ void
 garbage_committed(struct journal *self)
 {
     self->offload.swept &= ~self->offload.unswept;
-    if (self->offload.unswept)
+    if (self->offload.are_used)
         offload_soon(self);
     self->offload.unswept = 0;
 }

@@ -125,6 +125,25 @@ verify_content(const struct conf *conf, struct report *report)
         report);
 }
 
+/* A crash may have left temporary files, which `verify` does not name. */
+static void
+remove_directory(const char *path)
+{
+    const int directory = sim_disk.openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY, 0);
+    void *stream = NULL;
+    unsigned char type;
+    const char *name;
+
+    if (directory < 0)
+        return;
+    while (sim_disk.list(directory, &stream, &name, &type) > 0)
+        if (snapshot_skips(name))
+            sim_disk.unlinkat(directory, name, 0);
+    sim_disk.list_end(&stream);
+    sim_disk.close(directory);
+    sim_disk.unlinkat(AT_FDCWD, path, AT_REMOVEDIR);
+}
+
 static void
 remove_path(const char *backup, const char *path)
 {
@@ -132,7 +151,7 @@ remove_path(const char *backup, const char *path)
 
     sim_trace("the operator removes %s", there);
     if (sim_disk.unlinkat(AT_FDCWD, there, 0) != 0)
-        sim_disk.unlinkat(AT_FDCWD, there, AT_REMOVEDIR);
+        remove_directory(there);
     free(there);
 }
 

@@ -11,7 +11,7 @@ import paths  # noqa: F401
 from redirect_story import away, extensions
 from remote_story import FAR, Worker
 from restore_story import ROOT, lose, refuses, two
-from support import backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
+from support import backup, content_of, files_in, flaky, has, main, needs_no_worker, needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
 YEAR_2020_NS = 1577836800 * 10 ** 9
@@ -197,6 +197,7 @@ def foreign(place):
 
 
 def in_place(place):
+    needs_no_worker("--in-place needs a local directory")
     lag_with_two(place)
     lose(place, catalog=True)
     has(place.refused("restore", "b", "--in-place"), "knarr restore c --newer")
@@ -233,6 +234,7 @@ def on_exfat(place):
 
 def advises(place, name):
     """With the catalog and without."""
+    needs_no_worker("a start does not wait for workers")
     for catalog in False, True:
         lose(place, catalog=catalog)
         refuses(place, "knarr restore " + name)

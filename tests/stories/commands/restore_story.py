@@ -16,7 +16,8 @@ from redirect_story import ZIP, away, extensions, redirecting, seen
 from remote_story import FAR, Worker
 from s3_story import store
 from services import Ceph
-from support import END_SECONDS, backup, content_of, files_in, flaky, has, main, needs_root, same, tree, until
+from support import (AT_WORKERS, END_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, needs_root,
+                     same, tree, until)
 
 ROOT = "viking://resources/"
 SECRET = "nobody may read this on the disk"
@@ -97,7 +98,8 @@ def catalog_lost(place):
     fill(place)
     whole = tree(place.path("b"))
     lose(place, catalog=True)
-    refuses(place, "new and empty, but backup 'b' has", "knarr restore b")
+    if not AT_WORKERS:  # a start does not wait for workers
+        refuses(place, "new and empty, but backup 'b' has", "knarr restore b")
     has(place.knarr("restore", "b"), "restored 3 files, 5.0 MiB, from 'b'")
     same(tree(place.path("data/viking")), whole)
     goes_on(place, "b", "c")
@@ -105,6 +107,7 @@ def catalog_lost(place):
 
 def by_root(place):
     """The server runs as another user, who owns the files afterwards."""
+    needs_no_worker("the server does not know the owner of the directory")
     needs_root()
     two(place)
     fill(place)
@@ -359,6 +362,7 @@ def interrupted(place):
     whole = tree(place.path("b"))
     lose(place)
     environment = {**place.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
+    place.workers.start()
     restoring = subprocess.Popen([os.path.join(place.programs, "knarr"), "restore", "b"], cwd=place.directory,
                                  env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                  stderr=subprocess.PIPE)
@@ -404,6 +408,7 @@ def no_backup(place):
 
 def in_place(place):
     """Nothing is copied: the backup's directory is the primary."""
+    needs_no_worker("--in-place needs a local directory")
     two(place)
     fill(place)
     whole = tree(place.path("b"))
@@ -419,6 +424,7 @@ def in_place(place):
 
 def in_place_elsewhere(place):
     """On another disk a link leads there."""
+    needs_no_worker("--in-place needs a local directory")
     with Mounted(place, "b", 32 << 20):
         two(place)
         fill(place)

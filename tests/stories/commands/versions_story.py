@@ -12,7 +12,7 @@ from encryption_story import configure as encrypt
 from redirect_story import extensions, over_size, rule
 from remote_story import FAR, Worker
 from repair_story import rot
-from support import backup, content_of, has, main, needs_root, same, tree, until, without_checksums
+from support import AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, same, tree, until, without_checksums
 
 ROOT = "viking://resources/"
 LARGE = os.urandom(1 << 20) * 2 + b"end"
@@ -91,7 +91,8 @@ def on_a_disk(place):
     place.knarr("verify", "--content")
     place.knarr("prune", "b", "--yes")
     same(place.stop(), 0)
-    assert ".knarr-versions" not in place.knarr("doctor")
+    if not AT_WORKERS:  # root's socket is closed to the worker
+        assert ".knarr-versions" not in place.knarr("doctor")
     same(len(glob.glob(place.path("b/.knarr-versions/*/default/resources/removed/until-*"))), 1)
 
 
@@ -157,6 +158,7 @@ def full_disk(place):
 
 
 def mistakes(place):
+    needs_no_worker("these settings are the server's")
     for item, words in (({**FAR, "keep_days": 1}, "worker's configuration"),
                         ({"name": "m", "backend": "memory", "keep_days": 1}, "cannot keep versions"),
                         (keeping(place, operations=[{"operation": "read", "priority": 1}]), "'write'")):

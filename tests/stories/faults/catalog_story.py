@@ -18,7 +18,8 @@ import encryption_story
 import rows
 from read_story import reading
 from repair_story import PRIMARY, ROOT, at, begin, edit, put, repair, rot, settle
-from support import PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until, without_checksums
+from support import (AT_WORKERS, PATIENCE_SECONDS, backup, content_if_there, content_of, has, main, needs_root, same, until,
+                     without_checksums)
 
 MIB = 1 << 20
 LARGE = random.Random(1).randbytes(2 * MIB + 5)
@@ -280,7 +281,8 @@ def huge_file(place):
     place.knarr("get", ROOT + "d/a", "a")
     same(content_of(place.path("a")) == HUGE, True)
     rot(without_checksums(at(place, "b1", "d/a.pdf")), MIB)
-    same(read(place, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])
+    if not AT_WORKERS:  # a part of a huge, far copy has only its checksums
+        same(read(place, "d/a.pdf", "--offset", str(MIB), "--limit", "9"), HUGE[MIB:MIB + 9])
 
 
 def parts_of_a_damaged_file(place):
@@ -316,8 +318,7 @@ def excluded(place):
     place.configure([backup("b1", place.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
     place.knarr("reload")
     place.knarr("mv", ROOT + "b", ROOT + "b.tmp")
-    place.run("plan", "--apply", "--wait")
-    until(lambda: not os.listdir(at(place, "b1")), "the backup has no excluded file")
+    until(lambda: place.run("plan", "--apply", "--wait") and not os.listdir(at(place, "b1")), "the backup has no excluded file")
     same([content_of(at(place, PRIMARY, name)) == LARGE for name in ("a.tmp", "b.tmp")], [True, True])
     same(set_aside(place, "b1"), [])
 

@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 
 import paths  # noqa: F401
 import knarr
-from support import PATIENCE_SECONDS, backup, has, main, needs_root, replace, same, tree, until
+from support import PATIENCE_SECONDS, backup, has, main, needs_no_worker, needs_root, replace, same, tree, until
 
 MIB = 1 << 20
 ROOT = "viking://resources/"
@@ -55,6 +55,7 @@ class Mounted:
         for server in self.place.servers:
             server.kill()
             server.wait()
+        self.place.workers.stop(signal.SIGKILL)
         subprocess.run(["umount", self.path], check=True)
 
 
@@ -94,6 +95,7 @@ def backup_full_at_start(place):
 
 
 def backup_read_only(place):
+    needs_no_worker("the open index prevents a remount")
     with Mounted(place, "b1", MIB) as disk:
         place.configure([backup("b1", place.path("b1"))])
         place.start()
@@ -285,12 +287,12 @@ def few_descriptors(place):
 
 
 def descriptors_of_buckets(place):
-    """Two handles with 200 connections each, and three descriptors for a connection."""
+    """200 connections, and three descriptors for a connection."""
     place.configure([{"name": "store", "backend": "s3", "s3": {
         "endpoint": "http://127.0.0.1:1", "bucket": "bucket", "region": "here", "access_key": "key",
         "secret_key": "secret", "connections": 200}}])
     refused = place.run(name="knarrd", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100)))
-    has(refused.stderr.decode(), "need %d file descriptors" % (128 + 2 * 200 * 3))
+    has(refused.stderr.decode(), "need %d file descriptors" % (128 + 200 * 3))
 
 
 def every_descriptor_limit(place):

@@ -12,7 +12,7 @@ import msgpack
 import paths  # noqa: F401
 import encryption_story
 import manifest
-from support import backup, content_of, flaky, main, needs_root, same, tree, until
+from support import AT_WORKERS, backup, content_of, flaky, main, needs_root, same, tree, until
 
 ROOT = "viking://resources/"
 INSIDE = "/default/resources/"
@@ -87,7 +87,7 @@ def unreadable(place):
     content = put(place, "a", os.urandom(LARGE), "--wait")
     place.knarr("chmod", "000", ROOT + "a", "--wait")
     place.knarr("mv", ROOT + "a", ROOT + "b", "--wait")
-    place.knarr("chmod", "600", ROOT + "b", "--wait")
+    os.chmod(on(place, "b1", "b"), 0o600)
     assert content_of(on(place, "b1", "b")) == content
 
 
@@ -175,9 +175,10 @@ def start_lists_nothing(place):
     place.start()
     import_files(place, "old", 50)
     place.in_sync()
+    below = "/default" if AT_WORKERS else "/"  # a worker keeps the index of a flaky place in memory
     for how in signal.SIGTERM, signal.SIGKILL:
         place.stop(how)
-        place.say("control", "list slow 9000000\nall slow 9000000 path=/old/")
+        place.say("control", "list slow 9000000 path=%s\nall slow 9000000 path=/old/" % below)
         place.start()
         place.write(ROOT + "new", str(how), "--wait")
         equal(place)

@@ -9,7 +9,7 @@ import signal
 import paths  # noqa: F401
 from envelope import opens, seal, unseal
 from redirect_story import ROOT, ZIP, files, has_only, put
-from support import backup, content_of, flaky, has, main, replace, same, until
+from support import backup, content_of, flaky, has, main, needs_no_worker, replace, same, until
 
 MIB = 1 << 20
 SECRET = "the-word-that-nobody-may-find"
@@ -162,6 +162,7 @@ def keys_that_do_not_fit(place):
 
 
 def no_new_key(place):
+    needs_no_worker("a start does not wait for workers")
     def makes_none(where):
         has(place.refused("key", "init"), place.path(where), "is encrypted", "Bring back your copy of the key")
         place.refused("key", "rotate")

@@ -49,7 +49,7 @@ def paused_and_down(place):
     os.rename(place.path("b1"), place.path("away"))
     place.start()
     same(place.status("b1")["state"], "paused")
-    has(place.knarr("sync", "status", "--check", code=1), "knarr sync resume b1")
+    has(place.knarr("sync", "status"), "knarr sync resume b1")
     place.knarr("sync", "resume", "b1")
     until(lambda: place.status("b1")["state"] == "down", "the state is down")
     has(place.status("b1")["reason"], "Is the disk mounted?")

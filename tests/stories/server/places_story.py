@@ -14,8 +14,7 @@ import subprocess
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
-from support import (PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, replace, same, tree,
-                     until)
+from support import PATIENCE_SECONDS, backup, content_of, files_in, flaky, has, main, needs_no_worker, replace, same, tree, until
 
 ROOT = "viking://resources/"
 QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
@@ -63,6 +62,7 @@ def await_marker(place, seq):
 
 def workspace_is_away(place):
     """Nothing of it is left, as when its disk is not mounted."""
+    needs_no_worker("a start does not wait for workers")
     b = backup("b", place.path("b"), **READS)
     with_one_write(place, b)
     os.rename(place.path("data"), place.path("away"))
@@ -78,6 +78,7 @@ def workspace_is_away(place):
 
 
 def first_backup_hangs(place):
+    needs_no_worker("a start does not wait for workers")
     with_one_write(place, flaky("b", place.path("b"), place.say("b.control", "")), backup("c", place.path("c")))
     shutil.rmtree(place.path("data"))
     place.say("b.control", "all slow %d" % (PATIENCE_SECONDS * 1000))
@@ -85,6 +86,7 @@ def first_backup_hangs(place):
 
 
 def begins_anew(place):
+    needs_no_worker("a start does not wait for workers")
     with_one_write(place, backup("b", place.path("b")))
     shutil.rmtree(place.path("data"))
     stops(place, "is new and empty")
@@ -477,6 +479,7 @@ def newer_in_a_mirror(place):
     same(place.stop(), 0)
     place.start()
     same(held(place, "b"), [older, *aside])
+    place.in_sync()
     has(place.knarr("prune", "b", "--yes"), "3 files are removed")
     place.in_sync()
     same(tree(place.path("b")), tree(place.path("data/viking")))

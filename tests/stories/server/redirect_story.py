@@ -209,7 +209,8 @@ def lose(place, name):
 
 def accept(place, name, *more):
     """What the operator is told if the backup may not begin anew."""
-    return place.run("backup", "accept", name, *more, name="knarrd").stderr.decode()
+    done = place.run("backup", "accept", name, *more, name="knarrd")
+    return done.stderr.decode() if done.returncode else ""
 
 
 def a_place_that_alone_has_files(place):

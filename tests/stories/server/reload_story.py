@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from crash import Lane
-from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, same, tree, until
+from support import PATIENCE_SECONDS, backup, content_of, flaky, has, main, needs_no_worker, same, tree, until
 
 RELOADS = 20
 KILLS = 40
@@ -280,6 +280,7 @@ def wrong_files(place):
 
 
 def needs_a_restart(place):
+    needs_no_worker("the server does not know the directories")
     place.configure([local(place, "b1")])
     place.start()
     old = place.endpoint()
@@ -330,6 +331,7 @@ def another_name_while_down(place):
 
 def plans(place):
     """The same with a server and without one; and neither it nor any place is changed."""
+    needs_no_worker("the server does not know the directories")
     pdf = {"excludes": [{"type": "FileExtensionPolicy", "extensions": ["pdf"]}]}
     place.configure([local(place, "a"), local(place, "b", **pdf), local(place, "c"), local(place, "d"),
                      local(place, "e")])

@@ -261,12 +261,11 @@ def not_mounted(place):
         place.write(ROOT + "b%d" % i, "2")
         until(lambda: "there is nothing of 'far'" in place.status("far")["reason"], "it is refused")
         same(place.status("far")["pending"], i + 1)
-        same(os.listdir(place.path("far")), [])
+        same(os.path.exists(place.path("far")), False)
         if i == 0:
             place.stop()
             place.start()
     same(worker.stop(), 0)
-    shutil.rmtree(place.path("far"))
     os.rename(place.path("unmounted"), place.path("far"))
     Worker(place)
     place.in_sync()
