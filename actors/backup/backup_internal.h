@@ -261,6 +261,7 @@ enum outcome pull_ask(struct job *, enum pull_kind, struct report *);
 enum outcome pull_proof(struct backup *, struct fiber *, struct message_prove, bool *is_outdated,
     struct report *);
 void on_piece(void *, struct envelope *);
+size_t pulls_count(const struct backup *);
 uint64_t pulls_work(struct backup *); /* returns the next due time */
 
 /* moved.c */

@@ -14,7 +14,8 @@
 
 enum {
     RUNNING_MAX = 768,
-    TURN_NS = 5000000, /* then the mailbox is read again */
+    NEAR_PULLS_MAX = 32, /* of small files */
+    TURN_NS = 5000000,   /* then the mailbox is read again */
     SMALL_BYTES = 64 << 10,
     RESERVED_MAX = 64 << 20,
     RESERVED_MIN = 512 << 10,   /* for a file that is not small */
@@ -342,6 +343,14 @@ job_start_own(struct backup *self, enum outcome (*run)(struct job *, struct repo
     start(job_new(self, run));
 }
 
+/* Without a long way, more pulls only make a longer line before a row that a client waits for. */
+static bool
+has_enough_pulls(const struct backup *self)
+{
+    return !self->args.relay && backup_has(self, ENDS_AT_ONCE) &&
+        pulls_count(self) >= NEAR_PULLS_MAX + self->jobs.reserved / RESERVED_MIN;
+}
+
 /* Rows that clients wait for may use some more fibers. */
 static struct job *
 next_ready(const struct backup *self)
@@ -353,6 +362,8 @@ next_ready(const struct backup *self)
         has_memory && !(jobs->small && jobs->small->offer.awaited) ? jobs->large : jobs->small;
 
     if (!job || (self->tune.concurrency > 0 && jobs->running_count >= self->tune.concurrency))
+        return NULL;
+    if (!job->offer.awaited && has_enough_pulls(self))
         return NULL;
     return jobs->running_count < RUNNING_MAX + (job->offer.awaited ? RUNNING_MAX / 4u : 0) ? job
                                                                                            : NULL;

@@ -208,6 +208,12 @@ on_piece(void *arg, struct envelope *envelope)
     fiber_wake_later(pull->fiber);
 }
 
+size_t
+pulls_count(const struct backup *self)
+{
+    return HASH_COUNT(self->pulls.by_ticket);
+}
+
 static uint64_t
 least(uint64_t one, uint64_t other)
 {
