@@ -97,12 +97,13 @@ needs_look(const struct job *job)
 {
     const struct message_item *row = &job->item.row;
 
-    if (is_comparison(job) || job->old.row.state != ITEM_APPLIED)
+    if (backup_has(job->backup, ENDS_AT_ONCE) || is_comparison(job) ||
+        job->old.row.state != ITEM_APPLIED)
         return true;
     if (row->kind != PUT || row->excluded)
         return row->excluded && job->old.copy.exists;
-    return backup_has(job->backup, ENDS_AT_ONCE) || job->old.row.kind == MKDIR ||
-        copy_has(&job->old.copy, row->hash) || has_items_below(job, ITEMS_BELOW);
+    return job->old.row.kind == MKDIR || copy_has(&job->old.copy, row->hash) ||
+        has_items_below(job, ITEMS_BELOW);
 }
 
 /* The backend would remove a file in the way. Only the row of that path may do so. */
@@ -443,6 +444,15 @@ needs_proof(const struct job *job, const struct occupant *here)
             (job->old.row.state != ITEM_APPLIED && looks_like(here, row->size, row->mtime_ns)));
 }
 
+static bool
+is_unrecorded(const struct job *job, const struct occupant *here)
+{
+    const struct copy *copy = &job->old.copy;
+
+    return here->kind == A_FILE && !here->is_right && !is_comparison(job) &&
+        !(copy->exists && looks_like(here, copy->stored.size, copy->mtime_ns));
+}
+
 enum outcome
 apply_row(struct job *job, struct report *report)
 {
@@ -462,6 +472,8 @@ apply_row(struct job *job, struct report *report)
         here.found = job->old.copy;
     else if (here.kind == A_FILE && needs_proof(job, &here))
         outcome = examine(job, &here, report);
+    if (outcome == DONE && job->offer.moved && is_unrecorded(job, &here))
+        outcome = moved_identify(job, &here.entry, report);
     if (outcome == DONE && row->kind == PUT)
         outcome = (row->excluded ? apply_excluded : apply_file)(job, &here, report);
     else if (outcome == DONE)

@@ -265,6 +265,8 @@ size_t pulls_count(const struct backup *);
 uint64_t pulls_work(struct backup *); /* returns the next due time */
 
 /* moved.c */
+enum outcome moved_identify(struct job *, const struct entry *,
+    struct report *);                                      /* sets both copies */
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 void moved_release(struct backup *);
 

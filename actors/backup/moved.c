@@ -28,18 +28,44 @@ moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
     return path;
 }
 
+/* A crash has come between a file and its item. Unreadable bytes could serve no other row. */
+enum outcome
+moved_identify(struct job *job, const struct entry *entry, struct report *report)
+{
+    struct copy found = { .exists = true, .mtime_ns = entry->mtime_ns, .stored.size = entry->size };
+    struct proof proof = { .path = job->item.path };
+    const enum outcome outcome = prove_copy(job_place(job), &proof, &found.stored, report);
+
+    if (outcome == DONE && !content_hash_is(proof.hash, job->old.copy.stored.hash)) {
+        content_hash_result(proof.hash, found.stored.hash);
+        memcpy(found.hash, found.stored.hash, sizeof found.hash);
+        job->old.copy = job->item.copy = found;
+    }
+    proof_fini(&proof);
+    return outcome == RETRY ? RETRY : DONE;
+}
+
+/* Without a key, such a file may be the content of any row. */
+static bool
+is_opaque(const struct job *job, const struct copy *copy)
+{
+    return is_encrypting(&job->backup->args.backend.encrypted) &&
+        copy_has(copy, content_hash_view(copy->stored.hash));
+}
+
 static bool
 may_be_needed(const struct job *job, const struct copy *copy)
 {
     struct backup *self = job->backup;
 
     if (!self->jobs.has_all ||
+        (is_opaque(job, copy) && catalog_items_due_ms(self->manifest.index) != UINT64_MAX) ||
         manifest_wants(&self->manifest, content_hash_view(copy->hash),
             job->item.path ? job->item.path : ""))
         return true;
     for (const struct job *other = self->jobs.all; other; other = other->newer)
         if (other != job && other->run == apply_row && other->state < JOB_ENDED &&
-            copy_has(copy, other->item.row.hash))
+            (is_opaque(job, copy) || copy_has(copy, other->item.row.hash)))
             return true;
     return false;
 }
@@ -135,7 +161,7 @@ moved_protect(struct job *job, struct report *report)
             outcome = self->rounds.placed > self->rounds.flushed
                 ? job_await_flush(job, false, report)
                 : DONE;
-        else if (job->item.row.kind == REMOVE && !is_in_the_way(job))
+        else if (job->item.row.kind == REMOVE && !is_in_the_way(job) && !is_opaque(job, copy))
             outcome = job_defer(job, "stays until the file has arrived under its new name", report);
         else
             outcome = keep_content(job, report);

@@ -16,10 +16,12 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <xxhash.h>
 
 #define ENCRYPTED "sealed" /* catalog number: starts since encryption was turned on */
 
 #define RESTORED "restored" /* 1 from a restore of the primary until the end of the next start */
+#define BOOT "boot"         /* of the machine, at the last start */
 #define STOPPED "stopped"   /* the epoch of the last clean stop */
 
 enum outcome
@@ -176,11 +178,28 @@ open_backups(struct journal *self, const struct journal_args *args, struct repor
     return outcome;
 }
 
+static bool
+has_rebooted(struct catalog *catalog)
+{
+    const int fd =
+        disk->openat(AT_FDCWD, "/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC, 0);
+    const uint64_t last = catalog_number(catalog, BOOT);
+    char id[64];
+    const ssize_t length = fd < 0 ? -1 : disk->pread(fd, id, sizeof id, 0);
+    const uint64_t boot = length > 0 ? XXH3_64bits(id, (size_t) length) : 0;
+
+    if (fd >= 0)
+        disk->close(fd);
+    catalog_note_number(catalog, BOOT, boot);
+    return boot == 0 || boot != last;
+}
+
 /* With durability "process", a power cut may leave changes on the primary that the log has lost. */
 static enum outcome
 open_rows(struct journal *self, struct report *report)
 {
     const struct encrypted_args *encrypted = &self->primary.encrypted;
+    const bool may_be_cut = self->primary.is_careless && has_rebooted(self->catalog);
     const bool has_crashed =
         catalog_number(self->catalog, STOPPED) != catalog_number(self->catalog, "epoch");
     const enum outcome outcome =
@@ -188,7 +207,7 @@ open_rows(struct journal *self, struct report *report)
 
     if (outcome != DONE || !has_crashed || !self->primary.is_careless)
         return outcome;
-    return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
+    return journal_expect_scan(self->catalog, may_be_cut ? SCAN_REPLACES : SCAN_RENEWS, report);
 }
 
 enum outcome

@@ -113,10 +113,10 @@ scan_primary(struct journal *self, struct report *report)
     enum outcome outcome;
     struct walk walk;
 
-    if (scan == SCAN_REPLACES) {
+    if (scan >= SCAN_RENEWS)
         catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
+    if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
         feeds_compare_all(self->catalog);
-    }
     self->lost_position = catalog_number(self->catalog, LOST);
     if (scan == SCAN_NONE)
         return DONE;

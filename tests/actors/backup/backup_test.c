@@ -324,6 +324,19 @@ needed_content_survives_a_new_file_at_its_old_name(void)
     end();
 }
 
+/* A crash or a full disk may keep the newest file out of the manifest. */
+static void
+needed_content_survives_without_its_item(void)
+{
+    begin();
+    check(shell("printf newer > a"));
+    offer(2, "/way", "file", inlined);
+    check(!pulls(3, "/way/b", "newer") && result_of(3) == RETRY);
+    offer(4, "/a", NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == RETRY && shell("grep -qx newer a"));
+    end();
+}
+
 static void
 wrong_bytes_never_replace_a_copy(void)
 {
@@ -430,6 +443,7 @@ static const struct test tests[] = {
         the_old_name_stays_while_the_new_name_has_failed },
     { "needed content survives a new file at its old name",
         needed_content_survives_a_new_file_at_its_old_name },
+    { "needed content survives without its item", needed_content_survives_without_its_item },
     { "wrong bytes never replace a copy", wrong_bytes_never_replace_a_copy },
     { "a row is in the manifest before its file changes",
         a_row_is_in_the_manifest_before_its_file_changes },
