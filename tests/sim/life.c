@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "cli/knarrd/server/serve.h"
 #include "tests/sim/bucket/http.h"
+#include "tests/sim/checks/last_copy.h"
 #include "tests/sim/checks/leak.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
@@ -23,6 +24,7 @@
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum {
@@ -51,6 +53,8 @@ at_change(const char *call, const char *path)
 {
     sim_sum_add(view_of(path));
     sim_trace("           %s %s", call, path);
+    if (strcmp(call, "remove") == 0 || strcmp(call, "rename") == 0)
+        last_copy_check(path);
     workers_change();
     if (world->changes_left == 0 || --world->changes_left > 0)
         return;
