@@ -24,7 +24,6 @@
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 enum {
@@ -53,8 +52,7 @@ at_change(const char *call, const char *path)
 {
     sim_sum_add(view_of(path));
     sim_trace("           %s %s", call, path);
-    if (strcmp(call, "remove") == 0 || strcmp(call, "rename") == 0)
-        last_copy_check(path);
+    last_copy_check(call, path);
     workers_change();
     if (world->changes_left == 0 || --world->changes_left > 0)
         return;

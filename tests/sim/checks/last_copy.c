@@ -8,53 +8,71 @@
 
 enum { UNIQUE_BYTES = 8 };
 
-/* A file with this hash at another path; or NULL. */
+/* The file that the last change has removed or replaced. */
+static struct {
+    unsigned backup; /* 0: no such file, or the primary has no such content */
+    char hash[33], name[256];
+} taken;
+
+/* A file with that content; or NULL. */
 static const char *
-find_other(const struct snapshot *place, const char *hash, const char *path)
+find_taken(const struct snapshot *place)
 {
     for (size_t i = 0; i < place->count; i++)
-        if (strcmp(place->at[i].hash, hash) == 0 && strcmp(place->at[i].path, path) != 0)
+        if (strcmp(place->at[i].hash, taken.hash) == 0)
             return place->at[i].path;
     return NULL;
 }
 
 static void
-check_content(unsigned backup, const char *path, const char *hash)
+check_taken(void)
 {
-    struct snapshot primary = { 0 }, copies = { 0 };
+    struct snapshot copies = { 0 };
+
+    look_at(taken.backup, &copies);
+    if (!find_taken(&copies))
+        world_complain("I13 destroyed", "b%u has given up its last copy of %s", taken.backup,
+            taken.name);
+    snapshot_free(&copies);
+    taken.backup = 0;
+}
+
+static void
+note_taken(unsigned backup, const char *path, struct view content)
+{
+    struct snapshot primary = { 0 };
     const char *name;
 
+    hash_print(content.at, content.length, taken.hash);
     look_at(0, &primary);
-    name = find_other(&primary, hash, path);
-    if (name && !strstr(name, SCRIPT_EXCLUDED) && !strstr(path, SCRIPT_EXCLUDED)) {
-        look_at(backup, &copies);
-        if (!find_other(&copies, hash, path))
-            world_complain("I13 destroyed", "b%u gives up %s, its last copy of %s", backup, path,
-                name);
+    name = find_taken(&primary);
+    if (name && strcmp(name, path) != 0 && !strstr(name, SCRIPT_EXCLUDED) &&
+        !strstr(path, SCRIPT_EXCLUDED)) {
+        taken.backup = backup;
+        snprintf(taken.name, sizeof taken.name, "%s, at %s", name, path);
     }
     snapshot_free(&primary);
-    snapshot_free(&copies);
 }
 
 void
-last_copy_check(const char *path)
+last_copy_check(const char *call, const char *path)
 {
     static const char zeros[UNIQUE_BYTES];
     struct bytes content = { NULL, 0, 0 };
     unsigned backup = 0;
     int root = 0;
-    char hash[33];
 
-    sscanf(path, "/d%u/copy%n", &backup, &root);
+    if (taken.backup > 0)
+        check_taken();
+    if (strcmp(call, "remove") == 0 || strcmp(call, "rename") == 0)
+        sscanf(path, "/d%u/copy%n", &backup, &root);
     if (root == 0 || settings_encrypts(&world->settings, 0) ||
         settings_is_in_bucket(&world->settings, 0) ||
         (strstr(path, "/.knarr") && !snapshot_is_moved(path + root)) || strstr(path, "/.knarr~") ||
         world->rotten)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
-        memcmp(content.at, zeros, UNIQUE_BYTES) != 0) {
-        hash_print(content.at, content.length, hash);
-        check_content(backup, path + root, hash);
-    }
+        memcmp(content.at, zeros, UNIQUE_BYTES) != 0)
+        note_taken(backup, path + root, bytes_view(&content));
     bytes_free(&content);
 }

@@ -8,7 +8,7 @@
  * plain backups on disks, of a plain primary on a disk.
  */
 
-/* Call before a removal or a rename takes the file at this path of a disk away. */
-void last_copy_check(const char *path);
+/* Call before each change of a disk. The verdict comes with the next call. */
+void last_copy_check(const char *call, const char *path);
 
 #endif
