@@ -346,7 +346,7 @@ class Twister(threading.Thread):
 def lying(place):
     """The worker speaks for another backup, reports rows that nobody has offered, and sends the server's own messages."""
     def boast(session):
-        result = ["RESULT", 0, "/default/resources/a", 1 << 62, 0, "done", "none", "", 0, False, False, False]
+        result = ["RESULT", 0, "/default/resources/a", 1 << 62, 0, 0, "none", "", 0, 0, 0, 0]
         return ["PROGRESS", 1, session, 2, "", 0, *[1 << 62] * 5], msgpack.packb(result) * 100
 
     def pull(session):
