@@ -160,29 +160,54 @@ open_parts(struct parts *parts, int first)
     return envelope;
 }
 
+static struct envelope *
+open_refusal(struct parts *parts)
+{
+    struct message answer = { .tag = ANSWER, .answer.outcome = REFUSED };
+    char header[2 * REPORT_TEXT_BYTES];
+    struct report report;
+
+    if (parts->count < 2 ||
+        !request_explain(frame_view(&parts->frame[1]), &answer.answer.id, &report))
+        return NULL;
+    answer.answer.cause = report.cause;
+    answer.answer.reason = view_of(report.text);
+    return envelope_open((struct view){ header, message_pack(&answer, header, sizeof header) },
+        frame_view(&parts->frame[0]), NULL);
+}
+
+enum sender { NO_PEER, A_PEER, A_CLIENT };
+
 static int
-receive(void *socket, int flags, bool has_peer, struct envelope **envelope)
+receive(void *socket, int flags, enum sender sender, struct envelope **envelope)
 {
     struct parts parts;
-    int kept, failed = receive_parts(socket, flags, &parts);
+    int got = receive_parts(socket, flags, &parts) == 0;
 
-    kept = parts.count < 3 ? parts.count : 3;
-    *envelope = failed ? NULL : open_parts(&parts, has_peer ? 1 : 0);
-    for (int i = 0; i < kept; i++)
+    *envelope = got ? open_parts(&parts, sender != NO_PEER) : NULL;
+    if (got && !*envelope) {
+        got = -1;
+        *envelope = sender == A_CLIENT ? open_refusal(&parts) : NULL;
+    }
+    for (int i = 0; i < parts.count && i < 3; i++)
         zmq_msg_close(&parts.frame[i]);
-    if (failed)
-        return 0;
-    return *envelope ? 1 : -1;
+    return got;
+}
+
+int
+request_receive(void *socket, struct envelope **envelope)
+{
+    return receive(socket, ZMQ_DONTWAIT, A_CLIENT, envelope);
 }
 
 int
 message_receive(void *socket, bool has_peer, struct envelope **envelope)
 {
-    return receive(socket, ZMQ_DONTWAIT, has_peer, envelope);
+    return receive(socket, ZMQ_DONTWAIT, has_peer ? A_PEER : NO_PEER, envelope);
 }
 
 int
 message_await(void *socket, struct envelope **envelope)
 {
-    return receive(socket, 0, false, envelope);
+    return receive(socket, 0, NO_PEER, envelope);
 }

@@ -37,27 +37,53 @@ element_size(const uint8_t *at, size_t left)
     return 1 + width + length_at(at + 1, width);
 }
 
+bool
+flat_begin(struct view *bytes, size_t *elements)
+{
+    const uint8_t *at = (const uint8_t *) bytes->at;
+    const bool is_short = bytes->length >= 1 && (at[0] & 0xf0) == 0x90;
+
+    if (!is_short && (bytes->length < 3 || at[0] != 0xdc))
+        return false;
+    *elements = is_short ? at[0] & 0x0fu : length_at(at + 1, 2);
+    *bytes = view_after(*bytes, is_short ? 1 : 3);
+    return true;
+}
+
+struct flat_element
+flat_next(struct view *bytes)
+{
+    const uint8_t *at = (const uint8_t *) bytes->at;
+    const size_t size = bytes->length > 0 ? element_size(at, bytes->length) : 0;
+    const struct view whole = { bytes->at, size };
+
+    if (size == 0 || size > bytes->length)
+        return (struct flat_element){ .type = FLAT_OTHER };
+    *bytes = view_after(*bytes, size);
+    if (at[0] <= 0x7f || (at[0] >= 0xcc && at[0] <= 0xcf))
+        return (struct flat_element){ FLAT_NUMBER,
+            .number = size == 1 ? at[0] : length_at(at + 1, size - 1) };
+    if (at[0] >= 0xc4 && at[0] <= 0xc6)
+        return (struct flat_element){ .type = FLAT_BYTES };
+    return (struct flat_element){ FLAT_TEXT,
+        .text = view_after(whole, at[0] <= 0xbf ? 1 : 1 + (1u << (at[0] - 0xd9))) };
+}
+
 size_t
 flat_size(struct view bytes, size_t elements_max)
 {
-    const uint8_t *begin = (const uint8_t *) bytes.at, *at = begin;
-    size_t left = bytes.length, elements, size;
+    struct view rest = bytes;
+    size_t elements;
 
-    if (left >= 1 && (at[0] & 0xf0) == 0x90) {
-        elements = at[0] & 0x0f;
-        size = 1;
-    } else if (left >= 3 && at[0] == 0xdc) {
-        elements = length_at(at + 1, 2);
-        size = 3;
-    } else {
+    if (!flat_begin(&rest, &elements) || elements > elements_max)
         return 0;
-    }
-    if (elements > elements_max)
-        return 0;
-    for (at += size, left -= size; elements > 0; elements--, at += size, left -= size) {
-        size = left > 0 ? element_size(at, left) : 0;
-        if (size == 0 || size > left)
+    for (; elements > 0; elements--) {
+        const size_t size =
+            rest.length > 0 ? element_size((const uint8_t *) rest.at, rest.length) : 0;
+
+        if (size == 0 || size > rest.length)
             return 0;
+        rest = (struct view){ rest.at + size, rest.length - size };
     }
-    return (size_t) (at - begin);
+    return bytes.length - rest.length;
 }

@@ -10,6 +10,19 @@
 
 #include "base/view.h"
 
+#include <stdint.h>
+
+struct flat_element {
+    enum flat_type { FLAT_OTHER, FLAT_NUMBER, FLAT_TEXT, FLAT_BYTES } type;
+    uint64_t number;
+    struct view text;
+};
+
+/* Read the head of an array, and advance. False: no array begins here. */
+bool flat_begin(struct view *bytes, size_t *elements);
+/* Read an element, and advance unless its type is FLAT_OTHER. */
+struct flat_element flat_next(struct view *bytes);
+
 /* The size of the flat array at the start, with up to `elements_max` elements; 0 for other data. */
 size_t flat_size(struct view bytes, size_t elements_max);
 

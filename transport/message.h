@@ -95,6 +95,10 @@ bool message_send(void *socket, struct view peer, const struct message *, struct
  * message, which is dropped.
  */
 int message_receive(void *socket, bool has_peer, struct envelope **);
+/* The same from a client. With -1, the envelope is the ANSWER to a malformed request, or NULL. */
+int request_receive(void *socket, struct envelope **);
+/* Say why a header is malformed. False: the header has no name and id, so nobody waits. */
+bool request_explain(struct view header, uint64_t *id, struct report *);
 /* Receive without a peer, and wait as long as the ZMQ_RCVTIMEO of the socket. */
 int message_await(void *socket, struct envelope **);
 

@@ -1,5 +1,7 @@
 #include "actors/encryption/encryption.h"
 
+#include "actors/store/store.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/crypto/cipher.h"
 
 struct encryption {
@@ -8,19 +10,45 @@ struct encryption {
 };
 
 static void
-on_encrypt(void *arg, struct envelope *envelope)
+pass_on(void *arg, struct envelope *envelope)
 {
-    const struct message_encrypt *m = &envelope_message(envelope)->encrypt;
-    struct encryption *self = arg;
-    struct bytes encrypted = { NULL, 0, 0 };
-    char *path = view_dup(m->path);
-    struct body body;
+    const struct encryption *self = arg;
 
-    cipher_encrypt(self->keys, path, body_view(envelope_body(envelope)), &encrypted);
+    host_post(self->host, "journal", envelope_message(envelope), envelope_body(envelope));
+}
+
+/* The content of a renamed file gets the key of its new account. */
+static void
+send_encrypted(const struct encryption *self, struct message message, struct body *take)
+{
+    struct message_commit *m = &message.commit;
+    char *path = view_dup(m->path), *to = view_dup(m->to);
+    struct bytes encrypted = { NULL, 0, 0 };
+    struct attributes attributes;
+
+    attributes_fill(&attributes, m->attributes);
+    attributes_encrypt(self->keys, path, &attributes);
+    m->attributes = attributes_view(&attributes);
+    if (m->has_content) {
+        cipher_encrypt(self->keys, m->kind == RENAME ? to : path, body_view(take), &encrypted);
+        body_clear(take);
+        body_take(take, &encrypted);
+        m->kind |= BODY_IS_ENCRYPTED;
+    }
+    host_post(self->host, "journal", &message, take);
     free(path);
-    body_wrap(&body, encrypted.at, encrypted.length);
-    host_post(self->host, "router",
-        &(struct message){ .tag = ENCRYPTED, .encrypted = { .request = m->request } }, &body);
+    free(to);
+}
+
+static void
+on_commit(void *arg, struct envelope *envelope)
+{
+    struct encryption *self = arg;
+
+    if (self->keys)
+        send_encrypted(self, *envelope_message(envelope), envelope_body(envelope));
+    else
+        pass_on(self, envelope);
 }
 
 static enum outcome
@@ -44,7 +72,11 @@ encryption_close(void *arg)
 }
 
 static const struct handler handlers[] = {
-    { ENCRYPT, on_encrypt },
+    { COMMIT, on_commit },
+    { AWAIT, pass_on },
+    { GIVE_UP, pass_on },
+    { FINISH, pass_on },
+    { RECONFIGURED, pass_on },
 };
 
 const struct actor_kind encryption_actor = {

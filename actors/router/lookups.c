@@ -565,7 +565,7 @@ on_wait_sync(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && optional_path(r, m->uri))
-        send_journal(r->router,
+        send_in_order(r->router,
             &(struct message){
                 .tag = AWAIT,
                 .await = { .request = r->number,

@@ -42,7 +42,7 @@ on_next_conf(void *arg, struct envelope *envelope)
     self->targets = conf_receivers(self->conf);
     host_allow(self->host, self->args->connections_max);
     copies_renew(self);
-    send_journal(self, &(struct message){ .tag = RECONFIGURED }, NULL);
+    send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }
 
 void

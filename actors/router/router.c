@@ -20,6 +20,12 @@ send_journal(struct router *self, const struct message *message, struct body *ta
     host_post(self->host, "journal", message, take_body);
 }
 
+void
+send_in_order(struct router *self, const struct message *message, struct body *take_body)
+{
+    host_post(self->host, "policy", message, take_body);
+}
+
 struct request *
 request_new(struct router *self, struct envelope *envelope, uint64_t id)
 {
@@ -189,7 +195,7 @@ request_abandon(struct request *request)
     if (request->is_upload)
         request_free(request);
     else if (waits)
-        send_journal(request->router,
+        send_in_order(request->router,
             &(struct message){ .tag = GIVE_UP, .give_up = { request->number } }, NULL);
 }
 
@@ -273,7 +279,7 @@ router_close(void *arg)
     sessions_take_leave(self);
     while (self->requests)
         request_free(self->requests);
-    host_post(self->host, "journal",
+    send_in_order(self,
         &(struct message){ .tag = FINISH, .finish = { .request = self->next_number } }, NULL);
     while (self->sessions)
         session_end(self, self->sessions);
@@ -329,7 +335,6 @@ static const struct handler handlers[] = {
     { RELOAD, on_reload },
     { ACCEPT, on_accept },
     { CANCEL, on_cancel },
-    { ENCRYPTED, on_encrypted },
     { COMMITTED, on_committed },
     { SURVEYED, on_surveyed },
     { STAGED, on_staged },

@@ -12,8 +12,8 @@
  *               BACKUP_RESPONSE                         from the prover
  *               CONFIGURED                              from the supervisor
  *     sends     WELCOME GO ANSWER CONTENT PAGE          to clients
- *               COMMIT AWAIT RETRY_PATHS SURVEY ROUTE   to the journal
- *               RECALL RECONFIGURED                     to the journal
+ *               COMMIT AWAIT RECONFIGURED               to the policy, for the journal
+ *               RECALL RETRY_PATHS SURVEY ROUTE         to the journal
  *               STAGE STAGE_DATA                        to the primary's store
  *               READ_REQUEST                            to the reader
  *               READ_BACKUP                             to the prover

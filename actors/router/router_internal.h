@@ -94,6 +94,7 @@ struct request {
     struct body body;              /* a small file's bytes; READ: the LACKs of eligible backups */
     struct attributes *attributes; /* of the file after the change; or NULL */
     uint64_t was_ns;               /* as in COMMIT */
+    bool has_content;              /* as in COMMIT */
 
     /* uploads.c */
     bool is_upload;    /* more pieces are expected */
@@ -121,13 +122,11 @@ struct request {
     uint64_t version;  /* expected by a READ or a change; or 0 */
     uint64_t stale_ms; /* as in ROUTE */
     uint64_t min_seq;
-    bool is_for_primary; /* no backup is asked */
-    bool is_damaged;     /* as in OFFLOAD */
-    bool shows_damage;   /* as in READ_REQUEST */
-    bool proves;         /* as in READ */
-    uint64_t seq;        /* the primary's seq of the path, or 0 */
-    bool is_encrypted;   /* the body is encrypted, for the journal */
-    enum change_kind encrypted_for;
+    bool is_for_primary;              /* no backup is asked */
+    bool is_damaged;                  /* as in OFFLOAD */
+    bool shows_damage;                /* as in READ_REQUEST */
+    bool proves;                      /* as in READ */
+    uint64_t seq;                     /* the primary's seq of the path, or 0 */
     struct fingerprint wanted;        /* from the ROUTED */
     uint64_t refused;                 /* backups that may not answer, by index */
     size_t turn;                      /* index in router.copies of the next backup to ask */
@@ -240,6 +239,8 @@ void on_configured(void *, struct envelope *);
 
 /* router.c */
 void send_journal(struct router *, const struct message *, struct body *take_body);
+/* To the journal, through policy and encryption: behind every earlier COMMIT. */
+void send_in_order(struct router *, const struct message *, struct body *take_body);
 /* Create a request in the sender's session. NULL: the request was refused and answered. */
 struct request *request_new(struct router *, struct envelope *, uint64_t id);
 struct request *request_find(struct router *, uint64_t number);
@@ -258,7 +259,6 @@ void request_free(struct request *);
 void change_commit(struct request *, enum change_kind, uint64_t inode);
 /* The request's body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
-void on_encrypted(void *, struct envelope *);
 void on_committed(void *, struct envelope *);
 
 /* locked.c */

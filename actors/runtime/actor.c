@@ -238,6 +238,7 @@ dispatch(struct host *host, struct envelope *envelope, bool is_client)
     bool for_clients = strcmp(message_sender(tag), "CLIENT") == 0;
     const struct handler *handler = find_handler(host->kind, tag);
 
+    LOG(DEBUG, "received", "actor=%s message=%s", host->name, message_name(tag));
     if (handler && for_clients == is_client)
         handler->handle(host->self, envelope);
     else
@@ -253,12 +254,16 @@ drain(struct host *host, struct ear *ear)
 
     for (count = 0; count < TURN_MESSAGES; count++) {
         struct envelope *envelope;
-        int got = message_receive(zsock_resolve(ear->socket), is_client, &envelope);
+        void *socket = zsock_resolve(ear->socket);
+        const int got = is_client ? request_receive(socket, &envelope)
+                                  : message_receive(socket, false, &envelope);
 
         if (got == 0) {
             ear->may_have = false;
             break;
         }
+        if (got < 0 && envelope)
+            host_reply(host, envelope_peer(envelope), envelope_message(envelope), NULL);
         if (got < 0)
             warn(host, "malformed", "none", is_client);
         else

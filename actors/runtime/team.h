@@ -8,8 +8,8 @@
  * continues with the member that got a message in that turn. One thread carries a write all the
  * way:
  *
- *     socket ──▶ router ──▶ journal ──▶ store/0 ──▶ journal ──▶ router ──▶ socket
- *                           fdatasync
+ *     router ──▶ policy ──▶ encryption ──▶ journal ──▶ store/0 ──▶ journal ──▶ router
+ *                                          fdatasync
  *
  * A team has one thread for each member, and all idle threads wait on one epoll descriptor (the
  * pattern "leader and followers"). So a member that blocks delays no other member:

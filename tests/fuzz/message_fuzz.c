@@ -41,6 +41,7 @@ check_envelope(struct view header, bool is_message)
     struct envelope *envelope = envelope_open(header, view_of("peer"), NULL);
 
     must((envelope != NULL) == is_message);
+    request_explain(header, &(uint64_t){ 0 }, &(struct report){ .cause = CAUSE_NONE });
     envelope_close(&envelope);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/knarrd/server/serve.h"
 
 #include "actors/encryption/encryption.h"
+#include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
 #include "actors/store/store.h"
 #include "backends/tiered/tiered.h"
@@ -53,7 +54,7 @@ start_primary_store(struct server *s, struct report *report)
 static enum outcome
 start_team(struct server *s, struct report *report)
 {
-    static const char *const names[] = { "router", "encryption", "journal", "store/0" };
+    static const char *const names[] = { "router", "policy", "encryption", "journal", "store/0" };
 
     s->team = team_new(names, sizeof names / sizeof *names, report);
     return s->team ? DONE : REFUSED;
@@ -106,11 +107,17 @@ server_connections_max(const struct conf *conf)
 static enum outcome
 start_encryption(struct server *s, struct report *report)
 {
-    if (!s->conf->primary.is_encrypted)
-        return DONE;
     s->encryption = actor_start_in(s->team, &encryption_actor, "encryption",
-        &(struct encryption_args){ .keys = s->conf->keys }, report);
+        &(struct encryption_args){ .keys = s->conf->primary.is_encrypted ? s->conf->keys : NULL },
+        report);
     return s->encryption ? DONE : REFUSED;
+}
+
+static enum outcome
+start_policy(struct server *s, struct report *report)
+{
+    s->policy = actor_start_in(s->team, &policy_actor, "policy", s->conf, report);
+    return s->policy ? DONE : REFUSED;
 }
 
 static enum outcome
@@ -280,6 +287,8 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = start_encryption(s, report);
     if (outcome == DONE)
+        outcome = start_policy(s, report);
+    if (outcome == DONE)
         outcome = start_router(s, report);
     if (outcome == DONE)
         workspace_take_reserve(&s->workspace);
@@ -317,6 +326,7 @@ stop(struct server *s)
     http_stop(s->http, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
     actor_stop(&s->router);
+    actor_stop(&s->policy);
     actor_stop(&s->encryption);
     if (has_served)
         await_finish(s);

@@ -4,7 +4,7 @@
 /*
  * server - the running actors, and the order of their start.
  *
- *     serve.c         the primary's store, the reader, replication, the router
+ *     serve.c         the primary's store, the reader, replication, encryption, policy, router
  *     replication.c   the journal, the prover, and an actor for each backup
  *     reload.c        the change to the next configuration
  *
@@ -41,8 +41,7 @@ struct server {
 
     struct team *team;                  /* the actors on the way of a write */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
-    struct actor *store, *reader, *prover, *journal, *router;
-    struct actor *encryption;       /* NULL: the primary is not encrypted */
+    struct actor *store, *reader, *prover, *journal, *encryption, *policy, *router;
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* replication.c */

@@ -1,6 +1,8 @@
 #include "tests/actors/support/server.h"
 
+#include "actors/encryption/encryption.h"
 #include "actors/journal/journal.h"
+#include "actors/policy/policy.h"
 #include "actors/reader/reader.h"
 #include "actors/router/router.h"
 #include "actors/store/store.h"
@@ -18,7 +20,7 @@ static struct inbox *inbox;
 static struct team *team;
 static struct backend_args primary;
 static struct router_args router_args;
-static struct actor *store, *reader, *journal, *router;
+static struct actor *store, *reader, *journal, *encryption, *policy, *router;
 static void *context, *clients[CLIENTS_MAX];
 static size_t client_count;
 static struct envelope *heard;
@@ -105,6 +107,8 @@ server_begin(const char *settings)
     reader = start(&reader_actor, "reader",
         &(struct reader_args){ .conf = conf, .kind = kind, .backend = primary });
     start_journal();
+    encryption = start(&encryption_actor, "encryption", &(struct encryption_args){ .keys = NULL });
+    policy = start(&policy_actor, "policy", conf);
     router_args = (struct router_args){ .conf = conf,
         .connections_max = 64,
         .endpoint = conf->endpoint,
@@ -130,6 +134,8 @@ server_end(void)
         zmq_close(clients[--client_count]);
     zmq_ctx_term(context);
     actor_stop(&router);
+    actor_stop(&policy);
+    actor_stop(&encryption);
     actor_stop(&journal);
     actor_stop(&reader);
     actor_stop(&store);

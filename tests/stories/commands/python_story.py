@@ -11,6 +11,9 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
+import msgpack
+import zmq
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.join(HERE, "../../..")
 sys.dont_write_bytecode = True
@@ -28,6 +31,26 @@ def started(place, **more):
     place.configure(**more)
     place.start()
     return knarr.Client(place.endpoint(), timeout=PATIENCE_SECONDS)
+
+
+def malformed(place):
+    """For the author of another client."""
+    started(place)
+    write = ["WRITE", 7, "viking://resources/a", 0, 0, 1, 0, 0, 0, 0]
+    with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
+        socket.linger, socket.rcvtimeo = 0, PATIENCE_SECONDS * 1000
+        socket.connect(place.endpoint())
+        for request, reason in ((write[:8] + [True, 0], "WRITE: the field `wait` must be the integer 0 or 1"),
+                                (write[:8] + [2, 0], "`wait` must be the integer 0 or 1"),
+                                (write[:4] + [-1] + write[5:], "`offset` must be an unsigned integer"),
+                                (["STAT", 7, b"viking://resources"], "`uri` must be a str"),
+                                (["STAT", 7], "`uri` is missing"),
+                                (["PING", 7, None], "no field may follow `id`"),
+                                (["write", 7], "must name a request")):
+            socket.send(msgpack.packb(request))
+            answer = msgpack.unpackb(socket.recv())
+            same(answer[:4], ["ANSWER", 7, 2, "invalid_argument"])
+            has(answer[4], reason)
 
 
 def read(store, name):
@@ -204,6 +227,7 @@ main([
     ("put, get, open, ls and rm work for all sizes, and from several threads", files),
     ("no failure leaves half a file", nothing_half),
     ("the client reports missing backups and lost uploads, and survives a restart", server_fails),
+    ("a malformed request gets the name of its wrong field", malformed),
     ("the client uses keys", with_keys),
     ("fsspec lists, copies and removes", with_fsspec),
 ])

@@ -414,6 +414,24 @@ def without_backups(place):
     same(place.knarr("read", "viking://resources/a"), "alone")
 
 
+def way_of_a_write(place):
+    """Each actor gets the messages of docs/ARCHITECTURE.md, in that order. A timer may add messages to one attempt."""
+    def by_actor(messages):
+        return sorted(messages, key=lambda message: message[0])
+
+    def traced():
+        before = len(place.said())
+        place.write("viking://resources/a.txt", "x", "--wait")
+        return by_actor(re.findall(r" received actor=(\S+) message=(\S+)", place.said()[before:]))
+
+    with open(os.path.join(os.path.dirname(__file__), "../../../docs/ARCHITECTURE.md")) as file:
+        rows = re.findall(r"^\| (\S+) \| ([A-Z_, ]+) \| \d", file.read(), re.M)
+    documented = by_actor((actor, tag) for actor, tags in rows for tag in tags.split(", "))
+    place.configure(knarr={"log_level": "debug"})
+    place.start()
+    assert any(traced() == documented for _ in range(100)), traced()
+
+
 def tells_json(place):
     place.configure(knarr={"log_format": "json", "log_level": "debug"})
     place.start()
@@ -467,6 +485,7 @@ stories = [
     ("SIGTERM does not wait for a slow backup", stops_with_slow_backup),
     ("one line says that the server is ready, and only its user can reach it", says_ready),
     ("without backups it is a plain store", without_backups),
+    ("a write takes the documented way", way_of_a_write),
     ("the log is JSON where told so, and shows no content", tells_json),
 ]
 

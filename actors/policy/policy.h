@@ -1,0 +1,16 @@
+#ifndef ACTORS_POLICY_POLICY_H
+#define ACTORS_POLICY_POLICY_H
+
+/*
+ * policy - the actor that names the backups of each change, and the answers to wait for.
+ *
+ *     router ──COMMIT──▶ policy ──COMMIT with its targets──▶ encryption
+ *
+ * Messages that must not overtake a COMMIT pass unchanged. The rules are in plan.h.
+ */
+
+#include "actors/runtime/actor.h"
+
+extern const struct actor_kind policy_actor; /* its argument is the struct conf */
+
+#endif
