@@ -21,6 +21,8 @@
 #include "backends/request.h"
 #include "base/mtime.h"
 
+#include <unistd.h>
+
 /* What lies at the path. */
 struct occupant {
     enum { UNSEEN, NOTHING, A_FILE, A_DIRECTORY } kind;
@@ -270,8 +272,8 @@ keep_file(struct job *job, const struct occupant *here, struct report *report)
     const struct message_item *row = &job->item.row;
     const bool relabels =
         !has_attributes(job, here) || !looks_like(here, here->entry.size, row->mtime_ns);
-    const bool is_doubtful = job->old.row.state != ITEM_APPLIED &&
-        !copy_has(&job->old.copy, row->hash) && !is_comparison(job);
+    const bool is_doubtful =
+        job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash);
     struct change change = content_change(job, here->entry.size);
 
     if (backup_has(job->backup, ENDS_AT_ONCE) &&
@@ -374,13 +376,14 @@ apply_excluded(struct job *job, struct occupant *here, struct report *report)
     return remove_path(job, report);
 }
 
+/* Only root could reach the copies in a directory that its owner may not enter. */
 static enum outcome
 make_directory(struct job *job, struct report *report)
 {
     const enum outcome outcome = job_change(job,
         (struct change){ .kind = MKDIR,
             .path = job->item.path,
-            .mode = (uint32_t) job->item.row.mode },
+            .mode = (uint32_t) job->item.row.mode | (geteuid() == 0 ? 0 : 0500) },
         report);
 
     job->item.copy.exists &= outcome != DONE;
@@ -462,7 +465,8 @@ apply_row(struct job *job, struct report *report)
 
     begin(job);
     if (was_applied(job) && job->old.row.position == row->position && !job->offer.checks &&
-        job->old.row.excluded == row->excluded)
+        job->old.row.excluded == row->excluded && (row->kind < REMOVE || !job->old.copy.exists) &&
+        row->kind != NO_ROW)
         return DONE;
     if (path_is_internal(row->path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");

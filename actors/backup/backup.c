@@ -306,7 +306,11 @@ static void
 follow(struct backup *self)
 {
     bool has_more = fibers_resume(&self->jobs.fibers);
+    struct report report;
 
+    if (clock_ms() >= self->rounds.reported_ms + REPORT_MS &&
+        claim_check_path(self, &report) != DONE)
+        backup_fail(self, &report); /* an idle disk was exchanged */
     has_more |= jobs_start(self);
     host_wake_at(self->host, rounds_work(self));
     if (self->phase != FOLLOWING)

@@ -179,6 +179,13 @@ on_task(void *arg, struct envelope *envelope)
     job->result.kind = RESULT_TASK;
 }
 
+/* In a backlog, more rows come only after a report. So a delay would gather no rows. */
+static bool
+is_starved(const struct jobs *jobs)
+{
+    return !jobs->has_all && jobs->running_count == 0 && !jobs->small && !jobs->large;
+}
+
 void
 on_offered(void *arg, struct envelope *envelope)
 {
@@ -189,13 +196,17 @@ on_offered(void *arg, struct envelope *envelope)
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
     jobs->read.position = m->position;
+    if (m->is_last && !jobs->has_all) { /* rows may have waited for this moment */
+        self->retries.mended |= UINT64_C(1) << CAUSE_NONE;
+        self->retries.due_ms = 0;
+    }
     jobs->has_all = m->is_last;
     if (m->is_last)
         jobs->read = (struct mark){ m->position, { m->position, m->seq, m->at_ms } };
     if (!jobs->offered)
         rounds_want(self, false);
     while (jobs->offered) {
-        rounds_want(self, jobs->offered->offer.awaited);
+        rounds_want(self, jobs->offered->offer.awaited || is_starved(jobs));
         job_move(jobs->offered, JOB_NEW);
     }
 }
@@ -322,7 +333,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     self->jobs.running_count -= job->item.path != NULL;
     self->jobs.reserved -= job->reserved;
     job_record(job, outcome, report);
-    rounds_want(self, job->offer.awaited);
+    rounds_want(self, job->offer.awaited || is_starved(&self->jobs));
     return outcome;
 }
 

@@ -180,7 +180,7 @@ manifest_flushed(struct manifest *self)
 bool
 manifest_has_news(const struct manifest *self)
 {
-    return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 ||
+    return self->fresh.length + self->ready.length > 0 || self->sweep.first > 0 || self->has_gap ||
         manifest_wants_save(self);
 }
 
@@ -561,6 +561,24 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     }
     bytes_free(&segment.file);
     return outcome;
+}
+
+void
+manifest_check(struct manifest *self, struct blocking place)
+{
+    const uint64_t number = self->checked < self->head.first || self->checked >= self->head.number
+        ? self->head.first
+        : self->checked + 1;
+    struct segment segment = { .is_valid = false };
+    struct report untold;
+
+    self->checked = number;
+    if (number <= self->head.number && read_segment(place, number, &segment, &untold) == DONE &&
+        !segment.is_valid && number >= self->head.first && self->sweep.first == 0) {
+        LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
+        self->has_gap = true;
+    }
+    bytes_free(&segment.file);
 }
 
 void

@@ -34,6 +34,7 @@ struct manifest {
     uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
     uint64_t bytes, swept_bytes;   /* in all segments; in the last sweep */
     bool has_gap;                  /* items are lost, until the end of the next sweep */
+    uint64_t checked;              /* the last segment that manifest_check() has read */
     bool has_redone;
     struct sweep {
         uint64_t first; /* segment; 0: no sweep */
@@ -74,6 +75,9 @@ bool manifest_begin_sweep(struct manifest *);
 void manifest_sweep(struct manifest *, bool is_idle);
 /* Write the next segment. `seq` is as in a change. */
 enum outcome manifest_write(struct manifest *, struct blocking, uint64_t seq, struct report *);
+
+/* Read one segment, a different segment each time. Damage begins a sweep. */
+void manifest_check(struct manifest *, struct blocking);
 
 bool manifest_wants_save(const struct manifest *);
 /* Commit the index. Flushed segments must have all items, and the last segment all open rows. */

@@ -11,6 +11,8 @@
  *     any other row              first links the content to /.knarr-moved/HASH
  *
  * Content is not needed when the backup has seen all rows, and no unfinished row has its hash.
+ * A client may also have changed the renamed file, as a log rotation does. The copy is then the last
+ * good version until the newer files have arrived, and waits in /.knarr-moved, too.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -18,7 +20,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 
-enum { RELEASE_MS = 1000 };
+enum { RELEASE_MS = 1000, FAILED_ITEMS = 256 };
 
 const char *
 moved_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[MOVED_PATH_BYTES])
@@ -45,29 +47,53 @@ moved_identify(struct job *job, const struct entry *entry, struct report *report
     return outcome == RETRY ? RETRY : DONE;
 }
 
-/* Without a key, such a file may be the content of any row. */
-static bool
-is_opaque(const struct job *job, const struct copy *copy)
-{
-    return is_encrypting(&job->backup->args.backend.encrypted) &&
-        copy_has(copy, content_hash_view(copy->stored.hash));
-}
-
 static bool
 may_be_needed(const struct job *job, const struct copy *copy)
 {
     struct backup *self = job->backup;
 
     if (!self->jobs.has_all ||
-        (is_opaque(job, copy) && catalog_items_due_ms(self->manifest.index) != UINT64_MAX) ||
         manifest_wants(&self->manifest, content_hash_view(copy->hash),
             job->item.path ? job->item.path : ""))
         return true;
     for (const struct job *other = self->jobs.all; other; other = other->newer)
         if (other != job && other->run == apply_row && other->state < JOB_ENDED &&
-            (is_opaque(job, copy) || copy_has(copy, other->item.row.hash)))
+            copy_has(copy, other->item.row.hash))
             return true;
     return false;
+}
+
+static bool
+is_newer_file(const struct job *job, const struct item *other, const struct copy *copy)
+{
+    return other->row.kind == PUT && other->row.seq > copy->seq &&
+        !view_equal(other->row.path, job->item.row.path);
+}
+
+static bool
+has_newer_failed(const struct job *job, const struct copy *copy)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item failed = { .path = NULL };
+    bool is_found = catalog_items(job->backup->manifest.index,
+                        &(struct item_search){ ITEMS_FAILED, "/", .limit = FAILED_ITEMS },
+                        &found) == FAILED_ITEMS;
+
+    for (struct view rest = bytes_view(&found); item_next(&rest, &failed);)
+        is_found |= is_newer_file(job, &failed, copy);
+    bytes_free(&found);
+    return is_found;
+}
+
+/* The backup keeps no list of renames, so any newer file may be the renamed file. */
+static bool
+may_lack_successor(const struct job *job, const struct copy *copy)
+{
+    for (const struct job *other = job->backup->jobs.all; other; other = other->newer)
+        if (other->run == apply_row && other->state < JOB_ENDED &&
+            is_newer_file(job, &other->item, copy))
+            return true;
+    return has_newer_failed(job, copy);
 }
 
 /* Both rows of a rename have the same number. */
@@ -126,6 +152,14 @@ keep_content(struct job *job, struct report *report)
     struct item known = { .path = NULL };
     const bool is_known =
         manifest_get(&self->manifest, moved_path(job->old.copy.hash, path), &known);
+    struct item moved = { .path = path,
+        .copy = known.copy,
+        .row = { .path = view_of(path),
+            .position = job->item.row.position,
+            .seq = job->item.row.seq,
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .series = self->manifest.head.series } };
     enum outcome outcome = DONE;
 
     item_fini(&known);
@@ -139,10 +173,26 @@ keep_content(struct job *job, struct report *report)
     if (outcome != DONE)
         return cause_is_absent(report->cause) || report->cause == CAUSE_IS_A_DIRECTORY ? DONE
                                                                                        : outcome;
-    if (!is_known && job_await_index(job))
-        manifest_put_copy(&self->manifest, path, &job->old.copy);
+    if (!is_known)
+        moved.copy = job->old.copy;
+    if (job_await_index(job))
+        manifest_put(&self->manifest, &moved, 0);
     self->rounds.release_ms = clock_ms() + RELEASE_MS;
     return job_await_flush(job, true, report);
+}
+
+static enum outcome
+protect(struct job *job, const struct copy *copy, struct report *report)
+{
+    const struct rounds *rounds = &job->backup->rounds;
+    const bool is_there = has_arrived(job);
+    const bool is_needed = !is_there && may_be_needed(job, copy);
+
+    if (is_needed && job->item.row.kind == REMOVE && !is_in_the_way(job))
+        return job_defer(job, "stays until the file has arrived under its new name", report);
+    if (is_needed || (!is_there && job->offer.moved && may_lack_successor(job, copy)))
+        return keep_content(job, report);
+    return rounds->placed > rounds->flushed ? job_await_flush(job, false, report) : DONE;
 }
 
 /* A cache keeps nothing: the primary has the only copy that counts. */
@@ -156,16 +206,8 @@ moved_protect(struct job *job, struct report *report)
     while (copy->exists && is_being_copied(job) && job_await_news(job))
         ;
     if (job->item.copy.exists && !self->anchor && !copy_has(copy, job->item.row.hash) &&
-        (job->offer.moved || job->old.row.state != ITEM_APPLIED)) {
-        if (has_arrived(job) || !may_be_needed(job, copy))
-            outcome = self->rounds.placed > self->rounds.flushed
-                ? job_await_flush(job, false, report)
-                : DONE;
-        else if (job->item.row.kind == REMOVE && !is_in_the_way(job) && !is_opaque(job, copy))
-            outcome = job_defer(job, "stays until the file has arrived under its new name", report);
-        else
-            outcome = keep_content(job, report);
-    }
+        (job->offer.moved || job->old.row.state != ITEM_APPLIED))
+        outcome = protect(job, copy, report);
     while (outcome == DONE && copy->exists && is_being_copied(job) && job_await_news(job))
         ;
     job->is_replacing = outcome == DONE;
@@ -211,7 +253,9 @@ release_all(struct job *job, struct report *report)
         strcpy(after, item.path);
         found.length = 0;
         self->rounds.release_ms = clock_ms() + RELEASE_MS;
-        if (!may_be_needed(job, &item.copy))
+        if ((item.row.position <= self->rounds.cursor.complete.position ||
+                item.row.series != self->manifest.head.series) &&
+            !may_be_needed(job, &item.copy) && !has_newer_failed(job, &item.copy))
             release(job, &item, report);
         fiber_pause(job->fiber);
     }

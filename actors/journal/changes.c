@@ -237,18 +237,26 @@ check_base(struct journal *self, const struct op *op, struct report *report)
         self->backups[backup].name, op->path);
 }
 
-/* The hash of the new version would make damage in the old bytes right. */
+/* The hash of the new version would make damage in the old bytes right. A rename keeps the hash. */
 static enum outcome
 check_base_hash(struct journal *self, const struct op *op, struct fingerprint base,
     struct report *report)
 {
     const struct fingerprint wanted = rows_wanted(self, op->path);
+    const bool is_edited = !fingerprint_covers(&wanted, base.size, base.mtime_ns);
+    const bool is_right = fingerprint_is_known(&base)
+        ? memcmp(base.hash, wanted.hash, sizeof base.hash) == 0
+        : !is_edited;
 
-    if (!fingerprint_covers(&wanted, base.size, base.mtime_ns) ||
-        memcmp(base.hash, wanted.hash, sizeof base.hash) == 0)
+    if (!fingerprint_is_known(&wanted) || is_right || (is_edited && op->kind == RENAME))
         return DONE;
     if (op->stage)
         journal_own_change(self, REMOVE, op->stage);
+    if (is_edited)
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "Another program has changed the file on the primary. Write the whole file, or see "
+            "knarr verify: %.400s",
+            op->path);
     journal_mend_primary(self, op->path);
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "primary: %.400s is damaged. Try again after knarr verify --repair", op->path);

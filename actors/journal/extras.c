@@ -255,8 +255,12 @@ prune_file(void *context, const struct catalog_held *file)
     struct journal *self = discarding->journal;
     struct catalog_row row;
 
-    if (file->is_missing || catalog_row_get(self->catalog, file->path, &row))
+    if (file->is_missing)
         return;
+    if (catalog_row_get(self->catalog, file->path, &row)) { /* no extra file any more */
+        extras_pruned(self, discarding->store, file->path);
+        return;
+    }
     discarding->count++;
     if (discarding->is_closed)
         return;

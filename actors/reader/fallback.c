@@ -328,7 +328,9 @@ fallback_located(struct fallbacks *self, const struct message_located *m, struct
     }
     if (m->absent.length > 0)
         report_set(&task->report, RETRY, CAUSE_NETWORK,
-            "its content is kept by %.*s, which is not configured any more", VIEW(m->absent));
+            "its content is kept by %.*s, which is not configured any more, or is a disk that is "
+            "not plugged in",
+            VIEW(m->absent));
     if (task->outcome == DONE)
         begin_check(self, task);
     else if (is_other_version(task))

@@ -45,6 +45,12 @@ find_mtime(struct request *r, enum change_kind kind, uint64_t *mtime_ns, struct 
     return outcome;
 }
 
+static bool
+builds_on_file(const struct request *r)
+{
+    return r->tag == TRUNCATE ? r->result_size > 0 : r->how != REPLACE && r->how != CREATE;
+}
+
 static void
 commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_ns)
 {
@@ -76,9 +82,11 @@ commit(struct request *r, enum change_kind kind, uint64_t inode, uint64_t mtime_
 
     if (r->attributes)
         message.commit.attributes = attributes_view(r->attributes);
+    if (r->base.size != r->old.size)
+        r->base = (struct fingerprint){ .size = r->old.size };
     r->base.mtime_ns = r->old.mtime_ns;
-    if (r->old.version != 0 && r->base.size == r->old.size)
-        message.commit.base = fingerprint_view(&r->base);
+    if (r->old.version != 0 && (kind == PUT ? builds_on_file(r) : fingerprint_is_known(&r->base)))
+        message.commit.base = (struct view){ (const char *) &r->base, sizeof r->base };
     r->is_committed = true;
     body_move(&body, &r->body);
     send_in_order(r->router, &message, &body);

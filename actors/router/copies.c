@@ -184,6 +184,10 @@ on_routed(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
+    if (m->read_ns != 0 && m->read_ns != self->conf->read_ns) { /* a reload is on its way */
+        copies_ask(r);
+        return;
+    }
     if (r->tag == EXPLAIN) {
         explain_routed(r, m->copies);
         return;

@@ -256,7 +256,8 @@ only_a_greeting_between_versions_may_have_fields_more(void)
             continue;
         packed[0]++;
         packed[length] = 1;
-        check(is_message(packed, length + 1) == (tag == GREET || tag == HAIL || tag == ADMIT));
+        check(is_message(packed, length + 1) ==
+            (tag == GREET || tag == HAIL || tag == ADMIT || tag == SEGMENT));
     }
 }
 

@@ -258,7 +258,8 @@ on_progress(void *arg, struct envelope *envelope)
     feed->probe_ms = feed->heard_ms + m->probe_ms;
     report_set(&feed->down, RETRY, CAUSE_IO, "%.*s", VIEW(m->reason));
     if (m->state == PLACE_CLOSED) {
-        feed->counts.failures += m->reason.length > 0 && feed->session.number > 0;
+        feed->counts.failures +=
+            m->reason.length > 0 && (feed->session.number > 0 || m->probe_ms > 0);
         feed_end_session(self, b);
     } else if (m->session == feed->session.number) {
         if (!feed->session.is_open && self->offload.are_used)

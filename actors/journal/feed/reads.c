@@ -89,6 +89,7 @@ on_route(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     char *path = view_dup(m->path);
     struct message_routed routed = { .request = m->request,
+        .read_ns = self->conf->read_ns,
         .seq = settled_seq(self, path),
         .ahead = m->min_seq > 0 && !is_made(self, m->min_seq) };
     const bool is_settled = routed.seq == self->next_seq - 1;

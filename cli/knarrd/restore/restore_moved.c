@@ -51,6 +51,8 @@ restore_content(struct manifest *manifest, struct copier *copier, const struct i
     struct item item = { .path = NULL };
     bool has_name = false, is_copied = true;
 
+    if (moved->row.seq <= manifest->head.complete_seq)
+        return true; /* the backup has completed the rename */
     manifest_find_wanting(manifest, content_hash_view(moved->copy.hash), SIZE_MAX, &found);
     manifest_find(manifest, &moved->copy, 0, SIZE_MAX, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);) {

@@ -30,7 +30,7 @@ check_taken(void)
     struct snapshot copies = { 0 };
 
     look_at(taken.backup, &copies);
-    if (!find_taken(&copies))
+    if (!find_taken(&copies) && !world->rotten)
         world_complain("I13 destroyed", "b%u has given up its last copy of %s", taken.backup,
             taken.name);
     snapshot_free(&copies);
@@ -46,8 +46,7 @@ note_taken(unsigned backup, const char *path, struct view content)
     hash_print(content.at, content.length, taken.hash);
     look_at(0, &primary);
     name = find_taken(&primary);
-    if (name && strcmp(name, path) != 0 && !strstr(name, SCRIPT_EXCLUDED) &&
-        !strstr(path, SCRIPT_EXCLUDED)) {
+    if (name && strcmp(name, path) != 0) {
         taken.backup = backup;
         snprintf(taken.name, sizeof taken.name, "%s, at %s", name, path);
     }
@@ -69,7 +68,7 @@ last_copy_check(const char *call, const char *path)
     if (root == 0 || settings_encrypts(&world->settings, 0) ||
         settings_is_in_bucket(&world->settings, 0) ||
         (strstr(path, "/.knarr") && !snapshot_is_moved(path + root)) || strstr(path, "/.knarr~") ||
-        world->rotten)
+        world->settings.excludes || world->settings.has_redirected || world->is_disarranged)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
         memcmp(content.at, zeros, UNIQUE_BYTES) != 0)

@@ -5,7 +5,7 @@
  * last_copy - a backup never destroys its last copy of a file that the primary has (I13).
  *
  * Each write has other bytes, so equal bytes under another name show a rename. The check covers
- * plain backups on disks, of a plain primary on a disk.
+ * plain backups on disks, of a plain primary on a disk, while no rule keeps a file away.
  */
 
 /* Call before each change of a disk. The verdict comes with the next call. */

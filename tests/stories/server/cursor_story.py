@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A backup follows the catalog with a cursor, carries its manifest, and loses no good copy."""
 
+import glob
 import hashlib
 import os
 import shutil
@@ -12,7 +13,7 @@ import msgpack
 import paths  # noqa: F401
 import encryption_story
 import manifest
-from support import AT_WORKERS, backup, content_of, flaky, main, needs_root, same, tree, until
+from support import AT_WORKERS, backup, content_of, flaky, has, main, needs_root, same, tree, until
 
 ROOT = "viking://resources/"
 INSIDE = "/default/resources/"
@@ -89,6 +90,11 @@ def unreadable(place):
     place.knarr("mv", ROOT + "a", ROOT + "b", "--wait")
     os.chmod(on(place, "b1", "b"), 0o600)
     assert content_of(on(place, "b1", "b")) == content
+    put(place, "d/closed/a", content)
+    place.in_sync()
+    place.knarr("chmod", "000", ROOT + "d/closed", "--wait")
+    place.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
+    assert content_of(on(place, "b1", "e/closed/a")) == content
 
 
 def junk_on_the_primary(place):
@@ -111,6 +117,44 @@ def junk_on_the_primary(place):
         place.knarr(*command)
         until(lambda: [place.status()[key] for key in ("pending", "dead")] == [3, 3], "only the unsent versions fail")
         same(sorted(filter(None, tree(place.path("b1")).values())), sorted(good))
+
+
+def rotated(place):
+    """The renamed file has another hash than the copy, and is lost before the backup gets that version."""
+    def waiting():
+        return sorted(map(content_of, glob.glob(place.path("b1/.knarr-moved/*"))))
+
+    place.configure()
+    place.start()
+    good = [put(place, name, os.urandom(LARGE), "--wait") for name in "ab"]
+    pause(place)
+    for name in "ab":
+        place.write(ROOT + name, "x", "--append")
+        place.knarr("mv", ROOT + name, ROOT + name + ".1")
+        os.remove(on(place, "data/viking", name + ".1"))
+    place.write(ROOT + "b", "the next log")
+    place.knarr("sync", "resume", "b1")
+    until(lambda: [place.status()[key] for key in ("pending", "dead")] == [2, 2], "only the lost files fail")
+    same(place.stop(), 0)
+    place.start()  # looks for content to release
+    place.write(ROOT + "c", "x", "--wait")
+    assert waiting() == sorted(good)
+    for name in "ab":
+        place.write(ROOT + name + ".1", "given up")
+    until(lambda: not os.listdir(place.path("b1/.knarr-moved")), "the old versions go")
+
+
+def built_on_junk(place):
+    """The new version would make the junk right, and replace the good copy."""
+    place.configure()
+    place.start()
+    for size, left in (100, 0), (100, 50), (LARGE, 0), (LARGE, LARGE // 2):
+        good = put(place, "a", os.urandom(size), "--wait")
+        os.truncate(on(place, "data/viking", "a"), left)
+        os.utime(on(place, "data/viking", "a"), (5, 5))
+        for command in ("write", ROOT + "a", "--append", "--content", "x"), ("truncate", ROOT + "a", "7"):
+            has(place.refused(*command), "Another program has changed the file")
+        assert content_of(on(place, "b1", "a")) == good
 
 
 def restored_in_a_rename(place):
@@ -152,6 +196,20 @@ def listed(place):
     same({path: (row["hash"], row["excluded"], row["state"]) for path, row in manifest.rows_of(place.path("b1")).items()},
          {"/" + path.decode(): (hashlib.sha256(content).digest() if content else b"", path.endswith(b".tmp"), manifest.APPLIED)
           for path, content in tree(place.path("data/viking")).items()})
+
+
+def written_again(place):
+    place.configure()
+    place.start()
+    place.write(ROOT + "old", "1", "--wait")
+    os.remove(manifest.segment_files(place.path("b1"))[0])
+    same(place.stop(), 0)
+    before = manifest.segment_files(place.path("b1"))[-1]
+    place.start()
+    place.write(ROOT + "new", "2", "--wait")
+    until(lambda: not os.path.exists(before), "a sweep replaces the segments")
+    pause(place)
+    assert {INSIDE + "old", INSIDE + "new"} <= set(manifest.rows_of(place.path("b1")))
 
 
 def of_a_later_format(place):
@@ -265,8 +323,11 @@ if __name__ == "__main__":
         ("renamed and copied files are not sent again", not_sent_again),
         ("a file that nobody may read is renamed on the backup", unreadable),
         ("junk on the primary's disk replaces no good copy", junk_on_the_primary),
+        ("the old version of a rotated file waits for the new version", rotated),
+        ("no change builds on junk", built_on_junk),
         ("a restore finds a file whose rename was under way", restored_in_a_rename),
         ("another program can read the manifest", listed),
+        ("a manifest that lacks a segment is written again", written_again),
         ("a manifest of a later format is refused, and stays", of_a_later_format),
         ("a start lists nothing on a complete backup", start_lists_nothing),
         ("a new backup that is down has all paths pending", counted_while_down),

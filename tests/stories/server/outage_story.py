@@ -163,7 +163,7 @@ def restart_at_the_last_file(place):
     check(place, 1)
     place.say("control", "")
     place.knarr("sync", "retry")
-    place.in_sync()
+    until(lambda: place.status()["state"] == "idle", "the file arrives")
     check(place, 0)
 
 

@@ -271,6 +271,7 @@ def any_version(place):
     place.start()
     place.knarr("sync", "retry")
     place.in_sync()
+    place.write(ROOT + "other", "the age of a copy counts from a report of this run", "--wait")
     place.say("control", "change fail retry io")
     place.write(ROOT + "a", "six")
     same(read(place, "a"), "two")
