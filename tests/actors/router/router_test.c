@@ -382,6 +382,8 @@ frames_too_many_or_too_few_are_dropped(void)
     client_send_raw(client, (struct view[]){ whole, text, text, text, text, text }, 6);
     client_send_raw(client, (struct view[]){ text, whole }, 2);
     client_send_raw(client, (struct view[]){ { packed, whole.length - 1 } }, 1);
+    for (int i = 0; i < 2; i++) /* only these begin with a request */
+        check(client_receive(client)->answer.cause == CAUSE_INVALID_ARGUMENT);
     check(client_hears_nothing(client, 100));
     client_send_raw(client, (struct view[]){ whole, text }, 2); /* an unexpected body */
     check(client_receive(client)->answer.id == 1);

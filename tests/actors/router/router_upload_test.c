@@ -192,14 +192,15 @@ static void
 bytes_follow_a_large_file(void)
 {
     const struct message_answer *answer;
-    char path[128];
     void *client;
 
     server_begin("");
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
-    snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
-    check(truncate(path, 8 * PIECE_BYTES) == 0);
+    check(client_asks(client,
+              (struct message){ .tag = TRUNCATE,
+                  .truncate = { .id = 1, .uri = view_of(FILE_URI), .size = 8 * PIECE_BYTES } })
+              ->outcome == DONE);
     client_send_with(client, writing(1, 0, UINT64_MAX), "abc", 3);
     for (uint64_t offset = 3; offset < 2 * PIECE_BYTES; offset += PIECE_BYTES / 2)
         client_send_with(client, data(offset, false), bytes, PIECE_BYTES / 2);
@@ -214,14 +215,15 @@ static void
 no_bytes_leave_a_large_file_as_it_is(void)
 {
     const struct message_answer *answer;
-    char path[128];
     void *client;
 
     server_begin("");
     client = client_greeted();
     client_writes(client, FILE_URI, "x");
-    snprintf(path, sizeof path, "%s/viking/default/resources/a.txt", server_place);
-    check(truncate(path, 2 * PIECE_BYTES) == 0);
+    check(client_asks(client,
+              (struct message){ .tag = TRUNCATE,
+                  .truncate = { .id = 1, .uri = view_of(FILE_URI), .size = 2 * PIECE_BYTES } })
+              ->outcome == DONE);
     for (uint64_t how = 1; how <= 3; how += 2) {
         client_send(client, writing(how, 0, 0));
         answer = next_answer(client);

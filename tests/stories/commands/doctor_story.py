@@ -451,7 +451,7 @@ def set_aside(place):
     os.makedirs(place.path("b1/.knarr~187aa8b5c0ffee00/sub"))
     finds(place, "Backup b1 leftovers", "WARN", "temporaries: 1")
     place.start()
-    same(os.path.exists(place.path("b1/.knarr~187aa8b5c0ffee00")), False)
+    until(lambda: not os.path.exists(place.path("b1/.knarr~187aa8b5c0ffee00")), "the backup opens its place")
     place.stop()
 
 

@@ -99,7 +99,7 @@ def by_time_of_day(place):
     place.knarr("sync", "limit", "b1", "1K", "--between", hours(3, 22))
     place.knarr("put", "-", ROOT + "free", "--wait", stdin=bytes(4096 * KIB))
     has(place.knarr("sync", "limit", "b1", "1K", "--between", hours(22, 3)), "no limit; from ", "at most 1 KiB/s")
-    place.knarr("put", "-", ROOT + "slow", stdin=bytes(4096 * KIB))
+    place.knarr("put", "-", ROOT + "slow", stdin=os.urandom(4096 * KIB))
     has(place.status()["reason"], "at most 1 KiB/s")
     same(place.knarr("sync", "limit", "b1", "--between", "never"), "b1: not paused; no limit\n")
     place.in_sync()

@@ -47,6 +47,7 @@ def in_the_log(place):
 def waiting_for_rights(place):
     one_flaky(place, "change fail refused permission_denied")
     place.write(A, "x")
+    until(lambda: place.status()["state"] == "down", "the backup is down")
     heard = place.refused("sync", "wait", "--timeout", "3")
     same(heard.count("still waiting for b1: put was told to fail"), 1)
     has(heard, "b1: failed")
